@@ -156,11 +156,11 @@ async function buildProgram() {
     .filter((name) => name.endsWith('.ts'))
     .map((name) => `src/commands/${name}`);
   const entryPoints = [
-    { in: 'src/cli/program/oclif-program.ts', out: 'cli/oclif-program' },
-    { in: 'src/cli/program/plugin-exports.ts', out: 'plugin' },
+    { in: 'src/cli/frame/program/oclif-program.ts', out: 'cli/oclif-program' },
+    { in: 'src/cli/frame/program/plugin-exports.ts', out: 'plugin' },
     ...commandFiles,
   ];
-  const outputs = await buildCommonJs('program', ['src/cli/bases/client-command.ts'], {
+  const outputs = await buildCommonJs('program', ['src/cli/frame/bases/client-command.ts'], {
     entryPoints,
   });
   writeImportable('dist/plugin', outputs['dist/plugin.cjs'].exports);
@@ -172,7 +172,7 @@ async function buildProgram() {
   const programs = [...new Set(commands.flatMap((command) => command.programs))];
   const commandIds = programs.map((name) => [name, idsOf((each) => each.programs.includes(name))]);
   await buildCommonJs('start', [], {
-    entryPoints: { 'cli/start': 'src/cli/program/start.ts' },
+    entryPoints: { 'cli/start': 'src/cli/frame/program/start.ts' },
     minifyIdentifiers: true,
     define: {
       COMMAND_IDS: JSON.stringify(Object.fromEntries(commandIds)),
@@ -186,7 +186,7 @@ async function buildProgram() {
 function buildShortcut(ids) {
   const files = ids.map((id) => `./src/commands/${id.replaceAll(':', '/')}.ts`);
   const contents = `
-    import { runShortcut } from './src/cli/program/shortcut.ts';
+    import { runShortcut } from './src/cli/frame/program/shortcut.ts';
     ${files.map((file, at) => `import C${at} from '${file}';`).join('')}
     export const run = runShortcut.bind(undefined, { ${ids.map((id, at) => `'${id}': C${at}`)} });`;
   return buildCommonJs('shortcut', files, {
@@ -196,7 +196,7 @@ function buildShortcut(ids) {
     // Node.js loads several modules for the first use of `performance`.
     define: { 'performance.now': '$millis' },
     banner: { js: 'const $millis=()=>process.uptime()*1000;' },
-    alias: { '@oclif/core/command': './src/cli/program/shortcut-base.ts' },
+    alias: { '@oclif/core/command': './src/cli/frame/program/shortcut-base.ts' },
   });
 }
 
@@ -332,7 +332,7 @@ function removeOthers(directory = 'dist') {
  */
 function writeTypes() {
   const folder = 'dist/commonjs/types';
-  const entryPoints = [...LIBRARY, 'cli/program/plugin-exports'];
+  const entryPoints = [...LIBRARY, 'cli/frame/program/plugin-exports'];
   for (const old of [folder, 'dist/types']) rmSync(old, { recursive: true, force: true });
   const argv = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.types.json'];
   const outcome = spawnSync(process.execPath, argv, { stdio: 'inherit' });

@@ -1,19 +1,19 @@
 import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
-import { findCommand, UnknownCommandError } from '../cli/args/command-tree.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { BaseCommand, type BatchContext } from '../cli/bases/base-command.js';
-import { BatchTerminal, KeptOutput, resultLine } from '../cli/batch/batch-terminal.js';
-import { checkedLines } from '../cli/batch/checked-lines.js';
-import { commandWordsOf, lineCheck } from '../cli/batch/line-check.js';
-import { LineError } from '../cli/batch/split-line.js';
-import { unsuitability } from '../cli/batch/unsuitable-commands.js';
-import { programTree } from '../cli/catalog/program-tree.js';
-import type { Section } from '../cli/catalog/programs.js';
-import { SharedClients } from '../cli/connection/shared-clients.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { writeOutput } from '../cli/printers/output.js';
-import { askSecret } from '../cli/terminal/prompt.js';
-import type { Terminal } from '../cli/terminal/terminal.js';
+import { findCommand, UnknownCommandError } from '../cli/frame/args/command-tree.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { BaseCommand, type BatchContext } from '../cli/frame/bases/base-command.js';
+import { BatchTerminal, KeptOutput, resultLine } from '../cli/frame/batch/batch-terminal.js';
+import { checkedLines } from '../cli/frame/batch/checked-lines.js';
+import { commandWordsOf, lineCheck } from '../cli/frame/batch/line-check.js';
+import { LineError } from '../cli/frame/batch/split-line.js';
+import { unsuitability } from '../cli/frame/batch/unsuitable-commands.js';
+import { programTree } from '../cli/frame/catalog/program-tree.js';
+import type { Section } from '../cli/frame/catalog/programs.js';
+import { SharedClients } from '../cli/frame/connection/shared-clients.js';
+import { askSecret } from '../cli/frame/terminal/prompt.js';
+import type { Terminal } from '../cli/frame/terminal/terminal.js';
+import { writeOutput } from '../cli/output/output.js';
 
 const FLAGS = {
   'keep-going': boolFlag('continue after a command has failed'),
@@ -104,7 +104,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
   }
 
   async #prompt(typed: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { runPrompt } = await import('../cli/batch/run-prompt.js');
+    const { runPrompt } = await import('../cli/frame/batch/run-prompt.js');
     const input = await withPassword(typed, this.terminal);
     const clients = new SharedClients();
     const run = this.#runner({ input, clients }, false, true);
@@ -196,7 +196,7 @@ async function userOfContext(
   { environment }: Terminal,
 ): Promise<string> {
   if (!given.has('context')) return '';
-  const { ContextsFile } = await import('../cli/connection/contexts-file.js');
+  const { ContextsFile } = await import('../cli/frame/connection/contexts-file.js');
   const file = new ContextsFile({ values, given }, environment);
   const { user = '', password } = await file.get(String(values.context));
   const { ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_AUTH_JWT_TOKEN } = environment;

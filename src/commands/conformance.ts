@@ -1,19 +1,19 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { nodeRandom } from '../base/platform/random/node-random.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import { noArguments } from '../cli/args/argument-count.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import type { Invocation } from '../cli/bases/base-command.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
-import type { ProgramName } from '../cli/catalog/programs.js';
-import type { Session } from '../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
-import type { OutputFormat } from '../cli/printers/output-format.js';
-import { undoneBySignals } from '../cli/terminal/interruption.js';
-import { AREA_NAMES, type AreaName, type SideEffect } from '../tools/conformance/check.js';
-import { type CheckState, inState } from '../tools/conformance/report.js';
-import type { CheckOptions } from '../tools/conformance/run-checks.js';
+import { noArguments } from '../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import type { Invocation } from '../cli/frame/bases/base-command.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { ProgramName } from '../cli/frame/catalog/programs.js';
+import type { Session } from '../cli/frame/connection/session.js';
+import { undoneBySignals } from '../cli/frame/terminal/interruption.js';
+import type { OutputFormat } from '../cli/output/output-format.js';
+import { AREA_NAMES, type AreaName, type SideEffect } from '../tools/diagnose/conformance/check.js';
+import { type CheckState, inState } from '../tools/diagnose/conformance/report.js';
+import type { CheckOptions } from '../tools/diagnose/conformance/run-checks.js';
 
 const FLAGS = {
   prefix: valueFlag(
@@ -74,8 +74,8 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
     format: OutputFormat,
     signal: AbortSignal,
   ): Promise<void> {
-    const { runChecks } = await import('../tools/conformance/run-checks.js');
-    const { formatReport } = await import('../cli/conformance/report-output.js');
+    const { runChecks } = await import('../tools/diagnose/conformance/run-checks.js');
+    const { formatReport } = await import('../cli/diagnose/report-output.js');
     const report = await runChecks({ ...(await this.#options(session, flags)), signal });
     if (flags.junit !== '') await writeTextFile(flags.junit, await formatReport(report, 'junit'));
     await this.write(await formatReport(report, format));

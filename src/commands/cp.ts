@@ -1,4 +1,4 @@
-import { CopyCommand } from '../cli/edit/copy-command.js';
+import { CopyCommand } from '../cli/write/copy-command.js';
 
 /** `cp`, which only etcdkit has. */
 export default class Cp extends CopyCommand {

@@ -1,10 +1,10 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../cli/bases/client-command.js';
-import type { Section } from '../cli/catalog/programs.js';
-import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../cli/kv/del.js';
-import { warnBeforeRangeDelete } from '../cli/kv/range-warning.js';
-import { writeOutput } from '../cli/printers/output.js';
+import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../cli/etcdctl/kv/del.js';
+import { warnBeforeRangeDelete } from '../cli/etcdctl/kv/range-warning.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
+import type { Section } from '../cli/frame/catalog/programs.js';
+import { writeOutput } from '../cli/output/output.js';
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -44,7 +44,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
     await this.withClient('before-setup', async (context) => {
       if (isDryRun) {
         const asJson = this.requireFormat('simple', 'json') === 'json';
-        const { deletionPreview } = await import('../cli/keys/deletion-preview.js');
+        const { deletionPreview } = await import('../cli/write/deletion-preview.js');
         this.terminal.out(await deletionPreview(request, context, asJson));
         return;
       }
@@ -60,7 +60,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
     path: string,
   ): Promise<DeleteRangeResponse> {
     if (path === '') return client.kv.deleteRange(request, options);
-    const { deleteSaved } = await import('../cli/keys/saved-deletion.js');
+    const { deleteSaved } = await import('../cli/write/saved-deletion.js');
     return deleteSaved(request, { client, path, callOptions: () => session.deadline() });
   }
 
@@ -71,7 +71,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
     { deleted, header }: DeleteRangeResponse,
   ): Promise<void> {
     if (!this.terminal.errorIsTerminal || deleted === 0 || rangeEnd.length === 0) return;
-    const { importCommand, undeleteCommand } = await import('../cli/keys/undo-command.js');
+    const { importCommand, undeleteCommand } = await import('../cli/write/undo-command.js');
     const path = input.flags['save-to'];
     const command =
       path === '' ? undeleteCommand(input, header?.revision ?? 0) : importCommand(input, path);

@@ -1,11 +1,11 @@
 import { boolFlag } from '../base/flags/declaration.js';
-import { noArguments } from '../cli/args/argument-count.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { followingClient } from '../cli/cluster/following-client.js';
-import { followedText } from '../cli/printers/follow-text.js';
-import { agrees } from '../cli/terminal/prompt.js';
+import { noArguments } from '../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { agrees } from '../cli/frame/terminal/prompt.js';
+import { followedText } from '../cli/output/follow-text.js';
 import { FOLLOW_METHODS } from '../protocol/proto/follow-methods.js';
 
 const FLAGS = { yes: boolFlag('delete the keys without asking', { short: 'y' }) };

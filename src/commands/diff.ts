@@ -3,43 +3,43 @@ import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.
 import { type PlainObject, plainObject } from '../base/plain-value.js';
 import { type Colours, coloursFor } from '../base/platform/colours.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { periodOf, requireAtMostOne, timeFlag } from '../cli/args/time-flags.js';
-import { namedSource } from '../cli/backup/named-source.js';
-import {
-  type ChosenState,
-  chosenState,
-  SOURCE_FLAGS,
-  type StateFlags,
-} from '../cli/backup/source-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { diffTrouble, EXIT_DIFFERENT } from '../cli/files/diff-exit.js';
-import { stateAt, wantedState } from '../cli/history/chosen-time.js';
-import { contentDiff } from '../cli/keys/change-text.js';
-import {
-  RECORD_FORMATS,
-  type RecordFormat,
-  recordFields,
-  recordText,
-} from '../cli/keys/key-records.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
   OBJECT_FLAGS,
   requireDecided,
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
-import { leaseId } from '../cli/printers/go-text.js';
-import { mapped, writeOutput } from '../cli/printers/output.js';
-import { shownKey } from '../cli/printers/shown-value.js';
+import { contentDiff } from '../cli/output/change-text.js';
+import { leaseId } from '../cli/output/go-text.js';
+import {
+  RECORD_FORMATS,
+  type RecordFormat,
+  recordFields,
+  recordText,
+} from '../cli/output/key-records.js';
+import { mapped, writeOutput } from '../cli/output/output.js';
+import { shownKey } from '../cli/output/shown-value.js';
+import { diffTrouble, EXIT_DIFFERENT } from '../cli/read/diff-exit.js';
+import { stateAt, wantedState } from '../cli/sources/chosen-time.js';
+import { namedSource } from '../cli/sources/named-source.js';
+import {
+  type ChosenState,
+  chosenState,
+  SOURCE_FLAGS,
+  type StateFlags,
+} from '../cli/sources/source-flags.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
-import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
-import { needsUnpacking } from '../tools/open/source-kind.js';
+import type { DecodeOptions } from '../tools/decoding/decode-value.js';
+import { needsUnpacking } from '../tools/sources/open/source-kind.js';
 import { prefixRange } from '../tools/sources/source.js';
 import type { ContentDifference } from '../tools/sources/source-diff.js';
-import { isMoment } from '../tools/time/moment.js';
+import { isMoment } from '../tools/sources/time/moment.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'compare only keys with this prefix', { mayBeEmpty: true }),
@@ -108,7 +108,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     flags: FlagValues<typeof FLAGS>,
     format: RecordFormat | undefined,
   ): Promise<boolean> {
-    const { diffStates } = await import('../tools/keys/diff.js');
+    const { diffStates } = await import('../tools/read/diff.js');
     const prefix = argumentBytes(flags.prefix);
     const selection = selectionOf(flags);
     const range = selection === undefined ? prefixRange(prefix) : selectionScope(selection);

@@ -2,17 +2,17 @@ import { join } from 'node:path';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { coloursFor } from '../base/platform/colours.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
-import type { Session } from '../cli/connection/session.js';
-import { plainEndpoint } from '../cli/connection/target-endpoints.js';
+import { WAL_DIR_FLAG } from '../cli/diagnose/member-findings.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { WAL_DIR_FLAG } from '../cli/files/member-findings.js';
 import { writeTextFile } from '../cli/files/text-file.js';
-import { connectionFlags } from '../cli/keys/undo-command.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import type { Session } from '../cli/frame/connection/session.js';
+import { plainEndpoint } from '../cli/frame/connection/target-endpoints.js';
 import { withProgress } from '../cli/reading.js';
-import type { DirectoryFacts, Facts } from '../tools/doctor/facts.js';
+import { connectionFlags } from '../cli/write/undo-command.js';
+import type { DirectoryFacts, Facts } from '../tools/diagnose/doctor/facts.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
 
 const FLAGS = {
@@ -46,8 +46,10 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { positionals, flags, given } = input;
     const format = this.requireFormat('simple', 'json');
-    const { diagnose } = await import('../tools/doctor/rules/diagnose.js');
-    const { bundleJson, reportJson, reportText } = await import('../tools/doctor/report.js');
+    const { diagnose } = await import('../tools/diagnose/doctor/rules/diagnose.js');
+    const { bundleJson, reportJson, reportText } = await import(
+      '../tools/diagnose/doctor/report.js'
+    );
     const endpoints: string[] = [];
     const paths: string[] = [];
     for (const name of positionals) {
@@ -81,7 +83,9 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     walDirectory: string,
   ): Promise<readonly DirectoryFacts[]> {
     if (paths.length === 0) return [];
-    const { examineDirectory } = await import('../tools/doctor/collect/examine-directory.js');
+    const { examineDirectory } = await import(
+      '../tools/diagnose/doctor/collect/examine-directory.js'
+    );
     const found: DirectoryFacts[] = [];
     for (const path of paths) {
       if ((await nodeFs.stat(path))?.isDirectory !== true) {
@@ -106,7 +110,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     endpoints: readonly string[],
     directories: readonly DirectoryFacts[],
   ): Promise<Facts> {
-    const { examine } = await import('../tools/doctor/collect/examine.js');
+    const { examine } = await import('../tools/diagnose/doctor/collect/examine.js');
     const given = new Set(this.parsedArguments.given);
     given.delete('endpoints');
     return examine({

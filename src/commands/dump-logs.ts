@@ -1,12 +1,12 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import type { Invocation } from '../cli/bases/base-command.js';
-import { DatabaseCommand } from '../cli/bases/database-command.js';
-import { logLine } from '../cli/catalog/go-log.js';
-import { PROGRAMS, type ProgramName, type Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode, incompleteLog } from '../cli/exit.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import type { Invocation } from '../cli/frame/bases/base-command.js';
+import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
+import { logLine } from '../cli/frame/catalog/go-log.js';
+import { PROGRAMS, type ProgramName, type Section } from '../cli/frame/catalog/programs.js';
 import { EntryDump, type EntryDumpOptions, type EntryText } from '../cli/logs/entry-dump.js';
 import { entryJson, entryLine } from '../cli/logs/entry-rows.js';
 import { logFailure } from '../cli/logs/log-failure.js';
@@ -14,16 +14,11 @@ import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { endJson, footer, logHeading, logJson } from '../cli/logs/log-heading.js';
 import { LogDisplay } from '../cli/logs/log-reading.js';
 import { dumpRaw } from '../cli/logs/raw-dump.js';
-import type { OutputFormat } from '../cli/printers/output-format.js';
-import { ENTRY_TYPES, entryFilter } from '../tools/offline/logs/decode-entry.js';
-import { limitsOf } from '../tools/offline/logs/log-limits.js';
-import {
-  type LogChoice,
-  logPathOf,
-  type OpenedLog,
-  openLog,
-} from '../tools/offline/logs/open-log.js';
-import type { LogOutcomes } from '../tools/outcomes/log-outcomes.js';
+import type { OutputFormat } from '../cli/output/output-format.js';
+import { ENTRY_TYPES, entryFilter } from '../tools/logs/decode-entry.js';
+import { limitsOf } from '../tools/logs/log-limits.js';
+import { type LogChoice, logPathOf, type OpenedLog, openLog } from '../tools/logs/open-log.js';
+import type { LogOutcomes } from '../tools/replay/outcomes/log-outcomes.js';
 
 const DEFAULT_ENTRY_TYPES = 'Normal,ConfigChange';
 const MAX_INDEX = 2n ** 64n - 1n;

@@ -2,22 +2,22 @@ import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag } from '../base/flags/declaration.js';
 import { shownKey } from '../base/shown-key.js';
 import { ToolError } from '../base/tool-error.js';
-import { singleArgument } from '../cli/args/argument-count.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
-import type { Session } from '../cli/connection/session.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
-import { Draft } from '../cli/edit/draft.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { contentDiff } from '../cli/keys/change-text.js';
-import { agrees } from '../cli/terminal/prompt.js';
+import { singleArgument } from '../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import type { Session } from '../cli/frame/connection/session.js';
+import { agrees } from '../cli/frame/terminal/prompt.js';
+import { contentDiff } from '../cli/output/change-text.js';
+import { Draft } from '../cli/write/draft.js';
 import { bulkWrite } from '../client/bulk-write.js';
 import type { Client } from '../client/client.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
-import type { Editable } from '../tools/edit/editable-object.js';
-import { editableValue } from '../tools/edit/editable-value.js';
-import { decodeValue } from '../tools/kubernetes/decode-value.js';
+import { decodeValue } from '../tools/decoding/decode-value.js';
+import type { Editable } from '../tools/write/edit/editable-object.js';
+import { editableValue } from '../tools/write/edit/editable-value.js';
 
 const FLAGS = {
   raw: boolFlag('edit JSON as it is stored, and accept any text'),

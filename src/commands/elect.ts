@@ -1,11 +1,11 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag } from '../base/flags/declaration.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../cli/bases/client-command.js';
-import type { Section } from '../cli/catalog/programs.js';
 import { LeasedWork } from '../cli/cluster/leased-work.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { abortedBySignals } from '../cli/terminal/interruption.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
+import type { Section } from '../cli/frame/catalog/programs.js';
+import { abortedBySignals } from '../cli/frame/terminal/interruption.js';
 import {
   CANDIDACY_LOST,
   Election,

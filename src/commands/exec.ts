@@ -2,17 +2,17 @@ import { constants } from 'node:os';
 import { valueFlag } from '../base/flags/declaration.js';
 import { quoteGo } from '../base/go-format.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource } from '../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { OfflineCommand } from '../cli/bases/offline-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
-import { ignoringSignals } from '../cli/terminal/interruption.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { ignoringSignals } from '../cli/frame/terminal/interruption.js';
+import { namedSource } from '../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import type { StartClusterOptions, TestCluster } from '../testing.js';
-import { withSource } from '../tools/open/open-source.js';
-import { needsUnpacking, requireNoBackups } from '../tools/open/source-kind.js';
+import { withSource } from '../tools/sources/open/open-source.js';
+import { needsUnpacking, requireNoBackups } from '../tools/sources/open/source-kind.js';
 
 const FLAGS = {
   members: valueFlag('uint', '1', 'number of members of the cluster'),
@@ -62,7 +62,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       const message = 'exec requires a program: etcdkit exec -- npm test';
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
-    const { runProgram } = await import('../cli/terminal/run-program.js');
+    const { runProgram } = await import('../cli/frame/terminal/run-program.js');
     const cluster = await this.#startCluster(flags);
     const environment = {
       ...this.terminal.environment,
@@ -111,7 +111,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     });
     try {
       const { alarmWarnings, storedAlarms } = await import(
-        '../tools/offline/database/stored-alarms.js'
+        '../tools/files/database/stored-alarms.js'
       );
       this.terminal.error(alarmWarnings(await storedAlarms(nodeFs, snapshot)));
       return cluster;
@@ -124,7 +124,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   async #writeKeys(path: string, { members }: TestCluster): Promise<void> {
     const { Client } = await import('../client/client.js');
     const { bulkWrite } = await import('../client/bulk-write.js');
-    const { readRecordFile } = await import('../cli/keys/record-file.js');
+    const { readRecordFile } = await import('../cli/write/record-file.js');
     const endpoints = members.map(({ url }) => url);
     const client = new Client({ endpoints, tls: { insecureSkipVerify: true } });
     try {

@@ -9,18 +9,18 @@ import {
   DirectoryLockedError,
 } from '../base/platform/locks/directory-lock.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { OfflineCommand } from '../cli/bases/offline-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
-import { ProgressLine } from '../cli/terminal/progress-line.js';
-import { ToolLogger } from '../cli/terminal/tool-log.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { ProgressLine } from '../cli/frame/terminal/progress-line.js';
+import { ToolLogger } from '../cli/frame/terminal/tool-log.js';
 import {
   EXPORT_TARGETS,
   type ExportedVersions,
   type ExportTarget,
-} from '../tools/offline/export/exported-versions.js';
+} from '../tools/files/export/exported-versions.js';
 
 const FLAGS = {
   'wal-dir': valueFlag(
@@ -60,7 +60,7 @@ export default class Export extends OfflineCommand<typeof FLAGS> {
     const target = given.has('target-version') ? targetOf(flags['target-version']) : undefined;
     const walDirectory = flags['wal-dir'] || join(dataDirectory, 'member', 'wal');
     const { exportDataDirectory, ...errors } = await import(
-      '../tools/offline/export/export-data-directory.js'
+      '../tools/files/export/export-data-directory.js'
     );
     const { decodeMember } = await import('../member/membership/member.js');
     const progress = new ProgressLine(this.terminal, nodeClock, 'exporting');
@@ -120,7 +120,7 @@ function warnOfDropped(logger: ToolLogger, versions: ExportedVersions): void {
 }
 
 type ExportErrors = Pick<
-  typeof import('../tools/offline/export/export-data-directory.js'),
+  typeof import('../tools/files/export/export-data-directory.js'),
   'ExportError' | 'RestoreError' | 'BackendOpenError' | 'BboltError' | 'WalError'
 >;
 

@@ -1,13 +1,13 @@
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
-import type { Section } from '../cli/catalog/programs.js';
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
+import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/etcdctl/kv/get.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { OWN_GET_FLAGS } from '../cli/history/get-flags.js';
-import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/kv/get.js';
-import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
-import { writeOutput } from '../cli/printers/output.js';
-import type { OutputFormat } from '../cli/printers/output-format.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { Section } from '../cli/frame/catalog/programs.js';
+import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
+import { writeOutput } from '../cli/output/output.js';
+import type { OutputFormat } from '../cli/output/output-format.js';
+import { OWN_GET_FLAGS } from '../cli/read/get-flags.js';
 
 const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS, ...OWN_GET_FLAGS };
 
@@ -31,7 +31,7 @@ export default class Get extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals, given } = input;
     const request = Get.etcdkitFlags.some((name) => given.has(name))
-      ? new (await import('../cli/history/extended-get.js')).ExtendedGet(input)
+      ? new (await import('../cli/read/extended-get.js')).ExtendedGet(input)
       : rangeRequest(positionals, flags);
     await this.withClient('before-setup', async (context) => {
       const { client, printer, options } = context;

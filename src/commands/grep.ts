@@ -3,23 +3,11 @@ import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.
 import { quoteGo } from '../base/go-format.js';
 import { plainObject } from '../base/plain-value.js';
 import { plainText, shownKey } from '../base/shown-key.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { sourceOptions } from '../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { diffTrouble } from '../cli/files/diff-exit.js';
-import { wantedState } from '../cli/history/chosen-time.js';
-import { pastRevision } from '../cli/history/past-revision.js';
-import {
-  keyFields,
-  RECORD_FORMATS,
-  type RecordFormat,
-  recordText,
-} from '../cli/keys/key-records.js';
-import { unsearchedLines } from '../cli/keys/unsearched.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
   findSelectedKeys,
   OBJECT_FLAGS,
@@ -29,15 +17,27 @@ import {
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
-import { mapped, writeOutput } from '../cli/printers/output.js';
+import {
+  keyFields,
+  RECORD_FORMATS,
+  type RecordFormat,
+  recordText,
+} from '../cli/output/key-records.js';
+import { mapped, writeOutput } from '../cli/output/output.js';
+import { unsearchedLines } from '../cli/output/unsearched.js';
+import { diffTrouble } from '../cli/read/diff-exit.js';
 import { keyProgress } from '../cli/reading.js';
-import { matchesContent } from '../tools/kubernetes/content-match.js';
-import type { Selection } from '../tools/kubernetes/object-selector.js';
-import { compilePattern } from '../tools/monitor/bounded-pattern.js';
-import { type SearchMatch, type SearchOptions, searchKeys } from '../tools/monitor/search-keys.js';
-import type { SourceOptions } from '../tools/open/open-source.js';
-import { needsUnpacking } from '../tools/open/source-kind.js';
-import type { HistorySources } from '../tools/open/stored-history.js';
+import { wantedState } from '../cli/sources/chosen-time.js';
+import { sourceOptions } from '../cli/sources/named-source.js';
+import { pastRevision } from '../cli/sources/past-revision.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { matchesContent } from '../tools/decoding/content-match.js';
+import type { Selection } from '../tools/decoding/object-selector.js';
+import { compilePattern } from '../tools/read/bounded-pattern.js';
+import { type SearchMatch, type SearchOptions, searchKeys } from '../tools/read/search-keys.js';
+import type { SourceOptions } from '../tools/sources/open/open-source.js';
+import { needsUnpacking } from '../tools/sources/open/source-kind.js';
+import type { HistorySources } from '../tools/sources/open/stored-history.js';
 import { type KeySource, prefixRange } from '../tools/sources/source.js';
 
 const FLAGS = {
@@ -155,7 +155,7 @@ async function partsOf(
   options: SourceOptions,
 ): Promise<HistorySources> {
   if (name !== undefined && isHistory && (await needsUnpacking(name))) {
-    const { storedHistory } = await import('../tools/open/stored-history.js');
+    const { storedHistory } = await import('../tools/sources/open/stored-history.js');
     const stored = await storedHistory(name, 0, options);
     if (stored !== undefined) return stored;
   }

@@ -1,13 +1,13 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource } from '../cli/backup/named-source.js';
-import { UNPACK_FLAGS } from '../cli/backup/source-flags.js';
-import { DatabaseCommand } from '../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { fileHashKv } from '../tools/offline/keys/file-hash-kv.js';
-import { withSource } from '../tools/open/open-source.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { namedSource } from '../cli/sources/named-source.js';
+import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
+import { fileHashKv } from '../tools/files/keys/file-hash-kv.js';
+import { withSource } from '../tools/sources/open/open-source.js';
 
 const FLAGS = {
   rev: valueFlag('int', '0', 'hash the history up to this revision; 0 means all of it'),

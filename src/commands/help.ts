@@ -1,10 +1,10 @@
-import { findCommand, UnknownCommandError } from '../cli/args/command-tree.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { quoteWords } from '../cli/args/quote-words.js';
-import { BaseCommand } from '../cli/bases/base-command.js';
-import { helpPage, usagePage } from '../cli/catalog/help.js';
-import { programTree } from '../cli/catalog/program-tree.js';
-import type { ProgramName } from '../cli/catalog/programs.js';
+import { findCommand, UnknownCommandError } from '../cli/frame/args/command-tree.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { quoteWords } from '../cli/frame/args/quote-words.js';
+import { BaseCommand } from '../cli/frame/bases/base-command.js';
+import { helpPage, usagePage } from '../cli/frame/catalog/help.js';
+import { programTree } from '../cli/frame/catalog/program-tree.js';
+import type { ProgramName } from '../cli/frame/catalog/programs.js';
 
 /** `help [command]`: prints the same as `<command> --help`. */
 export default class Help extends BaseCommand<Record<string, never>> {

@@ -2,35 +2,35 @@ import type { Flags } from '../base/flags/declaration.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { readGoInteger } from '../base/go-numbers.js';
 import { plainObject } from '../base/plain-value.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { periodOf, requireAtMostOne, timeFlag } from '../cli/args/time-flags.js';
-import { sourceOptions } from '../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
+import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { wantedState } from '../cli/history/chosen-time.js';
-import { type DeletionReport, deletionReports } from '../cli/history/deletion-report.js';
-import { changeRecord, changeText } from '../cli/keys/change-text.js';
-import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/keys/key-records.js';
-import { clusterFlags } from '../cli/keys/undo-command.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
   OBJECT_FLAGS,
   requireDecided,
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
-import { keyRange } from '../cli/kv/key-range.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
-import { mapped, writeOutput } from '../cli/printers/output.js';
+import { changeRecord, changeText } from '../cli/output/change-text.js';
+import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/output/key-records.js';
+import { mapped, writeOutput } from '../cli/output/output.js';
+import { wantedState } from '../cli/sources/chosen-time.js';
+import { sourceOptions } from '../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { type DeletionReport, deletionReports } from '../cli/write/deletion-report.js';
+import { clusterFlags } from '../cli/write/undo-command.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
-import type { HistoryReader } from '../tools/keys/history.js';
-import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
-import type { SourceOptions } from '../tools/open/open-source.js';
-import { needsUnpacking } from '../tools/open/source-kind.js';
-import type { HistorySources } from '../tools/open/stored-history.js';
+import type { DecodeOptions } from '../tools/decoding/decode-value.js';
+import type { HistoryReader } from '../tools/read/history.js';
 import type { OriginalChange } from '../tools/sources/change-origins.js';
+import type { SourceOptions } from '../tools/sources/open/open-source.js';
+import { needsUnpacking } from '../tools/sources/open/source-kind.js';
+import type { HistorySources } from '../tools/sources/open/stored-history.js';
 
 const FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
@@ -124,7 +124,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
     const hasLines = flags.summary || (given.has('fields') ? flags.fields : isMany);
     const view =
       showsTimes || until
-        ? new (await import('../cli/history/timed-view.js')).TimedView({
+        ? new (await import('../cli/read/timed-view.js')).TimedView({
             terminal: this.terminal,
             since: period.since,
             until,
@@ -138,7 +138,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
           })
         : undefined;
     const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
-    const { HistoryReader } = await import('../tools/keys/history.js');
+    const { HistoryReader } = await import('../tools/read/history.js');
     const reader = new HistoryReader({ range, selection, decoding, compacted });
     const scope = selection === undefined ? range : selectionScope(selection);
     const limit = Number(flags.limit);
@@ -210,7 +210,7 @@ async function partsOf(
   const to = options.state?.revision;
   if (name === undefined) return { parts: [{ source: undefined, from, to }], problems: [] };
   if (await needsUnpacking(name)) {
-    const { storedHistory } = await import('../tools/open/stored-history.js');
+    const { storedHistory } = await import('../tools/sources/open/stored-history.js');
     const stored = await storedHistory(name, from, options);
     if (stored !== undefined) return stored;
   }

@@ -1,25 +1,25 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { plainJson, plainObject } from '../base/plain-value.js';
 import { shownKey, shownText } from '../base/shown-key.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import {
   decodeOptions,
   PROVIDER_CONFIG_FLAG,
   requireDecrypted,
 } from '../cli/decoding/decode-flags.js';
 import { badArguments } from '../cli/exit.js';
-import { pastRevision } from '../cli/history/past-revision.js';
-import { stateRequest } from '../cli/history/state-request.js';
-import { recordFields } from '../cli/keys/key-records.js';
-import { misplacedSourceHint } from '../cli/keys/misplaced-source.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
-import { columns } from '../cli/printers/columns.js';
-import { leaseId } from '../cli/printers/go-text.js';
+import { columns } from '../cli/output/columns.js';
+import { leaseId } from '../cli/output/go-text.js';
+import { recordFields } from '../cli/output/key-records.js';
 import { keyProgress } from '../cli/reading.js';
-import { type Contender, type Contest, findContests } from '../tools/monitor/holders.js';
+import { misplacedSourceHint } from '../cli/sources/misplaced-source.js';
+import { pastRevision } from '../cli/sources/past-revision.js';
+import { SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { stateRequest } from '../cli/sources/state-request.js';
+import { type Contender, type Contest, findContests } from '../tools/read/holders.js';
 import { prefixRange } from '../tools/sources/source.js';
 
 const FLAGS = {

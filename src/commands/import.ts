@@ -1,11 +1,11 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
-import { singleArgument } from '../cli/args/argument-count.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { readRecordFile } from '../cli/keys/record-file.js';
-import { withRepeatableInput } from '../cli/keys/repeatable-input.js';
+import { singleArgument } from '../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { readRecordFile } from '../cli/write/record-file.js';
+import { withRepeatableInput } from '../cli/write/repeatable-input.js';
 import {
   countsJson,
   countsText,
@@ -14,8 +14,8 @@ import {
   requireWritten,
   WRITE_FLAGS,
   writeKeys,
-} from '../cli/keys/write-keys.js';
-import type { RecordOptions } from '../tools/import/record-decoder.js';
+} from '../cli/write/write-keys.js';
+import type { RecordOptions } from '../tools/write/import/record-decoder.js';
 
 const ENCODINGS = ['text', 'base64'] as const;
 
@@ -56,7 +56,7 @@ export default class Import extends ClientCommand<typeof FLAGS> {
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const options = recordOptions(flags);
     const { terminal } = this;
-    const { planImport } = await import('../tools/keys/import-plan.js');
+    const { planImport } = await import('../tools/write/import-plan.js');
     const warn = (message: string): void => terminal.error(`Warning: ${message}\n`);
     const replaces = flags.overwrite ? 'all' : flags['same-cluster'] ? 'same-cluster' : 'nothing';
     await withRepeatableInput(path, terminal, async (open) => {

@@ -2,9 +2,6 @@ import { dirname, join, resolve } from 'node:path';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { removeAbandonedParts } from '../base/platform/files/part-files.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { BaseCommand } from '../cli/bases/base-command.js';
-import type { ProgramName } from '../cli/catalog/programs.js';
 import {
   DROP_IN_NAMES,
   type DropInName,
@@ -14,6 +11,9 @@ import {
   unlinkName,
 } from '../cli/drop-in-names.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { BaseCommand } from '../cli/frame/bases/base-command.js';
+import type { ProgramName } from '../cli/frame/catalog/programs.js';
 
 const FLAGS = {
   dir: valueFlag(

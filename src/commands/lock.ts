@@ -4,13 +4,13 @@ import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { shownText } from '../base/shown-key.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../cli/bases/client-command.js';
-import type { Section } from '../cli/catalog/programs.js';
 import { LeasedWork } from '../cli/cluster/leased-work.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { ignoringSignals } from '../cli/terminal/interruption.js';
-import { ToolLogger } from '../cli/terminal/tool-log.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
+import type { Section } from '../cli/frame/catalog/programs.js';
+import { ignoringSignals } from '../cli/frame/terminal/interruption.js';
+import { ToolLogger } from '../cli/frame/terminal/tool-log.js';
 import { heldAt, isLostBefore } from '../client/concurrency/key-loss.js';
 import { Lock, LockError } from '../client/concurrency/lock.js';
 import { DEFAULT_SESSION_TTL_SECONDS, Session } from '../client/concurrency/session.js';
@@ -56,7 +56,7 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
     const patience = patienceOf(input);
     // Import the module before acquiring the lock, so that other clients do not wait for the
     // import.
-    if (words.length > 0) await import('../cli/terminal/run-program.js');
+    if (words.length > 0) await import('../cli/frame/terminal/run-program.js');
     await this.withClient('none', async (context) => {
       const { client, session } = context;
       const started = nodeClock.monotonicMillis();
@@ -111,7 +111,7 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
     work: LeasedWork,
     { 'stop-on-loss': stops, 'kill-after': graceMillis }: Input['flags'],
   ): Promise<void> {
-    const { runProgram } = await import('../cli/terminal/run-program.js');
+    const { runProgram } = await import('../cli/frame/terminal/run-program.js');
     const { client, lost: leaseLost } = lock.session;
     const [running, loss] = [new AbortController(), new AbortController()];
     const lose = (): void => {

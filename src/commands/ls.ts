@@ -4,25 +4,25 @@ import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { humanizeBytes } from '../base/go-format.js';
 import { plainObject } from '../base/plain-value.js';
 import { shownKey } from '../base/shown-key.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { badArguments } from '../cli/exit.js';
-import { pastRevision } from '../cli/history/past-revision.js';
-import { stateRequest } from '../cli/history/state-request.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
+import { columns } from '../cli/output/columns.js';
+import { leaseId } from '../cli/output/go-text.js';
 import {
   keyFields,
   RECORD_FORMATS,
   type RecordFormat,
   recordText,
-} from '../cli/keys/key-records.js';
-import { misplacedSourceHint } from '../cli/keys/misplaced-source.js';
-import { LOG_FLAGS } from '../cli/logs/log-flags.js';
-import { columns } from '../cli/printers/columns.js';
-import { leaseId } from '../cli/printers/go-text.js';
+} from '../cli/output/key-records.js';
 import { keyProgress } from '../cli/reading.js';
-import { type LevelEntry, listLevel } from '../tools/monitor/list-level.js';
+import { misplacedSourceHint } from '../cli/sources/misplaced-source.js';
+import { pastRevision } from '../cli/sources/past-revision.js';
+import { SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { stateRequest } from '../cli/sources/state-request.js';
+import { type LevelEntry, listLevel } from '../tools/read/list-level.js';
 import { prefixRange } from '../tools/sources/source.js';
 
 const FLAGS = {

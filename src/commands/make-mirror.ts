@@ -1,18 +1,18 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import { singleArgument } from '../cli/args/argument-count.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
 import { checkTrackingFlags, isTracked, TRACKING_FLAGS } from '../cli/cluster/mirror-flags.js';
 import type { MirrorClients } from '../cli/cluster/tracked-mirror.js';
-import { userOptions } from '../cli/connection/client-config.js';
-import { ConnectionNotices } from '../cli/connection/connection-notices.js';
-import type { TlsOptions } from '../cli/connection/tls-options.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { diffTrouble, EXIT_DIFFERENT } from '../cli/files/diff-exit.js';
+import { singleArgument } from '../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import { userOptions } from '../cli/frame/connection/client-config.js';
+import { ConnectionNotices } from '../cli/frame/connection/connection-notices.js';
+import type { TlsOptions } from '../cli/frame/connection/tls-options.js';
+import { diffTrouble, EXIT_DIFFERENT } from '../cli/read/diff-exit.js';
 import { RollbackError } from '../client/errors.js';
-import { Mirror } from '../tools/mirror/plain-mirror.js';
+import { Mirror } from '../tools/cluster/mirror/plain-mirror.js';
 
 const FLAGS = {
   prefix: valueFlag('string', '', 'copy only the keys that start with this'),
@@ -39,7 +39,7 @@ const COUNT_MILLIS = 30_000;
 /**
  * `make-mirror`: copies keys to another cluster until it fails or is interrupted (etcd:
  * etcdctl/ctlv3/command/make_mirror_command.go). It has no deadline. etcdkit's own flags select
- * the mirror of `tools/mirror` instead of etcd's.
+ * the mirror of `tools/cluster/mirror` instead of etcd's.
  */
 export default class MakeMirror extends ClientCommand<typeof FLAGS> {
   static override summary = 'Copies keys to another cluster and keeps them up to date';
@@ -146,7 +146,7 @@ function destinationPrefix(flags: Values): string {
 }
 
 async function destinationTls(flags: Values): Promise<TlsOptions | undefined> {
-  const { tlsOptions } = await import('../cli/connection/tls-options.js');
+  const { tlsOptions } = await import('../cli/frame/connection/tls-options.js');
   const names = {
     cert: flags['dest-cert'],
     key: flags['dest-key'],

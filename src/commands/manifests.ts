@@ -1,12 +1,9 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource } from '../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { stateAt, wantedState } from '../cli/history/chosen-time.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
   ALL_OBJECTS,
   nothingSelected,
@@ -16,6 +13,9 @@ import {
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
+import { stateAt, wantedState } from '../cli/sources/chosen-time.js';
+import { namedSource } from '../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { keyAt } from '../tools/sources/source.js';
 
 const FLAGS = {
@@ -62,7 +62,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     );
     const { manifestJson, manifestText } = await import('../cli/kubernetes/manifest-report.js');
     const { ManifestWriter } = await import('../tools/kubernetes/manifests/manifest-writer.js');
-    const { SelectionMatches } = await import('../tools/kubernetes/selection-matches.js');
+    const { SelectionMatches } = await import('../tools/decoding/selection-matches.js');
     const { selectedObjects, selectKeys } = await import('../tools/sources/selected-objects.js');
     const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
     const named = name === undefined ? undefined : namedSource(name, options);

@@ -1,12 +1,12 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { parseGoInt } from '../base/flags/flag-values.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { DatabaseCommand } from '../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { consoleLine, ToolLogger } from '../cli/terminal/tool-log.js';
-import type { TargetVersion } from '../tools/offline/members/migrate.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { consoleLine, ToolLogger } from '../cli/frame/terminal/tool-log.js';
+import type { TargetVersion } from '../tools/files/members/migrate.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'data directory of a stopped member'),
@@ -43,7 +43,7 @@ export default class Migrate extends DatabaseCommand<typeof FLAGS> {
     }
     const target = targetVersion(flags['target-version']);
     const { timeout = LOCK_TIMEOUT_MILLIS } = this.parsedArguments.flags;
-    const { migrateDataDirectory } = await import('../tools/offline/members/migrate.js');
+    const { migrateDataDirectory } = await import('../tools/files/members/migrate.js');
     await this.reading('migrating', () =>
       migrateDataDirectory(flags['data-dir'], {
         target,

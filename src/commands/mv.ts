@@ -1,4 +1,4 @@
-import { CopyCommand } from '../cli/edit/copy-command.js';
+import { CopyCommand } from '../cli/write/copy-command.js';
 
 /** `mv`, which only etcdkit has. */
 export default class Mv extends CopyCommand {

@@ -1,7 +1,7 @@
-import { BaseCommand } from '../cli/bases/base-command.js';
-import { flagUsages } from '../cli/catalog/help.js';
-import { helpFlag } from '../cli/catalog/manifest.js';
-import { PROGRAMS, type ProgramName } from '../cli/catalog/programs.js';
+import { BaseCommand } from '../cli/frame/bases/base-command.js';
+import { flagUsages } from '../cli/frame/catalog/help.js';
+import { helpFlag } from '../cli/frame/catalog/manifest.js';
+import { PROGRAMS, type ProgramName } from '../cli/frame/catalog/programs.js';
 
 /**
  * `options`: prints the global flags, which help pages omit (etcd:

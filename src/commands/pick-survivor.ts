@@ -1,12 +1,12 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { shellWord } from '../base/shell-word.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { DatabaseCommand } from '../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { shownKey } from '../cli/printers/shown-value.js';
-import type { Survivor } from '../tools/examination/survivors.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { shownKey } from '../cli/output/shown-value.js';
+import type { Survivor } from '../tools/replay/examination/survivors.js';
 
 type NoFlags = Record<string, never>;
 
@@ -28,7 +28,9 @@ export default class PickSurvivor extends DatabaseCommand<NoFlags> {
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
     const format = this.requireFormat('simple', 'json', 'table');
-    const { bestSurvivor, examineSurvivor } = await import('../tools/examination/survivors.js');
+    const { bestSurvivor, examineSurvivor } = await import(
+      '../tools/replay/examination/survivors.js'
+    );
     const survivors: Survivor[] = [];
     for (const path of positionals) {
       const survivor = await this.reading(
@@ -43,7 +45,7 @@ export default class PickSurvivor extends DatabaseCommand<NoFlags> {
       const command = best === undefined ? undefined : commandFor(best);
       await this.write(`${JSON.stringify({ members: survivors, best: best?.path, command })}\n`);
     } else {
-      const { table } = await import('../cli/printers/table-printer.js');
+      const { table } = await import('../cli/output/table-printer.js');
       await this.write(table(COLUMNS, survivors.map(cells)));
       if (best !== undefined) await this.write(advice(best, survivors));
     }

@@ -1,8 +1,8 @@
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
-import type { Section } from '../cli/catalog/programs.js';
-import { PUT_FLAGS, PUT_USAGE, putRequest } from '../cli/kv/put.js';
-import { LineReader } from '../cli/terminal/line-reader.js';
+import { PUT_FLAGS, PUT_USAGE, putRequest } from '../cli/etcdctl/kv/put.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { Section } from '../cli/frame/catalog/programs.js';
+import { LineReader } from '../cli/frame/terminal/line-reader.js';
 
 /** `put` (etcd: etcdctl/ctlv3/command/put_command.go). */
 export default class Put extends ClientCommand<typeof PUT_FLAGS> {

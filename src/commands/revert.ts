@@ -1,16 +1,16 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { periodOf, requireAtMostOne, timeFlag } from '../cli/args/time-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
 import { decodeOptions } from '../cli/decoding/decode-flags.js';
+import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { runsBetween, runsOf } from '../cli/history/revert-span.js';
-import { clusterFlags } from '../cli/keys/undo-command.js';
-import { WRITE_FLAGS } from '../cli/keys/write-keys.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { OBJECT_RESTORE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
-import { keyRange } from '../cli/kv/key-range.js';
+import { runsBetween, runsOf } from '../cli/write/revert-span.js';
+import { clusterFlags } from '../cli/write/undo-command.js';
+import { WRITE_FLAGS } from '../cli/write/write-keys.js';
 
 const FLAGS = {
   rev: valueFlag('strings', '', 'take back these revisions: 1200, or 1200..1300,1305'),
@@ -72,14 +72,14 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     const range = keyRange(prefix ?? '', undefined, { prefix: !flags.exact, 'from-key': false });
     const decoding = await decodeOptions(flags);
     const { terminal } = this;
-    const { runRevert } = await import('../cli/history/run-revert.js');
+    const { runRevert } = await import('../cli/write/run-revert.js');
     const scope = selection ? selectionScope(selection) : range;
     await this.withKeys([undefined], scope, async ([source], session) => {
       if (source === undefined) return;
       if (!flags['dry-run']) session.requireWritable();
       let [start, end] = [first, last];
       if (!hasStart && selection) {
-        const { lastUninstall } = await import('../tools/kubernetes/restore/last-uninstall.js');
+        const { lastUninstall } = await import('../tools/kubernetes/objects/last-uninstall.js');
         const uninstall = await lastUninstall(source, selection, decoding);
         if (uninstall === undefined) {
           throw new CommandFailure(ExitCode.Error, 'the history has no uninstall of this release', {

@@ -1,24 +1,24 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { singleArgument } from '../cli/args/argument-count.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource } from '../cli/backup/named-source.js';
-import { UNPACK_FLAGS } from '../cli/backup/source-flags.js';
-import { OfflineCommand } from '../cli/bases/offline-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { WAL_DIR_FLAG } from '../cli/diagnose/member-findings.js';
+import { salvageJson, salvageText } from '../cli/diagnose/salvage-report.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { WAL_DIR_FLAG } from '../cli/files/member-findings.js';
-import { salvageJson, salvageText } from '../cli/files/salvage-report.js';
+import { singleArgument } from '../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { undoneBySignals } from '../cli/frame/terminal/interruption.js';
 import { progressDisplay } from '../cli/reading.js';
-import { undoneBySignals } from '../cli/terminal/interruption.js';
-import { commandLine, startCommand } from '../tools/doctor/advice.js';
-import { alarmWarnings } from '../tools/offline/database/stored-alarms.js';
-import { withSource } from '../tools/open/open-source.js';
+import { namedSource } from '../cli/sources/named-source.js';
+import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
+import { commandLine, startCommand } from '../tools/diagnose/doctor/advice.js';
 import type {
   SalvageFormat,
   SalvageOptions,
   SalvageReport,
-} from '../tools/salvage/salvage-member.js';
+} from '../tools/diagnose/salvage/salvage-member.js';
+import { alarmWarnings } from '../tools/files/database/stored-alarms.js';
+import { withSource } from '../tools/sources/open/open-source.js';
 
 const FORMATS = ['etcd', 'etcdkit', 'snapshot'] as const;
 
@@ -95,7 +95,7 @@ function formatOf(given: string, to: string): SalvageFormat {
 }
 
 async function salvage(options: SalvageOptions): Promise<SalvageReport> {
-  const { salvageMember } = await import('../tools/salvage/salvage-member.js');
+  const { salvageMember } = await import('../tools/diagnose/salvage/salvage-member.js');
   return undoneBySignals((signal) => salvageMember({ ...options, signal }));
 }
 

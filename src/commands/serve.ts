@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
-import { BaseCommand } from '../cli/bases/base-command.js';
-import type { Section } from '../cli/catalog/programs.js';
-import type * as start from '../cli/program/start.js';
+import { BaseCommand } from '../cli/frame/bases/base-command.js';
+import type { Section } from '../cli/frame/catalog/programs.js';
+import type * as start from '../cli/frame/program/start.js';
 import { exitAs, processServeHost } from '../cli/serve/serve-host.js';
 
 /**
@@ -30,7 +30,9 @@ export default class Serve extends BaseCommand<Record<string, never>> {
 
   /** @throws CommandFailure if the server cannot start */
   async #serveReadOnly(): Promise<never> {
-    const { readOnlyCommand, serveReadOnly } = await import('../cli/read-only/serve-read-only.js');
+    const { readOnlyCommand, serveReadOnly } = await import(
+      '../cli/serve/read-only/serve-read-only.js'
+    );
     const command = readOnlyCommand(this.argv);
     return exitAs(await serveReadOnly(command, processServeHost(), this.terminal));
   }

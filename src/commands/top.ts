@@ -2,26 +2,26 @@ import { ReadStream } from 'node:tty';
 import { type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { namedSource } from '../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
-import type { Session } from '../cli/connection/session.js';
-import { plainEndpoint } from '../cli/connection/target-endpoints.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { undoneBySignals } from '../cli/terminal/interruption.js';
-import { type Terminal, withErrorOutput } from '../cli/terminal/terminal.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import type { Session } from '../cli/frame/connection/session.js';
+import { plainEndpoint } from '../cli/frame/connection/target-endpoints.js';
+import { undoneBySignals } from '../cli/frame/terminal/interruption.js';
+import { type Terminal, withErrorOutput } from '../cli/frame/terminal/terminal.js';
+import { namedSource } from '../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import type { App } from '../cli/top/app.js';
 import type { ListingContext } from '../cli/top/listing-page.js';
 import type { Navigation, Page } from '../cli/top/page.js';
 import { readMetrics } from '../client/server-metrics.js';
 import type { WatchClient } from '../client/watch-client.js';
-import type { MemberConnection } from '../tools/monitor/member-probe.js';
-import type { SourceRequest } from '../tools/open/open-source.js';
-import { requireNoBackups } from '../tools/open/source-kind.js';
+import type { MemberConnection } from '../tools/diagnose/top/member-probe.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
+import type { SourceRequest } from '../tools/sources/open/open-source.js';
+import { requireNoBackups } from '../tools/sources/open/source-kind.js';
 import { ALL_KEYS, type KeySource } from '../tools/sources/source.js';
 
 const FLAGS = {
@@ -133,7 +133,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       // If no server answers, this call fails and the command exits with the reason.
       await client.maintenance.status(session.deadline());
       const { ClusterSource } = await import('../tools/sources/cluster-source.js');
-      const { ClusterMonitor } = await import('../tools/monitor/cluster-monitor.js');
+      const { ClusterMonitor } = await import('../tools/diagnose/top/cluster-monitor.js');
       const callOptions = () => session.deadline();
       const source = new ClusterSource({
         client,
@@ -237,7 +237,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   async #printKeys(source: KeySource, flags: Values): Promise<void> {
-    const { KeyListing } = await import('../tools/monitor/key-listing.js');
+    const { KeyListing } = await import('../tools/read/key-listing.js');
     const { listingReport } = await import('../cli/top/reports.js');
     const prefix = latin1(flags.prefix);
     const listing = new KeyListing({ source, prefix, separator: latin1(flags.separator) });

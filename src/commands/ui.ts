@@ -5,24 +5,24 @@ import { keyText } from '../base/bytes.js';
 import { valueFlag } from '../base/flags/declaration.js';
 import { prefixRange } from '../base/key-range.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { sourceOptions } from '../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
-import { callFailure, type Session } from '../cli/connection/session.js';
-import { plainEndpoint } from '../cli/connection/target-endpoints.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { connectionFlags } from '../cli/keys/undo-command.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { callFailure, type Session } from '../cli/frame/connection/session.js';
+import { plainEndpoint } from '../cli/frame/connection/target-endpoints.js';
+import { abortedBySignals } from '../cli/frame/terminal/interruption.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import type { Progress } from '../cli/reading.js';
-import { abortedBySignals } from '../cli/terminal/interruption.js';
+import { sourceOptions } from '../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import type { Health, Overview } from '../cli/ui/page/api.js';
 import type { TakeBackCommands } from '../cli/ui/take-back.js';
+import { connectionFlags } from '../cli/write/undo-command.js';
 import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
-import { type Source, withSource } from '../tools/open/open-source.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
+import { type Source, withSource } from '../tools/sources/open/open-source.js';
 import type { KeySource } from '../tools/sources/source.js';
 
 const MAX_PORT = 65_535n;
@@ -187,8 +187,10 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const { healthOfFacts, healthOfFile } = await import('../cli/ui/health.js');
     const path = kind === 'cluster' ? undefined : await opened.path();
     if (path !== undefined && kind !== 'directory') return healthOfFile(path, onProgress);
-    const { examine } = await import('../tools/doctor/collect/examine.js');
-    const { examineDirectory } = await import('../tools/doctor/collect/examine-directory.js');
+    const { examine } = await import('../tools/diagnose/doctor/collect/examine.js');
+    const { examineDirectory } = await import(
+      '../tools/diagnose/doctor/collect/examine-directory.js'
+    );
     const place = { dataDirectory: path ?? '', walDirectory: flags['wal-dir'] };
     const directories =
       path === undefined ? [] : [await examineDirectory(nodeFs, place, onProgress)];

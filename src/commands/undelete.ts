@@ -1,37 +1,37 @@
 import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
-import { EMPTY_HINT } from '../cli/args/empty-values.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { periodOf, requireAtMostOne, timeFlag } from '../cli/args/time-flags.js';
-import { sourceOptions } from '../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/backup/source-flags.js';
-import { SourceCommand } from '../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
-import type { Session } from '../cli/connection/session.js';
 import { decodeOptions } from '../cli/decoding/decode-flags.js';
+import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { EMPTY_HINT } from '../cli/frame/args/empty-values.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import type { Session } from '../cli/frame/connection/session.js';
+import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
+import type { RestoreTarget } from '../cli/kubernetes/restore-objects.js';
+import { OBJECT_FLAGS, requireDecided, selectionScope } from '../cli/kubernetes/selection-flags.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import {
   stateAt,
   type TimeContext,
   type WantedState,
   wantedState,
-} from '../cli/history/chosen-time.js';
-import { runsBetween } from '../cli/history/revert-span.js';
-import { clusterFlags } from '../cli/keys/undo-command.js';
+} from '../cli/sources/chosen-time.js';
+import { sourceOptions } from '../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { runsBetween } from '../cli/write/revert-span.js';
+import { clusterFlags } from '../cli/write/undo-command.js';
 import {
   countsJson,
   countsText,
   requireWritten,
   WRITE_FLAGS,
   writeKeys,
-} from '../cli/keys/write-keys.js';
-import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
-import type { RestoreTarget } from '../cli/kubernetes/restore-objects.js';
-import { OBJECT_FLAGS, requireDecided, selectionScope } from '../cli/kubernetes/selection-flags.js';
-import { keyRange } from '../cli/kv/key-range.js';
-import { LOG_FLAGS } from '../cli/logs/log-flags.js';
-import type { DecodeOptions } from '../tools/kubernetes/decode-value.js';
-import type { Selection } from '../tools/kubernetes/object-selector.js';
-import type { SourceOptions } from '../tools/open/open-source.js';
+} from '../cli/write/write-keys.js';
+import type { DecodeOptions } from '../tools/decoding/decode-value.js';
+import type { Selection } from '../tools/decoding/object-selector.js';
+import type { SourceOptions } from '../tools/sources/open/open-source.js';
 import { ALL_KEYS, type KeySource, keyAt, type SourceRange } from '../tools/sources/source.js';
 
 const FLAGS = {
@@ -114,7 +114,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     }
     const decoding = await decodeOptions(flags);
     const { restoreSelection } = await import('../cli/kubernetes/restore-objects.js');
-    const { olderBackups } = await import('../tools/open/stored-history.js');
+    const { olderBackups } = await import('../tools/sources/open/stored-history.js');
     const names =
       flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
     const scope = selectionScope(selection);
@@ -124,7 +124,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       let revision = wanted.moment ? past.revision : wanted.state.revision;
       let chosen = selection;
       if (isRelease && !isChosen) {
-        const { lastUninstall } = await import('../tools/kubernetes/restore/last-uninstall.js');
+        const { lastUninstall } = await import('../tools/kubernetes/objects/last-uninstall.js');
         const uninstall = await lastUninstall(source, selection, decoding);
         if (uninstall !== undefined)
           [revision, chosen] = [uninstall.first - 1, uninstall.selection];
@@ -155,7 +155,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const period = periodOf(flags);
     const { options } = await this.#sourceOptions(flags);
     const decoding = await decodeOptions(flags);
-    const { runRevert } = await import('../cli/history/run-revert.js');
+    const { runRevert } = await import('../cli/write/run-revert.js');
     const names =
       flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
     const scope = selection === undefined ? range : selectionScope(selection);
@@ -193,7 +193,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       'from-key': flags['from-key'],
     });
     if (flags.since !== '') return this.#restoreSince(flags, range);
-    const { planKeyRestore } = await import('../tools/keys/restore-plan.js');
+    const { planKeyRestore } = await import('../tools/write/restore-plan.js');
     const kubernetes = await import('../cli/kubernetes/restore-objects.js');
     const decoding = await decodeOptions(flags);
     const names =

@@ -1,15 +1,15 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { singleArgument } from '../cli/args/argument-count.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { DatabaseCommand } from '../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
+import { adviceHint, noteLines, WAL_DIR_FLAG } from '../cli/diagnose/member-findings.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { adviceHint, noteLines, WAL_DIR_FLAG } from '../cli/files/member-findings.js';
-import { JsonObject } from '../cli/printers/go-json.js';
-import type { Examination } from '../tools/examination/examine-member.js';
-import { problemsIn } from '../tools/examination/finding.js';
-import { committedSnapshots, endOf } from '../tools/examination/log-coverage.js';
+import { singleArgument } from '../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { JsonObject } from '../cli/output/go-json.js';
+import type { Examination } from '../tools/replay/examination/examine-member.js';
+import { problemsIn } from '../tools/replay/examination/finding.js';
+import { committedSnapshots, endOf } from '../tools/replay/examination/log-coverage.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'the data directory, in place of the argument', {
@@ -40,7 +40,7 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
     );
     const format = this.requireFormat('simple', 'json');
     const place = { dataDirectory: directory, walDirectory: flags['wal-dir'] };
-    const { examineMember } = await import('../tools/examination/examine-member.js');
+    const { examineMember } = await import('../tools/replay/examination/examine-member.js');
     const examination = await this.reading('verifying', (onProgress) =>
       examineMember(nodeFs, place, onProgress),
     );

@@ -1,13 +1,17 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
-import type { ProgramName, Section } from '../cli/catalog/programs.js';
-import { callFailure } from '../cli/connection/session.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { healthCondition, type KeyState, keyCondition } from '../tools/waiting/conditions.js';
-import { waitUntil } from '../tools/waiting/wait-until.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { callFailure } from '../cli/frame/connection/session.js';
+import {
+  healthCondition,
+  type KeyState,
+  keyCondition,
+} from '../tools/cluster/waiting/conditions.js';
+import { waitUntil } from '../tools/cluster/waiting/wait-until.js';
 
 const FLAGS = {
   healthy: boolFlag('wait until all endpoints answer a linearizable read, and no alarm is set'),

@@ -1,8 +1,3 @@
-import type { ParsedArguments } from '../cli/args/flag-set.js';
-import { ClientCommand } from '../cli/bases/client-command.js';
-import type { Section } from '../cli/catalog/programs.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
-import { ENCODING_FLAGS } from '../cli/printers/encoding-flags.js';
 import {
   WATCH_FLAGS,
   WATCH_VARIABLES,
@@ -10,9 +5,14 @@ import {
   watchArguments,
   watchEnvironment,
   watchOptions,
-} from '../cli/watch/arguments.js';
-import { watchInteractively } from '../cli/watch/interactive.js';
-import { showWatch } from '../cli/watch/show.js';
+} from '../cli/etcdctl/watch/arguments.js';
+import { watchInteractively } from '../cli/etcdctl/watch/interactive.js';
+import { showWatch } from '../cli/etcdctl/watch/show.js';
+import { CommandFailure, ExitCode } from '../cli/exit.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { Section } from '../cli/frame/catalog/programs.js';
+import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 
 const FLAGS = { ...WATCH_FLAGS, ...ENCODING_FLAGS };
 

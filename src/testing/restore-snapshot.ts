@@ -4,7 +4,7 @@ import { nodeFs } from '../base/platform/files/node-fs.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { planCluster } from '../member/bootstrap/new-member.js';
 import { hasTrailingHash } from '../storage/snap/snapshot-checksum.js';
-import { restoreSnapshot } from '../tools/offline/restore/snapshot-restore.js';
+import { restoreSnapshot } from '../tools/files/snapshot-restore/snapshot-restore.js';
 
 export interface RestoredMember {
   readonly name: string;

@@ -1,10 +1,10 @@
 import { readdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Flags } from '../../src/base/flags/declaration.js';
-import { parseArguments } from '../../src/cli/args/flag-set.js';
-import type { BaseCommand } from '../../src/cli/bases/base-command.js';
+import { parseArguments } from '../../src/cli/frame/args/flag-set.js';
+import type { BaseCommand } from '../../src/cli/frame/bases/base-command.js';
 import { chosenRevisions, REVISION_FLAGS } from '../../src/cli/logs/revision-range.js';
-import { readOnlyCommand } from '../../src/cli/read-only/serve-read-only.js';
+import { readOnlyCommand } from '../../src/cli/serve/read-only/serve-read-only.js';
 
 const DIRECTORY = new URL('../../src/commands/', import.meta.url);
 const commands = new Map<string, typeof BaseCommand>();

@@ -7,7 +7,7 @@ import BackupRestore from '../../src/commands/backup/restore.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { restoreCluster } from '../../src/tools/backup/restore/data-directories.js';
-import { withSource } from '../../src/tools/open/open-source.js';
+import { withSource } from '../../src/tools/sources/open/open-source.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 

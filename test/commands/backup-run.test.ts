@@ -10,7 +10,7 @@ import BackupRun from '../../src/commands/backup/run.js';
 import SnapshotSave from '../../src/commands/snapshot/save.js';
 import { SnapshotResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
-import { fileHashKv } from '../../src/tools/offline/keys/file-hash-kv.js';
+import { fileHashKv } from '../../src/tools/files/keys/file-hash-kv.js';
 import { answer, type FakeHandler, startFakeServer } from '../support/fake-grpc-server.js';
 import { refusingAddress } from '../support/loopback.js';
 import { runBinary } from '../support/run-binary.js';

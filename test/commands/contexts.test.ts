@@ -2,11 +2,11 @@ import { chmod, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import type { ProgramName } from '../../src/cli/catalog/programs.js';
-import { runCommandLine } from '../../src/cli/program/main.js';
+import type { ProgramName } from '../../src/cli/frame/catalog/programs.js';
+import { runCommandLine } from '../../src/cli/frame/program/main.js';
 import { sourceDispatcher } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
-import { server } from '../tools/mirror/scene.js';
+import { server } from '../tools/cluster/mirror/scene.js';
 
 /** A user with an empty home directory. */
 async function user() {

@@ -9,7 +9,7 @@ import Mv from '../../src/commands/mv.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
-import { server } from '../tools/mirror/scene.js';
+import { server } from '../tools/cluster/mirror/scene.js';
 import { stored } from './kubernetes/support.js';
 
 async function cluster() {

@@ -9,7 +9,7 @@ import {
   keysAt,
 } from '../support/aged/aged-directory.js';
 import { runCommand } from '../support/run-command.js';
-import { server } from '../tools/mirror/scene.js';
+import { server } from '../tools/cluster/mirror/scene.js';
 import { stored } from './kubernetes/support.js';
 
 async function cluster(keys: Readonly<Record<string, string>>) {

@@ -7,8 +7,8 @@ import {
   AlarmType,
 } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
-import { type KeyState, keyCondition } from '../../src/tools/waiting/conditions.js';
-import { waitUntil } from '../../src/tools/waiting/wait-until.js';
+import { type KeyState, keyCondition } from '../../src/tools/cluster/waiting/conditions.js';
+import { waitUntil } from '../../src/tools/cluster/waiting/wait-until.js';
 import { freePort } from '../support/loopback.js';
 import { runCommand } from '../support/run-command.js';
 

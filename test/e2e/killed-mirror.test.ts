@@ -1,6 +1,6 @@
 import { it } from 'vitest';
-import { expectEqualAfterKills } from '../tools/mirror/killed-mirror.js';
-import { server } from '../tools/mirror/scene.js';
+import { expectEqualAfterKills } from '../tools/cluster/mirror/killed-mirror.js';
+import { server } from '../tools/cluster/mirror/scene.js';
 
 const KILLS = Number(process.env.ETCDKIT_MIRROR_KILLS ?? 6);
 

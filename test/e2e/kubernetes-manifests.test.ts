@@ -6,7 +6,7 @@ import Get from '../../src/commands/get.js';
 import Manifests from '../../src/commands/manifests.js';
 import SnapshotSave from '../../src/commands/snapshot/save.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
-import { BUILT_IN_RESOURCES, KindName } from '../../src/tools/kubernetes/resources.js';
+import { BUILT_IN_RESOURCES, KindName } from '../../src/tools/decoding/resources.js';
 import {
   CONTROL_PLANE_START_MILLIS,
   type ControlPlane,

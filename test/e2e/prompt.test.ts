@@ -5,7 +5,7 @@ import { binaryPath } from '../support/binary.js';
 import { startRelay } from '../support/tcp-relay.js';
 import { tempDir } from '../support/temp-dir.js';
 import { hasTmux, Tmux } from '../support/tmux.js';
-import { server } from '../tools/mirror/scene.js';
+import { server } from '../tools/cluster/mirror/scene.js';
 
 /** An editor that shows the file, and replaces it with a line from the keyboard. */
 const EDITOR = 'printf "editing %s: " "$(cat "$1")"; read -r line; echo "$line" > "$1"';

@@ -19,7 +19,7 @@ import { seededRandom } from '../support/seeded-random.js';
 import { stopCommands } from '../support/stop-commands.js';
 import { tempDir } from '../support/temp-dir.js';
 import { Model } from '../tools/backup/segments/model.js';
-import { SEED } from '../tools/offline/damage/budget.js';
+import { SEED } from '../tools/files/damage/budget.js';
 
 /** Returns the data that a restore must preserve. */
 async function keptOf(endpoint: string) {

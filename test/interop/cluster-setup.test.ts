@@ -21,7 +21,7 @@ import { runCommand } from '../support/run-command.js';
 import { stablePort } from '../support/stable-port.js';
 import { tempDir } from '../support/temp-dir.js';
 import { GaveUp, until } from '../support/until.js';
-import { certificateAt } from '../tools/setup/written-files.js';
+import { certificateAt } from '../tools/cluster/setup/written-files.js';
 
 const RENEWALS = 2;
 const PAUSE_MILLIS = 200;

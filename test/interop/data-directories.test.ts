@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import type { Client } from '../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
-import { fileHashKv } from '../../src/tools/offline/keys/file-hash-kv.js';
+import { fileHashKv } from '../../src/tools/files/keys/file-hash-kv.js';
 import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 import {
   contentsOf,

@@ -1,7 +1,7 @@
 import { describe, it, onTestFinished } from 'vitest';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
-import { expectEqualAfterKills } from '../tools/mirror/killed-mirror.js';
-import { server } from '../tools/mirror/scene.js';
+import { expectEqualAfterKills } from '../tools/cluster/mirror/killed-mirror.js';
+import { server } from '../tools/cluster/mirror/scene.js';
 
 const KILLS = Number(process.env.ETCDKIT_MIRROR_KILLS ?? 3);
 

@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
-import { appliedIndexOf } from '../../src/tools/offline/database/applied-index.js';
+import { appliedIndexOf } from '../../src/tools/files/database/applied-index.js';
 import { AcknowledgedLoad, clientWriter } from '../support/acknowledged-load.js';
 import type { ClusterMember } from '../support/cluster-processes.js';
 import { testCluster, untilWritten } from '../support/cluster-test.js';

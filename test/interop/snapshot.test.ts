@@ -11,7 +11,7 @@ import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import {
   snapshotStatus,
   summaryBefore36,
-} from '../../src/tools/offline/snapshots/snapshot-status.js';
+} from '../../src/tools/files/snapshots/snapshot-status.js';
 import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 import { freePort } from '../support/loopback.js';
 import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { dirname } from 'node:path/posix';
 import { describe, expect, it } from 'vitest';
-import { FOLDER_IMPORTS, folderOf, PART_IMPORTS, partOf } from './import-rules.js';
+import { FOLDER_IMPORTS, folderOf, PART_IMPORTS, partOf, TOOL_FOLDERS } from './import-rules.js';
 import {
   fileImports,
   folderImports,
@@ -24,7 +23,7 @@ const SHARING_FOLDERS = [
   'src/tools/backup',
   'src/cli',
   'src/client',
-  'src/tools/conformance',
+  'src/tools/diagnose/conformance',
   'src/protocol/grpc',
   'src/protocol/tls',
   'src/base/platform',
@@ -82,8 +81,8 @@ const FILE_FOLDERS = [
   'src/base/platform/',
   'src/cli/',
   // These need the owners, modes and links of files.
-  'src/tools/certificates/',
-  'src/tools/setup/',
+  'src/tools/cluster/certificates/',
+  'src/tools/cluster/setup/',
   'src/tools/kubernetes/manifests/manifest-directory.ts',
   // Creates and removes temporary data directories.
   'src/testing.ts',
@@ -142,6 +141,26 @@ describe('the source files', () => {
     expect(wrong).toEqual([]);
   });
 
+  it('of tools/ import from no higher folder of it', () => {
+    const folderInTools = (path: string): string => /^src\/tools\/([^/]+)/.exec(path)?.[1] ?? '';
+    const rank = (path: string): number => TOOL_FOLDERS.indexOf(folderInTools(path));
+    const tools = files.filter((file) => isBelow(file, ['src/tools/']));
+    expect(new Set(tools.map(({ path }) => folderInTools(path)))).toEqual(new Set(TOOL_FOLDERS));
+    const upward = tools.flatMap(({ path, imports }) =>
+      imports
+        .filter(({ target }) => rank(target) > rank(path))
+        .map(({ target }) => `${path} imports ${target}`),
+    );
+    expect(upward).toEqual([]);
+  });
+
+  it('of the server use no tools but those for backups', () => {
+    const used = files
+      .filter((file) => isBelow(file, ['src/server/']))
+      .flatMap(({ imports }) => imports.map(({ target }) => target));
+    expect(used.filter((target) => /^src\/tools\/(?!backup\/)/.test(target))).toEqual([]);
+  });
+
   it('follow the import rule that docs/ARCHITECTURE.md states', () => {
     const rows = readFileSync('docs/ARCHITECTURE.md', 'utf8').matchAll(
       /^\| `src\/(\w+)\/` \|([^|]*)\|/gm,
@@ -192,8 +211,9 @@ describe('the source files', () => {
   it('have no import cycles between folders', () => {
     const imports = folderImports(files);
     for (const [folder, others] of imports) {
-      const parent = dirname(folder);
-      if (SHARING_FOLDERS.includes(parent)) others.delete(parent);
+      for (const shared of SHARING_FOLDERS) {
+        if (folder.startsWith(`${shared}/`)) others.delete(shared);
+      }
     }
     expect(importCycles(imports)).toEqual([]);
   });
@@ -221,7 +241,8 @@ describe('the source files', () => {
           'src/server/',
           'src/server/proxy/',
           'src/storage/',
-          'src/tools/offline/',
+          'src/tools/files/',
+          'src/tools/logs/',
           'src/tools/backup/',
         ]),
       )

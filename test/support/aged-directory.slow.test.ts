@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { Client } from '../../src/client/client.js';
-import { LogReader } from '../../src/tools/offline/logs/log-reader.js';
+import { LogReader } from '../../src/tools/logs/log-reader.js';
 import { ALL_KEYS } from '../../src/tools/sources/source.js';
 import {
   AGED_SERVERS,

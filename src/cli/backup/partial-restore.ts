@@ -2,21 +2,21 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
-import type { ApplyResult, KeyOutcome } from '../../tools/keys/apply-plan.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { ClusterSource } from '../../tools/sources/cluster-source.js';
+import type { Source } from '../../tools/sources/open/open-source.js';
+import { prefixRange } from '../../tools/sources/source.js';
+import { requireSound } from '../../tools/sources/source-damage.js';
+import type { ApplyResult, KeyOutcome } from '../../tools/write/apply-plan.js';
 import {
   type KeyKind,
   type KeyPlan,
   type PlannedKey,
   planKeyRestore,
-} from '../../tools/keys/restore-plan.js';
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import type { Source } from '../../tools/open/open-source.js';
-import { ClusterSource } from '../../tools/sources/cluster-source.js';
-import { prefixRange } from '../../tools/sources/source.js';
-import { requireSound } from '../../tools/sources/source-damage.js';
-import type { Session } from '../connection/session.js';
+} from '../../tools/write/restore-plan.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { REASONS, reasonLine, requireWritten, writeKeys } from '../keys/write-keys.js';
+import type { Session } from '../frame/connection/session.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
 import {
   reportsJson,
   requireComplete,
@@ -24,10 +24,10 @@ import {
   restoreTaken,
 } from '../kubernetes/restore-objects.js';
 import { objectCount } from '../kubernetes/restore-report.js';
-import { JsonObject } from '../printers/go-json.js';
-import { leaseId } from '../printers/go-text.js';
+import { JsonObject } from '../output/go-json.js';
+import { leaseId } from '../output/go-text.js';
 import type { Progress } from '../reading.js';
-import type { Terminal } from '../terminal/terminal.js';
+import { REASONS, reasonLine, requireWritten, writeKeys } from '../write/write-keys.js';
 import type { BackupRestoreFlags } from './restore-flags.js';
 
 const SIGNS: Readonly<Record<KeyKind, string>> = {

@@ -1,9 +1,9 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import type { Selection } from '../../tools/kubernetes/object-selector.js';
+import type { Selection } from '../../tools/decoding/object-selector.js';
 import { badArguments } from '../exit.js';
+import { RESTORE_FLAGS } from '../files/member-flags.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
-import { RESTORE_FLAGS } from './member-flags.js';
-import { SOURCE_FLAGS } from './source-flags.js';
+import { SOURCE_FLAGS } from '../sources/source-flags.js';
 
 /** Flags of a restore into new data directories, in addition to those of `snapshot restore`. */
 const CLUSTER_FLAGS = {

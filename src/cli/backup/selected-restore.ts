@@ -1,7 +1,7 @@
-import type { Selection } from '../../tools/kubernetes/object-selector.js';
-import type { SourceOptions } from '../../tools/open/open-source.js';
-import { olderBackups } from '../../tools/open/stored-history.js';
+import type { Selection } from '../../tools/decoding/object-selector.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
+import type { SourceOptions } from '../../tools/sources/open/open-source.js';
+import { olderBackups } from '../../tools/sources/open/stored-history.js';
 import { requireSound } from '../../tools/sources/source-damage.js';
 import { restoreSelection } from '../kubernetes/restore-objects.js';
 import { selectionScope } from '../kubernetes/selection-flags.js';

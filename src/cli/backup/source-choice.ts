@@ -1,8 +1,8 @@
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-source.js';
 import { withSnapshotHint } from '../cluster/snapshot-refusal.js';
-import { callFailure, type Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
+import { callFailure, type Session } from '../frame/connection/session.js';
 
 /**
  * Chooses the source of a backup: the first up-to-date endpoint in the list. All endpoints are

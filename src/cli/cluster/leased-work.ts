@@ -6,7 +6,7 @@ import type { Session as Lease } from '../../client/concurrency/session.js';
 import { deadlineError } from '../../client/errors.js';
 import type { RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { abortedBySignals } from '../terminal/interruption.js';
+import { abortedBySignals } from '../frame/terminal/interruption.js';
 
 /**
  * Waits for the requests of `lock` and `elect`, and fails if the lease is lost first. After a

@@ -1,7 +1,7 @@
 import { errorMessage } from '../../base/errors.js';
 import { parseGoUint } from '../../base/flags/flag-values.js';
-import { singleArgument } from '../args/argument-count.js';
 import { CommandFailure, ExitCode } from '../exit.js';
+import { singleArgument } from '../frame/args/argument-count.js';
 
 /**
  * Parses the member id that is the only argument of a `member` command.

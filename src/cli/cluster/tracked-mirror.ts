@@ -4,19 +4,22 @@ import { nodeRandom } from '../../base/platform/random/node-random.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Client } from '../../client/client.js';
 import { RollbackError } from '../../client/errors.js';
-import { MirrorError } from '../../tools/mirror/errors.js';
-import { KeyMap } from '../../tools/mirror/key-map.js';
-import { type MirrorProgress, ResumableMirror } from '../../tools/mirror/resumable-mirror.js';
-import { Side } from '../../tools/mirror/side.js';
-import { refuseLoop, type Sides } from '../../tools/mirror/sides.js';
+import { MirrorError } from '../../tools/cluster/mirror/errors.js';
+import { KeyMap } from '../../tools/cluster/mirror/key-map.js';
+import {
+  type MirrorProgress,
+  ResumableMirror,
+} from '../../tools/cluster/mirror/resumable-mirror.js';
+import { Side } from '../../tools/cluster/mirror/side.js';
+import { refuseLoop, type Sides } from '../../tools/cluster/mirror/sides.js';
 import {
   type ComparedRevisions,
   comparableRevisions,
   type MismatchKind,
   verifyMirror,
-} from '../../tools/mirror/verify-mirror.js';
+} from '../../tools/cluster/mirror/verify-mirror.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../terminal/terminal.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
 import type { TrackingFlags } from './mirror-flags.js';
 
 /** Interval at which the progress is printed. */

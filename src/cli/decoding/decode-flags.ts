@@ -1,5 +1,5 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 /** The flag that names the keys for encrypted Kubernetes values. It has the API server's name. */

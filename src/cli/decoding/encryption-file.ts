@@ -1,8 +1,8 @@
-import type { DecryptionKeys } from '../../tools/kubernetes/encrypted-value.js';
+import type { DecryptionKeys } from '../../tools/decoding/encrypted-value.js';
 import {
   EncryptionConfigError,
   parseEncryptionConfig,
-} from '../../tools/kubernetes/encryption-config.js';
+} from '../../tools/decoding/encryption-config.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { readConfigFile } from './config-file.js';
 

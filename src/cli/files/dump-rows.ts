@@ -1,10 +1,10 @@
 import { quoteGo } from '../../base/go-format.js';
 import { type Permission, Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 import { quoteOctal } from '../../protocol/proto/text/quote.js';
-import type { Row } from '../../tools/offline/database/database.js';
-import type { DecodedRow } from '../../tools/offline/database/decode-row.js';
-import { JsonObject } from '../printers/go-json.js';
-import { enumName, leaseId } from '../printers/go-text.js';
+import type { Row } from '../../tools/files/database/database.js';
+import type { DecodedRow } from '../../tools/files/database/decode-row.js';
+import { JsonObject } from '../output/go-json.js';
+import { enumName, leaseId } from '../output/go-text.js';
 
 /** Formats a row like etcd-dump-db without `--decode`. */
 export function rowText([key, value]: Row): string {

@@ -3,8 +3,8 @@ import type {
   DamageSite,
   ReadableBucket,
   Verdict,
-} from '../../tools/offline/database/verify-file.js';
-import { JsonObject } from '../printers/go-json.js';
+} from '../../tools/files/database/verify-file.js';
+import { JsonObject } from '../output/go-json.js';
 
 /** Formats the result of `db verify` as text. */
 export function verdictText(file: string, verdict: Verdict): string {

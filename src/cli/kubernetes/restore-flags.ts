@@ -1,5 +1,5 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import type { Selection } from '../../tools/kubernetes/object-selector.js';
+import type { Selection } from '../../tools/decoding/object-selector.js';
 import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
 import { badArguments } from '../exit.js';
 import { SELECTION_FLAGS, type SelectionValues, selectionOf } from './selection-flags.js';

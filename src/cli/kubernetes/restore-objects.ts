@@ -4,9 +4,9 @@ import { plainJson } from '../../base/plain-value.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Client } from '../../client/client.js';
 import { RpcError } from '../../protocol/proto/errors.js';
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import { ObjectWriter } from '../../tools/kubernetes/restore/object-writer.js';
-import type { RegistryWrites } from '../../tools/kubernetes/restore/registry-writes.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { ObjectWriter } from '../../tools/kubernetes/objects/object-writer.js';
+import type { RegistryWrites } from '../../tools/kubernetes/objects/registry-writes.js';
 import {
   isComplete,
   type ObjectRestoreOptions,
@@ -14,11 +14,11 @@ import {
   planSelection,
   type SelectedRestore,
   type SourcedPlan,
-} from '../../tools/kubernetes/restore/restore-objects.js';
+} from '../../tools/kubernetes/objects/restore-objects.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
-import { callFailure, type Session } from '../connection/session.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../terminal/terminal.js';
+import { callFailure, type Session } from '../frame/connection/session.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
 import type { ObjectRestoreFlags } from './restore-flags.js';
 import {
   incompleteHint,

@@ -1,14 +1,14 @@
 import type { PlainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
-import { addTo } from '../../tools/kubernetes/restore/object-set.js';
-import type { RestoreResult } from '../../tools/kubernetes/restore/object-writer.js';
-import { isComplete, unmetDependencies } from '../../tools/kubernetes/restore/restore-objects.js';
+import { addTo } from '../../tools/kubernetes/objects/object-set.js';
+import type { RestoreResult } from '../../tools/kubernetes/objects/object-writer.js';
+import { isComplete, unmetDependencies } from '../../tools/kubernetes/objects/restore-objects.js';
 import {
   CHANGED,
   EXISTS_AGAIN,
   type Finding,
   type RestorePlan,
-} from '../../tools/kubernetes/restore/restore-plan.js';
+} from '../../tools/kubernetes/objects/restore-plan.js';
 import {
   countsOf,
   MAX_NAMED,
@@ -16,7 +16,7 @@ import {
   type StoredObject,
   shownObject,
   summaryOf,
-} from '../../tools/kubernetes/restore/stored-object.js';
+} from '../../tools/kubernetes/objects/stored-object.js';
 
 export interface RestoreReport {
   /** The name of the source. */

@@ -1,9 +1,9 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { shownText } from '../../base/shown-key.js';
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import { parseLabelSelector } from '../../tools/kubernetes/label-selector.js';
-import type { Selection } from '../../tools/kubernetes/object-selector.js';
-import type { Resource } from '../../tools/kubernetes/resources.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { parseLabelSelector } from '../../tools/decoding/label-selector.js';
+import type { Selection } from '../../tools/decoding/object-selector.js';
+import type { Resource } from '../../tools/decoding/resources.js';
 import type { ReadState, SelectedKeys } from '../../tools/sources/selected-objects.js';
 import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
@@ -12,7 +12,7 @@ import { OBJECT_FLAGS, SELECTION_FLAGS } from './object-flags.js';
 export {
   nothingSelected,
   requireKnownKinds,
-} from '../../tools/kubernetes/selection-matches.js';
+} from '../../tools/decoding/selection-matches.js';
 
 export { OBJECT_FLAGS, SELECTION_FLAGS };
 

@@ -3,9 +3,9 @@ import {
   decodeEntryContent,
   type EntryContent,
   type EntryFilter,
-} from '../../tools/offline/logs/decode-entry.js';
+} from '../../tools/logs/decode-entry.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import type { Terminal } from '../terminal/terminal.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
 import { entryJson, entryRow, marksText, type ShownEntry } from './entry-rows.js';
 import { type Line, LineBatch } from './line-batch.js';
 import { StreamDecoder } from './stream-decoder.js';

@@ -7,9 +7,9 @@ import {
   numberOf,
 } from '../../protocol/proto/text/message-schema.js';
 import { CONF_CHANGE } from '../../protocol/proto/text/request-schemas.js';
-import type { EntryContent } from '../../tools/offline/logs/decode-entry.js';
-import type { Outcome } from '../../tools/outcomes/outcome.js';
-import { JsonObject, jsonBytes } from '../printers/go-json.js';
+import type { EntryContent } from '../../tools/logs/decode-entry.js';
+import type { Outcome } from '../../tools/replay/outcomes/outcome.js';
+import { JsonObject, jsonBytes } from '../output/go-json.js';
 import type { Line } from './line-batch.js';
 import { messageJson } from './message-json.js';
 import { addProtoText, protoText } from './proto-text.js';

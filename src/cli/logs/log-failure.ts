@@ -1,8 +1,8 @@
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
-import { NoLogError } from '../../tools/offline/logs/find-log.js';
-import { logFault } from '../../tools/offline/logs/log-fault.js';
-import { SnapshotLoadError } from '../../tools/offline/logs/open-log.js';
+import { NoLogError } from '../../tools/logs/find-log.js';
+import { logFault } from '../../tools/logs/log-fault.js';
+import { SnapshotLoadError } from '../../tools/logs/open-log.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 const NO_LOG =

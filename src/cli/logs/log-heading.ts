@@ -1,7 +1,7 @@
-import type { LogOutline } from '../../tools/offline/logs/log-outline.js';
-import type { LogSnapshot } from '../../tools/offline/logs/open-log.js';
-import { JsonObject, jsonArray } from '../printers/go-json.js';
-import { hexId } from '../printers/go-text.js';
+import type { LogOutline } from '../../tools/logs/log-outline.js';
+import type { LogSnapshot } from '../../tools/logs/open-log.js';
+import { JsonObject, jsonArray } from '../output/go-json.js';
+import { hexId } from '../output/go-text.js';
 import { ROW_HEADER } from './entry-rows.js';
 
 /** The data printed before the entries of a log. */

@@ -1,9 +1,9 @@
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import type { MemberLog } from '../../tools/outcomes/member-log.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
 import { loggedTimes } from '../../tools/sources/logged-times.js';
-import { RevisionChooser } from '../../tools/time/choose-revision.js';
-import { Timeline } from '../../tools/time/timeline.js';
-import type { Period } from '../args/time-flags.js';
+import { RevisionChooser } from '../../tools/sources/time/choose-revision.js';
+import { Timeline } from '../../tools/sources/time/timeline.js';
+import type { Period } from '../frame/args/time-flags.js';
 import type { LogDisplay } from './log-reading.js';
 
 interface Indexes {

@@ -1,13 +1,13 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import type { LogLimits } from '../../tools/offline/logs/log-limits.js';
-import type { LogReaderOptions } from '../../tools/offline/logs/log-reader.js';
-import type { LogOutcomes } from '../../tools/outcomes/log-outcomes.js';
-import type { MemberLog } from '../../tools/outcomes/member-log.js';
+import type { LogLimits } from '../../tools/logs/log-limits.js';
+import type { LogReaderOptions } from '../../tools/logs/log-reader.js';
+import type { LogOutcomes } from '../../tools/replay/outcomes/log-outcomes.js';
+import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
 import { badArguments, incompleteLog } from '../exit.js';
-import { ProgressLine } from '../terminal/progress-line.js';
-import type { Terminal } from '../terminal/terminal.js';
+import { ProgressLine } from '../frame/terminal/progress-line.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
 import { logFailure } from './log-failure.js';
 import type { LOG_FLAGS } from './log-flags.js';
 
@@ -70,7 +70,7 @@ export class LogDisplay {
     walDirectory: string,
     onRecord?: LogReaderOptions['onRecord'],
   ): Promise<MemberLog> {
-    const { MemberLog } = await import('../../tools/outcomes/member-log.js');
+    const { MemberLog } = await import('../../tools/replay/outcomes/member-log.js');
     const options = { onProgress: this.onProgress, onRecord };
     if (walDirectory === '') return MemberLog.open(nodeFs, paths, options);
     if (paths.length > 1) throw badArguments('with --wal-dir, name only the data directory');

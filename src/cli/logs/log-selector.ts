@@ -1,10 +1,10 @@
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import type { ObjectSelector, Selection } from '../../tools/kubernetes/object-selector.js';
-import { SelectionScan } from '../../tools/kubernetes/selection-scan.js';
-import { decodeEntryContent } from '../../tools/offline/logs/decode-entry.js';
-import { writtenKeys } from '../../tools/offline/logs/written-keys.js';
-import { withSource } from '../../tools/open/open-source.js';
-import type { MemberLog } from '../../tools/outcomes/member-log.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import type { ObjectSelector, Selection } from '../../tools/decoding/object-selector.js';
+import { SelectionScan } from '../../tools/decoding/selection-scan.js';
+import { decodeEntryContent } from '../../tools/logs/decode-entry.js';
+import { writtenKeys } from '../../tools/logs/written-keys.js';
+import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
+import { withSource } from '../../tools/sources/open/open-source.js';
 import { findSelectedKeys } from '../kubernetes/selection-flags.js';
 import { unknownKind } from './search-flags.js';
 

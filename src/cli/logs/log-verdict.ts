@@ -1,6 +1,6 @@
 import { humanizeBytes } from '../../base/go-format.js';
-import type { LogDamage, LogVerdict } from '../../tools/offline/logs/verify-log.js';
-import { JsonObject, jsonString } from '../printers/go-json.js';
+import type { LogDamage, LogVerdict } from '../../tools/logs/verify-log.js';
+import { JsonObject, jsonString } from '../output/go-json.js';
 
 /** Formats the result of `wal verify` as text. */
 export function logVerdictText(verdict: LogVerdict): string {

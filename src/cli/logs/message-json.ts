@@ -5,7 +5,7 @@ import {
   type FieldValue,
   isZero,
 } from '../../protocol/proto/text/message-schema.js';
-import { JsonObject, jsonArray, jsonBytes, jsonString } from '../printers/go-json.js';
+import { JsonObject, jsonArray, jsonBytes, jsonString } from '../output/go-json.js';
 
 /** Fields that hold keys, which are usually readable text. */
 const KEY_FIELDS: ReadonlySet<string> = new Set(['key', 'range_end']);

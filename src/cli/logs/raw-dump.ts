@@ -2,16 +2,12 @@ import { join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { fileAt, isLogFile, type LogFile } from '../../tools/offline/logs/find-log.js';
-import { walDirectoryOf } from '../../tools/offline/logs/log-directory.js';
-import { damageText } from '../../tools/offline/logs/log-limits.js';
-import {
-  type LogDamage,
-  RECORD_KINDS,
-  scanRecords,
-} from '../../tools/offline/logs/scan-records.js';
+import { fileAt, isLogFile, type LogFile } from '../../tools/logs/find-log.js';
+import { walDirectoryOf } from '../../tools/logs/log-directory.js';
+import { damageText } from '../../tools/logs/log-limits.js';
+import { type LogDamage, RECORD_KINDS, scanRecords } from '../../tools/logs/scan-records.js';
 import { CommandFailure, ExitCode, incompleteLog } from '../exit.js';
-import type { Terminal } from '../terminal/terminal.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
 import { LineBatch } from './line-batch.js';
 import { rawJson, rawLine } from './raw-rows.js';
 

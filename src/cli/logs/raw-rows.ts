@@ -12,13 +12,9 @@ import {
   METADATA,
   SNAPSHOT,
 } from '../../protocol/proto/text/request-schemas.js';
-import { decodeEntryContent } from '../../tools/offline/logs/decode-entry.js';
-import {
-  type RawKind,
-  RECORD_KINDS,
-  type ScannedRecord,
-} from '../../tools/offline/logs/scan-records.js';
-import { JsonObject, jsonBytes } from '../printers/go-json.js';
+import { decodeEntryContent } from '../../tools/logs/decode-entry.js';
+import { type RawKind, RECORD_KINDS, type ScannedRecord } from '../../tools/logs/scan-records.js';
+import { JsonObject, jsonBytes } from '../output/go-json.js';
 import { entryJson } from './entry-rows.js';
 import { messageJson } from './message-json.js';
 import { protoText } from './proto-text.js';

@@ -1,5 +1,5 @@
 import { shellWord } from '../../base/shell-word.js';
-import type { ReplayCounts } from '../../tools/sources/replay/log-replay.js';
+import type { ReplayCounts } from '../../tools/write/wal-replay/log-replay.js';
 
 /** The summary reports that the cluster fell behind if the delay reached this many milliseconds. */
 const LATE_MILLIS = 1_000;

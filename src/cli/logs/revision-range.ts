@@ -1,6 +1,6 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import type { LogEntry } from '../../tools/offline/logs/log-reader.js';
-import type { LogOutcomes } from '../../tools/outcomes/log-outcomes.js';
+import type { LogEntry } from '../../tools/logs/log-reader.js';
+import type { LogOutcomes } from '../../tools/replay/outcomes/log-outcomes.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 
 export interface RevisionRange {

@@ -1,7 +1,7 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { prefixEnd } from '../../base/key-range.js';
-import { type EntrySearch, SEARCH_KINDS } from '../../tools/offline/logs/entry-search.js';
+import { type EntrySearch, SEARCH_KINDS } from '../../tools/logs/entry-search.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 /** The flags that select entries of a log. */

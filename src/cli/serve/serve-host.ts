@@ -4,7 +4,7 @@ import type { NotifyServiceManager } from '../../base/platform/process/service-m
 import { raise } from '../../base/platform/process/signals.js';
 import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
 import type { ServeEnd, ServeHost, StopSignal } from '../../server/serve.js';
-import type { ProgramName } from '../catalog/programs.js';
+import type { ProgramName } from '../frame/catalog/programs.js';
 
 /** Signals that stop a server. */
 const SIGNALS: readonly StopSignal[] = ['SIGINT', 'SIGTERM'];
@@ -31,7 +31,7 @@ export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
     },
     readFile: (path) => readFileSync(path),
     connectDiscovery: async (settings) =>
-      (await import('../connection/discovery-store.js')).connectDiscovery(settings),
+      (await import('../frame/connection/discovery-store.js')).connectDiscovery(settings),
     ...processNotifier(),
     stdout: (text) => void process.stdout.write(text),
     stderr: (text) => void process.stderr.write(text),

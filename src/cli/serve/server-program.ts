@@ -2,7 +2,7 @@ import { loadCLibrary } from '../../base/platform/c-library.js';
 import { trimHeapWhenIdle } from '../../base/platform/process/heap-trimmer.js';
 import { nameProcess } from '../../base/platform/process/process-name.js';
 import { tuneRuntime } from '../../base/platform/process/tune-runtime.js';
-import type { ProgramName } from '../catalog/programs.js';
+import type { ProgramName } from '../frame/catalog/programs.js';
 import { exitAs, processServeHost } from './serve-host.js';
 
 /**

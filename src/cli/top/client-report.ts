@@ -1,6 +1,6 @@
 import { shownKey } from '../../base/shown-key.js';
 import type { ClientList, ClientLoad } from '../../client/client-loads.js';
-import { columns } from '../printers/columns.js';
+import { columns } from '../output/columns.js';
 import { bytesText, countText, millisText, rateText } from './view/numbers.js';
 
 /** The clients of one member. */

@@ -2,17 +2,17 @@ import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { WatchClient } from '../../client/watch-client.js';
 import type { Watcher } from '../../client/watcher.js';
 import { Event_EventType as EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import { keyVersions } from '../../tools/monitor/key-versions.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { keyVersions } from '../../tools/read/key-versions.js';
 import {
   type KeySource,
   keyAt,
   type SourceChange,
   type SourceRange,
 } from '../../tools/sources/source.js';
-import { changeText } from '../keys/change-text.js';
-import { leaseId } from '../printers/go-text.js';
-import { shownKey, shownValue } from '../printers/shown-value.js';
+import { changeText } from '../output/change-text.js';
+import { leaseId } from '../output/go-text.js';
+import { shownKey, shownValue } from '../output/shown-value.js';
 import type { Navigation, Page } from './page.js';
 import { TextPage } from './text-page.js';
 import { countText } from './view/numbers.js';

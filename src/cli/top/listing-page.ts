@@ -1,9 +1,9 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { KeyActivity } from '../../tools/monitor/key-activity.js';
-import { KeyListing, type ListingEntry } from '../../tools/monitor/key-listing.js';
+import { KeyActivity } from '../../tools/diagnose/top/key-activity.js';
+import { KeyListing, type ListingEntry } from '../../tools/read/key-listing.js';
 import { prefixRange } from '../../tools/sources/source.js';
-import { shownKey } from '../printers/shown-value.js';
+import { shownKey } from '../output/shown-value.js';
 import { changesPage, type KeyPagesContext, valuePage } from './key-pages.js';
 import { ListCursor } from './list-cursor.js';
 import type { Page } from './page.js';

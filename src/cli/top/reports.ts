@@ -1,8 +1,8 @@
 import { keyBytes } from '../../base/bytes.js';
 import { type PlainValue, plainJson, plainObject } from '../../base/plain-value.js';
-import type { ClusterState, MemberState } from '../../tools/monitor/cluster-state.js';
-import type { KeyListing, ListingEntry } from '../../tools/monitor/key-listing.js';
-import { recordFields } from '../keys/key-records.js';
+import type { ClusterState, MemberState } from '../../tools/diagnose/top/cluster-state.js';
+import type { KeyListing, ListingEntry } from '../../tools/read/key-listing.js';
+import { recordFields } from '../output/key-records.js';
 import { plainLine } from './terminal/ansi.js';
 import { activityHeading, activityText, allKeysText, clusterLines } from './view/cluster-view.js';
 import { entryText, listingHeadings } from './view/listing-view.js';

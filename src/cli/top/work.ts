@@ -1,4 +1,4 @@
-import { failureText } from '../../tools/monitor/member-probe.js';
+import { failureText } from '../../tools/diagnose/top/member-probe.js';
 
 /** Runs the slow tasks of a page, one at a time, and remembers why the last task failed. */
 export class Work {

@@ -1,5 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
-import { prefixOf } from '../../tools/offline/keys/disk-usage.js';
+import { prefixOf } from '../../tools/files/keys/disk-usage.js';
 import type { IndexedChange } from './change-index.js';
 import type { Activity, Lane } from './page/api.js';
 import type { Query } from './page/query.js';

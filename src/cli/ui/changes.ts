@@ -1,9 +1,9 @@
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { ToolError } from '../../base/tool-error.js';
-import { HistoryReader } from '../../tools/keys/history.js';
+import { describeChange } from '../../tools/read/describe-change.js';
+import { HistoryReader } from '../../tools/read/history.js';
 import { type KeyChange, keyHistory } from '../../tools/sources/key-history.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
-import { describeChange } from '../../tools/time/describe-change.js';
 import type { IndexedChange } from './change-index.js';
 import type { Change, ChangeDetail, ChangeList, KeyHistory } from './page/api.js';
 import type { Query } from './page/query.js';

@@ -1,10 +1,10 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
-import { directoryOf, subdirectoryOf } from '../../tools/monitor/key-listing.js';
-import { listLevel } from '../../tools/monitor/list-level.js';
-import { searchKeys } from '../../tools/monitor/search-keys.js';
+import { directoryOf, subdirectoryOf } from '../../tools/read/key-listing.js';
+import { listLevel } from '../../tools/read/list-level.js';
+import { searchKeys } from '../../tools/read/search-keys.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
-import { unsearchedLines } from '../keys/unsearched.js';
-import { leaseId } from '../printers/go-text.js';
+import { leaseId } from '../output/go-text.js';
+import { unsearchedLines } from '../output/unsearched.js';
 import type { DeletedKeys, KeyState, Level, SearchResult } from './page/api.js';
 import type { Query } from './page/query.js';
 import { revisionOf, type ShownSource } from './shown-source.js';

@@ -1,7 +1,7 @@
 import { isEtcdError } from '../../protocol/proto/errors.js';
-import type { Source } from '../../tools/open/open-source.js';
+import type { Source } from '../../tools/sources/open/open-source.js';
 import { damageLines } from '../../tools/sources/source-damage.js';
-import { callFailure, type Session } from '../connection/session.js';
+import { callFailure, type Session } from '../frame/connection/session.js';
 import { activity } from './activity.js';
 import { Changes } from './changes.js';
 import { deletedKeys, keyState, level, search } from './keys.js';

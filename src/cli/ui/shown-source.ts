@@ -3,16 +3,16 @@ import { errorMessage } from '../../base/errors.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { pause } from '../../base/platform/time/pause.js';
 import { ToolError } from '../../base/tool-error.js';
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import {
   type KeySource,
   prefixRange,
   type RequestOrigin,
   type SourceRevisions,
 } from '../../tools/sources/source.js';
-import { parseMoment } from '../../tools/time/moment.js';
-import { readTimeline } from '../../tools/time/read-timeline.js';
-import { isExact, type Timeline } from '../../tools/time/timeline.js';
+import { parseMoment } from '../../tools/sources/time/moment.js';
+import { readTimeline } from '../../tools/sources/time/read-timeline.js';
+import { isExact, type Timeline } from '../../tools/sources/time/timeline.js';
 import { ChangeIndex } from './change-index.js';
 import type { Point, Span, Time } from './page/api.js';
 import type { Query } from './page/query.js';

@@ -1,9 +1,9 @@
 import { isPlainObject, plainObject } from '../../base/plain-value.js';
 import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { type DecodeOptions, decodeValue } from '../../tools/kubernetes/decode-value.js';
-import { objectDocument } from '../../tools/kubernetes/object-document.js';
-import { valueDiff } from '../printers/value-diff.js';
+import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
+import { objectDocument } from '../../tools/decoding/object-document.js';
+import { valueDiff } from '../output/value-diff.js';
 
 /** A browser becomes slow with more. */
 const MAX_LINES = 5000;

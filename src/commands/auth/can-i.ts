@@ -1,6 +1,5 @@
 import { keyText } from '../../base/bytes.js';
 import { boolFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import {
   ACCESS_KINDS,
   type Access,
@@ -8,11 +7,12 @@ import {
   MAY_EVERYTHING,
   type RolePermissions,
   type Verdict,
-} from '../../cli/auth/access.js';
-import { ClientCommand, type ClientContext } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
+} from '../../cli/etcdctl/auth/access.js';
+import { type KeyRange, keyRange, type RangeFlags } from '../../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
-import { type KeyRange, keyRange, type RangeFlags } from '../../cli/kv/key-range.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand, type ClientContext } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 
 const FLAGS = {

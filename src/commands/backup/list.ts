@@ -1,11 +1,11 @@
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { OfflineCommand } from '../../cli/bases/offline-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { columns } from '../../cli/printers/columns.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { columns } from '../../cli/output/columns.js';
 import type { CatalogEntry } from '../../tools/backup/catalog.js';
 import { problemOf } from '../../tools/backup/manifest.js';
 
@@ -76,7 +76,7 @@ export default class BackupList extends OfflineCommand<NoFlags> {
       ...cells(entry, now),
       ...(changes.size === 0 ? [] : [changes.get(entry.name)?.until ?? '']),
     ]);
-    const { table } = await import('../../cli/printers/table-printer.js');
+    const { table } = await import('../../cli/output/table-printer.js');
     await this.write(format === 'table' ? table(heads, rows) : columns([heads, ...rows]));
   }
 }

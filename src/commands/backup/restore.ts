@@ -2,9 +2,6 @@ import type { LogLevel } from '../../base/logger.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shellWord } from '../../base/shell-word.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { sourceOptions } from '../../cli/backup/named-source.js';
 import type { PutBackOptions } from '../../cli/backup/partial-restore.js';
 import {
   type BackupRestoreFlags,
@@ -12,16 +9,23 @@ import {
   BACKUP_RESTORE_FLAGS as FLAGS,
   selectionToPutBack,
 } from '../../cli/backup/restore-flags.js';
-import { chosenState } from '../../cli/backup/source-flags.js';
-import { dataDirectoryOf, RestoreCommand } from '../../cli/bases/restore-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { dataDirectoryOf, RestoreCommand } from '../../cli/frame/bases/restore-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
 import { isJson, withProgress } from '../../cli/reading.js';
-import { undoneBySignals } from '../../cli/terminal/interruption.js';
+import { sourceOptions } from '../../cli/sources/named-source.js';
+import { chosenState } from '../../cli/sources/source-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import { type Source, type SourceOptions, withSource } from '../../tools/open/open-source.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import {
+  type Source,
+  type SourceOptions,
+  withSource,
+} from '../../tools/sources/open/open-source.js';
 
 /** Where the backup came from, and how its values are read. */
 interface Origin {
@@ -82,7 +86,7 @@ export default class BackupRestore extends RestoreCommand {
 
   /** Returns whether the data directory has a member, and then says that it stays. */
   async #keepsMember(flags: BackupRestoreFlags): Promise<boolean> {
-    const { hasMember } = await import('../../tools/offline/restore/restore-target.js');
+    const { hasMember } = await import('../../tools/files/snapshot-restore/restore-target.js');
     const directory = dataDirectoryOf(flags);
     if (!(await hasMember(nodeFs, directory))) return false;
     await this.write(
@@ -131,8 +135,8 @@ export default class BackupRestore extends RestoreCommand {
   ): Promise<void> {
     const { putBackKeys } = await import('../../cli/backup/partial-restore.js');
     const { putBackSelection } = await import('../../cli/backup/selected-restore.js');
-    const { callFailure, Session } = await import('../../cli/connection/session.js');
-    const { PROGRAMS } = await import('../../cli/catalog/programs.js');
+    const { callFailure, Session } = await import('../../cli/frame/connection/session.js');
+    const { PROGRAMS } = await import('../../cli/frame/catalog/programs.js');
     const { flags: values, given } = this.parsedArguments;
     const session = await Session.open({
       terminal: this.terminal,

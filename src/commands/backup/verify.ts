@@ -1,15 +1,15 @@
 import { boolFlag } from '../../base/flags/declaration.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
-import { sourceOptions } from '../../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
-import { DatabaseCommand } from '../../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { sourceOptions } from '../../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import { isLatest } from '../../tools/backup/recovery-target.js';
 import type { BackupCheck } from '../../tools/backup/restore/check-backups.js';
-import { unpacking } from '../../tools/open/open-source.js';
+import { unpacking } from '../../tools/sources/open/open-source.js';
 
 const FLAGS = {
   all: boolFlag('check all backups of the directory, not only the latest one'),

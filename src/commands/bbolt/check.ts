@@ -1,11 +1,11 @@
 import { valueFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { hasSoundPages } from '../../tools/offline/bbolt/check-pages.js';
-import { pageFaults } from '../../tools/offline/bbolt/page-faults.js';
-import { BboltError } from '../../tools/offline/bbolt/read-bbolt.js';
-import { DatabaseChangedError } from '../../tools/offline/database/database.js';
+import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { hasSoundPages } from '../../tools/files/bbolt/check-pages.js';
+import { pageFaults } from '../../tools/files/bbolt/page-faults.js';
+import { BboltError } from '../../tools/files/bbolt/read-bbolt.js';
+import { DatabaseChangedError } from '../../tools/files/database/database.js';
 
 const FLAGS = {
   'from-page': valueFlag('uint', '0', 'check only the tree below this page'),

@@ -1,5 +1,5 @@
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { BboltCommand, pageNumbers } from '../../cli/bbolt/bbolt-command.js';
+import { BboltCommand, pageNumbers } from '../../cli/files/bbolt/bbolt-command.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 
 type NoFlags = Record<string, never>;
 

@@ -1,10 +1,10 @@
 import { errorMessage } from '../../base/errors.js';
 import { boolFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { BboltCommand, pageNumbers } from '../../cli/bbolt/bbolt-command.js';
-import { formatBytes, formatFlag } from '../../cli/bbolt/byte-format.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { leafItem } from '../../tools/offline/bbolt/leaf-item.js';
+import { BboltCommand, pageNumbers } from '../../cli/files/bbolt/bbolt-command.js';
+import { formatBytes, formatFlag } from '../../cli/files/bbolt/byte-format.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { leafItem } from '../../tools/files/bbolt/leaf-item.js';
 
 const FLAGS = {
   'key-only': boolFlag('leave out the value'),

@@ -1,10 +1,10 @@
 import { boolFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { BboltCommand, pageNumbers } from '../../cli/bbolt/bbolt-command.js';
-import { formatBytes, formatFlag } from '../../cli/bbolt/byte-format.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { pageText } from '../../tools/offline/bbolt/page-text.js';
-import { BboltError, type BboltFile } from '../../tools/offline/bbolt/read-bbolt.js';
+import { BboltCommand, pageNumbers } from '../../cli/files/bbolt/bbolt-command.js';
+import { formatBytes, formatFlag } from '../../cli/files/bbolt/byte-format.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { pageText } from '../../tools/files/bbolt/page-text.js';
+import { BboltError, type BboltFile } from '../../tools/files/bbolt/read-bbolt.js';
 
 const FLAGS = {
   all: boolFlag('show every page of the file'),

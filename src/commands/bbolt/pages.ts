@@ -1,6 +1,6 @@
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { BboltCommand } from '../../cli/bbolt/bbolt-command.js';
-import { type ListedPage, listPages } from '../../tools/offline/bbolt/list-pages.js';
+import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { type ListedPage, listPages } from '../../tools/files/bbolt/list-pages.js';
 
 type NoFlags = Record<string, never>;
 

@@ -1,11 +1,11 @@
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { ProgramName } from '../../cli/catalog/programs.js';
-import { tlsOptions } from '../../cli/connection/tls-options.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { UnsupportedFormatError } from '../../cli/printers/printer.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { ProgramName } from '../../cli/frame/catalog/programs.js';
+import { tlsOptions } from '../../cli/frame/connection/tls-options.js';
+import { UnsupportedFormatError } from '../../cli/output/printer.js';
 import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
-import { type Inspection, inspect } from '../../tools/certificates/inspection.js';
+import { type Inspection, inspect } from '../../tools/cluster/certificates/inspection.js';
 
 /** `cert inspect`, which only etcdkit has: shows the certificates of a file or of a server. */
 export default class CertInspect extends ClientCommand<Record<string, never>> {
@@ -44,7 +44,7 @@ async function render(found: Inspection, format: string): Promise<string | Buffe
     case 'json':
       return `${JSON.stringify(found.certificates)}\n`;
     case 'table': {
-      const { table } = await import('../../cli/printers/table-printer.js');
+      const { table } = await import('../../cli/output/table-printer.js');
       return table(INSPECTION_COLUMNS, found.certificates.map(inspectionRow));
     }
     default:

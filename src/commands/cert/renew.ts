@@ -1,9 +1,9 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { BaseCommand } from '../../cli/bases/base-command.js';
-import type { ProgramName } from '../../cli/catalog/programs.js';
-import { checkedDays, ISSUING_FLAGS, issuingOptions } from '../../cli/cert/issuing-flags.js';
+import { checkedDays, ISSUING_FLAGS, issuingOptions } from '../../cli/cluster/issuing-flags.js';
 import { badArguments } from '../../cli/exit.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { BaseCommand } from '../../cli/frame/bases/base-command.js';
+import type { ProgramName } from '../../cli/frame/catalog/programs.js';
 
 const FLAGS = {
   ...ISSUING_FLAGS,
@@ -45,8 +45,8 @@ The authority's certificate and key must be among the files, as in the output of
     const [withinDays, authorityDays] = (['within-days', 'authority-days'] as const).map((name) =>
       given.has(name) ? checkedDays(name, flags[name]) : undefined,
     );
-    const { dayText } = await import('../../tools/certificates/authority.js');
-    const { renewCertificates } = await import('../../tools/certificates/renewal.js');
+    const { dayText } = await import('../../tools/cluster/certificates/authority.js');
+    const { renewCertificates } = await import('../../tools/cluster/certificates/renewal.js');
     const files = await renewCertificates({
       ...issuing,
       paths: positionals,

@@ -4,17 +4,17 @@ import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { nodeRandom } from '../../base/platform/random/node-random.js';
 import type { Timer } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import { CheckSession, printErrors } from '../../cli/check/check-session.js';
-import { Latencies } from '../../cli/check/latencies.js';
-import { LOAD_NAMES, type LoadModel, loadModel } from '../../cli/check/load-model.js';
-import { runWriteLoad } from '../../cli/check/write-load.js';
-import { ConnectionNotices } from '../../cli/connection/connection-notices.js';
-import type { Session } from '../../cli/connection/session.js';
+import { CheckSession, printErrors } from '../../cli/etcdctl/check/check-session.js';
+import { Latencies } from '../../cli/etcdctl/check/latencies.js';
+import { LOAD_NAMES, type LoadModel, loadModel } from '../../cli/etcdctl/check/load-model.js';
+import { runWriteLoad } from '../../cli/etcdctl/check/write-load.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { undoneBySignals } from '../../cli/terminal/interruption.js';
-import { ProgressLine } from '../../cli/terminal/progress-line.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import { ConnectionNotices } from '../../cli/frame/connection/connection-notices.js';
+import type { Session } from '../../cli/frame/connection/session.js';
+import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
+import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
 
 const FLAGS = {
   load: valueFlag(

@@ -3,19 +3,19 @@ import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { isPrintable, quoteGo } from '../../base/go-format.js';
 import { absoluteUnixPath } from '../../base/platform/files/paths.js';
 import { shellWord } from '../../base/shell-word.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { BaseCommand } from '../../cli/bases/base-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
-import { checkedDays, ISSUING_FLAGS, issuingOptions } from '../../cli/cert/issuing-flags.js';
+import { checkedDays, ISSUING_FLAGS, issuingOptions } from '../../cli/cluster/issuing-flags.js';
 import { badArguments } from '../../cli/exit.js';
-import { columns } from '../../cli/printers/columns.js';
-import { checkedHost, plannedMembers } from '../../tools/setup/planned-members.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { BaseCommand } from '../../cli/frame/bases/base-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { columns } from '../../cli/output/columns.js';
+import { checkedHost, plannedMembers } from '../../tools/cluster/setup/planned-members.js';
 import {
   clientUrl,
   type Installation,
   isStateDirectory,
   peerUrl,
-} from '../../tools/setup/settings-files.js';
+} from '../../tools/cluster/setup/settings-files.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'new or empty directory for the files'),
@@ -82,7 +82,7 @@ The ports are 2379 and 2380 unless given. Without --authority-cert, new authorit
       authorityDays: checkedDays('authority-days', flags['authority-days']),
       nowMillis: Date.now(),
     };
-    const { writeClusterFiles } = await import('../../tools/setup/cluster-files.js');
+    const { writeClusterFiles } = await import('../../tools/cluster/setup/cluster-files.js');
     const { notAfterMillis, warnings } = await writeClusterFiles(plan);
     for (const warning of warnings) this.terminal.error(`Warning: ${warning}\n`);
 

@@ -1,17 +1,17 @@
 import type { Flags } from '../../base/flags/declaration.js';
 import { plainJson, plainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
-import { noArguments } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { BaseCommand } from '../../cli/bases/base-command.js';
-import type { ProgramName } from '../../cli/catalog/programs.js';
+import { noArguments } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { BaseCommand } from '../../cli/frame/bases/base-command.js';
+import type { ProgramName } from '../../cli/frame/catalog/programs.js';
 import {
   type Context,
   ContextsFile,
   PLACE_SETTINGS,
   READ_ONLY,
-} from '../../cli/connection/contexts-file.js';
-import { columns } from '../../cli/printers/columns.js';
+} from '../../cli/frame/connection/contexts-file.js';
+import { columns } from '../../cli/output/columns.js';
 
 /** `context list`, which only etcdkit has. */
 export default class ContextList extends BaseCommand<Flags> {

@@ -1,10 +1,11 @@
 import { resolve } from 'node:path';
 import { boolFlag } from '../../base/flags/declaration.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import { EMPTY_HINT } from '../../cli/args/empty-values.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { BaseCommand } from '../../cli/bases/base-command.js';
-import type { ProgramName } from '../../cli/catalog/programs.js';
+import { badArguments } from '../../cli/exit.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import { EMPTY_HINT } from '../../cli/frame/args/empty-values.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { BaseCommand } from '../../cli/frame/bases/base-command.js';
+import type { ProgramName } from '../../cli/frame/catalog/programs.js';
 import {
   CONTEXT_SETTINGS,
   type Context,
@@ -12,8 +13,7 @@ import {
   PATH_SETTINGS,
   PLACE_SETTINGS,
   READ_ONLY,
-} from '../../cli/connection/contexts-file.js';
-import { badArguments } from '../../cli/exit.js';
+} from '../../cli/frame/connection/contexts-file.js';
 
 const FLAGS = {
   [READ_ONLY]: boolFlag('refuse every request that would change something'),

@@ -1,24 +1,24 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { namedSource } from '../../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
-import { SourceCommand } from '../../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { SourceCommand } from '../../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import {
   nothingSelected,
   requireKnownKinds,
   SELECTION_FLAGS,
   selectionOf,
 } from '../../cli/kubernetes/selection-flags.js';
-import { columns } from '../../cli/printers/columns.js';
-import { JsonObject } from '../../cli/printers/go-json.js';
-import { shownKey } from '../../cli/printers/shown-value.js';
-import type { DiskUsage, PrefixUsage } from '../../tools/offline/keys/disk-usage.js';
+import { columns } from '../../cli/output/columns.js';
+import { JsonObject } from '../../cli/output/go-json.js';
+import { shownKey } from '../../cli/output/shown-value.js';
+import { namedSource } from '../../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
+import type { DiskUsage, PrefixUsage } from '../../tools/files/keys/disk-usage.js';
 
 /** The values of `--by`. */
 const GROUPINGS = ['prefix', 'kind', 'namespace'] as const;
@@ -78,8 +78,8 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       format,
       state: chosenState(flags),
     });
-    const { diskUsage } = await import('../../tools/offline/keys/disk-usage.js');
-    const { SelectionScan } = await import('../../tools/kubernetes/selection-scan.js');
+    const { diskUsage } = await import('../../tools/files/keys/disk-usage.js');
+    const { SelectionScan } = await import('../../tools/decoding/selection-scan.js');
     const selection = selectionOf(flags);
     const scan = selection && new SelectionScan(selection, await decodeOptions(flags));
     const usage = await this.withAnySource(source, async (opened) => {
@@ -107,7 +107,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       await this.write(`${summaryJson(usage)}\n`);
       return;
     }
-    const { table } = await import('../../cli/printers/table-printer.js');
+    const { table } = await import('../../cli/output/table-printer.js');
     const rows = [...shown, { ...usage.total, prefix: undefined }].map((row) => cells(row, by));
     const heading = [...AMOUNT_COLUMNS, flags.by.toUpperCase()];
     await this.write(

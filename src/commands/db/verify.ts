@@ -1,14 +1,14 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { namedSource } from '../../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
-import { DatabaseCommand } from '../../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { otherPartWarnings } from '../../cli/diagnose/member-findings.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { otherPartWarnings } from '../../cli/files/member-findings.js';
 import { verdictJson, verdictText } from '../../cli/files/verdict-text.js';
-import { withSource } from '../../tools/open/open-source.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { namedSource } from '../../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
+import { withSource } from '../../tools/sources/open/open-source.js';
 
 /** `db verify`, which only etcdkit has: checks a database file. */
 export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
@@ -34,7 +34,7 @@ export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
       format,
       state: chosenState(flags),
     });
-    const { examineDatabaseAt } = await import('../../tools/examination/parts.js');
+    const { examineDatabaseAt } = await import('../../tools/replay/examination/parts.js');
     const { file, verdict, others } = await withSource(source, (opened) =>
       this.reading('verifying', async (onProgress) => {
         const path = await opened.path();

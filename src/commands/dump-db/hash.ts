@@ -1,10 +1,10 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DumpCommand } from '../../cli/bases/dump-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
-import { JsonObject } from '../../cli/printers/go-json.js';
-import { databasePath } from '../../tools/offline/database/database.js';
-import { fileHash } from '../../tools/offline/database/file-hash.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { JsonObject } from '../../cli/output/go-json.js';
+import { databasePath } from '../../tools/files/database/database.js';
+import { fileHash } from '../../tools/files/database/file-hash.js';
 
 type NoFlags = Record<string, never>;
 

@@ -1,17 +1,17 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DumpCommand } from '../../cli/bases/dump-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { decodedJson, decodedText, rowJson, rowText } from '../../cli/files/dump-rows.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import {
   type Database,
   findBucket,
   type Row,
   readDatabase,
-} from '../../tools/offline/database/database.js';
-import { decodeRow } from '../../tools/offline/database/decode-row.js';
+} from '../../tools/files/database/database.js';
+import { decodeRow } from '../../tools/files/database/decode-row.js';
 
 const FLAGS = {
   limit: valueFlag('uint', '0', 'print at most this many rows; 0 means all'),

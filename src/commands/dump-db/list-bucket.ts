@@ -1,9 +1,9 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DumpCommand } from '../../cli/bases/dump-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
-import { JsonObject } from '../../cli/printers/go-json.js';
-import { type Database, readDatabase } from '../../tools/offline/database/database.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { JsonObject } from '../../cli/output/go-json.js';
+import { type Database, readDatabase } from '../../tools/files/database/database.js';
 
 type NoFlags = Record<string, never>;
 

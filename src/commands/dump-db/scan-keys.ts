@@ -1,16 +1,16 @@
 import { parseGoInt } from '../../base/flags/flag-values.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DumpCommand } from '../../cli/bases/dump-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { decodedJson, decodedText } from '../../cli/files/dump-rows.js';
-import { JsonObject } from '../../cli/printers/go-json.js';
-import type { Row } from '../../tools/offline/database/database.js';
-import { decodeRow } from '../../tools/offline/database/decode-row.js';
-import { isRevisionKey } from '../../tools/offline/database/keyspace.js';
-import { DatabaseRowError } from '../../tools/offline/database/row-error.js';
-import { isBucketName, scanLeaves } from '../../tools/offline/database/scan-keys.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { JsonObject } from '../../cli/output/go-json.js';
+import { isRevisionKey } from '../../storage/mvcc/revision-key.js';
+import type { Row } from '../../tools/files/database/database.js';
+import { decodeRow } from '../../tools/files/database/decode-row.js';
+import { DatabaseRowError } from '../../tools/files/database/row-error.js';
+import { isBucketName, scanLeaves } from '../../tools/files/database/scan-keys.js';
 
 type NoFlags = Record<string, never>;
 

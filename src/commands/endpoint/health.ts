@@ -1,11 +1,11 @@
 import { formatGoMillis } from '../../base/go-format.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import { ENDPOINT_FLAGS, type Section } from '../../cli/catalog/programs.js';
-import type { Session } from '../../cli/connection/session.js';
-import { targetEndpoints } from '../../cli/connection/target-endpoints.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import type { EndpointHealth as Health } from '../../cli/printers/printer.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import { ENDPOINT_FLAGS, type Section } from '../../cli/frame/catalog/programs.js';
+import type { Session } from '../../cli/frame/connection/session.js';
+import { targetEndpoints } from '../../cli/frame/connection/target-endpoints.js';
+import type { EndpointHealth as Health } from '../../cli/output/printer.js';
 import { errorText } from '../../client/errors.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import { type AlarmMember, AlarmType } from '../../protocol/proto/gen/etcdserverpb/rpc.js';

@@ -1,7 +1,7 @@
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
-import { callFailure } from '../../cli/connection/session.js';
 import { ExitCode } from '../../cli/exit.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
+import { callFailure } from '../../cli/frame/connection/session.js';
 
 /** `lease list` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
 export default class LeaseList extends ClientCommand<Record<string, never>> {

@@ -1,10 +1,10 @@
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
 import { leaseIdArgument } from '../../cli/cluster/lease-id.js';
-import { callFailure } from '../../cli/connection/session.js';
 import { ExitCode } from '../../cli/exit.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
+import { callFailure } from '../../cli/frame/connection/session.js';
 
 /** `lease revoke` (etcd: etcdctl/ctlv3/command/lease_command.go). */
 export default class LeaseRevoke extends ClientCommand<Record<string, never>> {

@@ -1,9 +1,9 @@
 import { valueFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/cluster/maintain/maintain-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/maintain/maintain-command.js';
-import { defragmentationSteps } from '../../tools/maintain/plan.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { defragmentationSteps } from '../../tools/cluster/maintain/plan.js';
 
 const FLAGS = {
   ...MAINTAIN_FLAGS,

@@ -1,17 +1,17 @@
 import { errorMessage } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
-import type { Session } from '../../cli/connection/session.js';
-import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/maintain/maintain-command.js';
-import { columns } from '../../cli/printers/columns.js';
-import { shownKey } from '../../cli/printers/shown-value.js';
+import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/cluster/maintain/maintain-command.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import type { Session } from '../../cli/frame/connection/session.js';
+import { columns } from '../../cli/output/columns.js';
+import { shownKey } from '../../cli/output/shown-value.js';
 import { progressDisplay } from '../../cli/reading.js';
-import type { ClusterState, ConnectedMember } from '../../tools/maintain/members.js';
-import { recoverySteps } from '../../tools/maintain/plan.js';
-import type { DiskUsage, PrefixUsage } from '../../tools/offline/keys/disk-usage.js';
-import { withSource } from '../../tools/open/open-source.js';
+import type { ClusterState, ConnectedMember } from '../../tools/cluster/maintain/members.js';
+import { recoverySteps } from '../../tools/cluster/maintain/plan.js';
+import type { DiskUsage, PrefixUsage } from '../../tools/files/keys/disk-usage.js';
+import { withSource } from '../../tools/sources/open/open-source.js';
 
 /** Number of path segments by which keys are grouped, as in `data du`. */
 const PREFIX_DEPTH = 2;
@@ -75,7 +75,7 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
   /** Reads a member's quota from its metrics. Returns undefined if they cannot be read. */
   async #quotaOf({ tls, flags }: Session, endpoint: string): Promise<number | undefined> {
     const { readMetrics } = await import('../../client/server-metrics.js');
-    const { parseMetrics, total } = await import('../../tools/doctor/metrics.js');
+    const { parseMetrics, total } = await import('../../tools/diagnose/doctor/metrics.js');
     const source = { endpoint, path: '/metrics', tls, environment: this.terminal.environment };
     const text = await readMetrics(source, flags['command-timeout']).catch((error: unknown) => {
       this.terminal.error(`the quota is unknown, and is not checked: ${errorMessage(error)}\n`);
@@ -92,7 +92,7 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
   ): Promise<DiskUsage> {
     const voters = members.filter(({ isLearner }) => !isLearner);
     const source = voters.find(({ id }) => id !== leader) ?? voters[0];
-    const { diskUsage } = await import('../../tools/offline/keys/disk-usage.js');
+    const { diskUsage } = await import('../../tools/files/keys/disk-usage.js');
     const location = {
       name: source?.name ?? '',
       client: source?.client ?? (await session.client()),

@@ -1,9 +1,9 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
 import { peerUrlsArgument } from '../../cli/cluster/peer-urls.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
 
 const FLAGS = {
   learner: boolFlag('add a learner, which gets the data but has no vote until it is promoted'),

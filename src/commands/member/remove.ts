@@ -1,7 +1,7 @@
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
 import { memberIdArgument } from '../../cli/cluster/member-id.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `member remove` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberRemove extends ClientCommand<Record<string, never>> {

@@ -1,9 +1,9 @@
 import { valueFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
 import { memberIdArgument } from '../../cli/cluster/member-id.js';
 import { peerUrlsArgument } from '../../cli/cluster/peer-urls.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
 
 const FLAGS = {
   'peer-urls': valueFlag(

@@ -1,10 +1,10 @@
 import { boolFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { grantNote, prefixWarning } from '../../cli/auth/grant-note.js';
-import { permissionRange, permissionType } from '../../cli/auth/permission-range.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
+import { grantNote, prefixWarning } from '../../cli/etcdctl/auth/grant-note.js';
+import { permissionRange, permissionType } from '../../cli/etcdctl/auth/permission-range.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
 
 const FLAGS = {
   prefix: boolFlag('cover every key that starts with the given one'),

@@ -1,10 +1,10 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { boolFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { permissionRange } from '../../cli/auth/permission-range.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
+import { permissionRange } from '../../cli/etcdctl/auth/permission-range.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
 
 const FLAGS = {
   prefix: boolFlag('the permission was granted with --prefix'),

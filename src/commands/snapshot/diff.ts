@@ -2,17 +2,17 @@ import { boolFlag } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
 import { joinKeys, type KeyDifference } from '../../base/key-join.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { twoArguments } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { sourceOptions } from '../../cli/backup/named-source.js';
-import { UNPACK_FLAGS } from '../../cli/backup/source-flags.js';
-import { SourceCommand } from '../../cli/bases/source-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure } from '../../cli/exit.js';
-import { diffTrouble, EXIT_DIFFERENT } from '../../cli/files/diff-exit.js';
-import { JsonObject } from '../../cli/printers/go-json.js';
-import type { LiveEntry } from '../../tools/offline/keys/live-entries.js';
-import type { Source } from '../../tools/open/open-source.js';
+import { twoArguments } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { SourceCommand } from '../../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { JsonObject } from '../../cli/output/go-json.js';
+import { diffTrouble, EXIT_DIFFERENT } from '../../cli/read/diff-exit.js';
+import { sourceOptions } from '../../cli/sources/named-source.js';
+import { UNPACK_FLAGS } from '../../cli/sources/source-flags.js';
+import type { LiveEntry } from '../../tools/files/keys/live-entries.js';
+import type { Source } from '../../tools/sources/open/open-source.js';
 
 const FLAGS = {
   revisions: boolFlag('also show keys that differ only in revisions or versions'),
@@ -56,7 +56,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   }
 
   async #compare(before: Source, after: Source, asJson: boolean, comparesRevisions: boolean) {
-    const { liveEntries } = await import('../../tools/offline/keys/live-entries.js');
+    const { liveEntries } = await import('../../tools/files/keys/live-entries.js');
     const equality = comparesRevisions ? 'revisions' : 'lease';
     const counts = { added: 0, removed: 0, changed: 0 };
     const paths = [await before.path(), await after.path()] as const;

@@ -1,11 +1,11 @@
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { RESTORE_FLAGS } from '../../cli/backup/member-flags.js';
-import { namedSource } from '../../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
-import { RestoreCommand } from '../../cli/bases/restore-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { withSource } from '../../tools/open/open-source.js';
+import { RESTORE_FLAGS } from '../../cli/files/member-flags.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { RestoreCommand } from '../../cli/frame/bases/restore-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { namedSource } from '../../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
+import { withSource } from '../../tools/sources/open/open-source.js';
 
 const FLAGS = { ...RESTORE_FLAGS, ...SOURCE_FLAGS };
 

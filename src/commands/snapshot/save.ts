@@ -2,22 +2,22 @@ import { formatGoMillis, humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { isStandardOutput } from '../../base/platform/files/places.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
 import { withSnapshotHint } from '../../cli/cluster/snapshot-refusal.js';
-import { callFailure, type Session } from '../../cli/connection/session.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
+import { callFailure, type Session } from '../../cli/frame/connection/session.js';
+import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
+import { ToolLogger } from '../../cli/frame/terminal/tool-log.js';
 import { isJson } from '../../cli/reading.js';
-import { ProgressLine } from '../../cli/terminal/progress-line.js';
-import { ToolLogger } from '../../cli/terminal/tool-log.js';
 import type { Client } from '../../client/client.js';
 import type { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import {
   SnapshotChecksum,
   SnapshotFile,
   SnapshotSaveError,
-} from '../../tools/offline/snapshots/snapshot-save.js';
+} from '../../tools/files/snapshots/snapshot-save.js';
 
 type NoFlags = Record<string, never>;
 

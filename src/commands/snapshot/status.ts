@@ -1,29 +1,29 @@
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { namedSource } from '../../cli/backup/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../../cli/backup/source-flags.js';
-import { OfflineCommand } from '../../cli/bases/offline-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { fileFailure } from '../../cli/file-failure.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
 import { isJson } from '../../cli/reading.js';
-import { ProgressLine } from '../../cli/terminal/progress-line.js';
+import { namedSource } from '../../cli/sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import {
   DatabaseChangedError,
   DatabaseNotFoundError,
   isDatabaseDamage,
-} from '../../tools/offline/database/database.js';
-import { DatabaseRowError } from '../../tools/offline/database/row-error.js';
+} from '../../tools/files/database/database.js';
+import { DatabaseRowError } from '../../tools/files/database/row-error.js';
 import {
   BboltError,
   SnapshotChecksumError,
   type SnapshotSummary,
   snapshotStatus,
   summaryBefore36,
-} from '../../tools/offline/snapshots/snapshot-status.js';
-import { withSource } from '../../tools/open/open-source.js';
+} from '../../tools/files/snapshots/snapshot-status.js';
+import { withSource } from '../../tools/sources/open/open-source.js';
 
 /** `snapshot status` (etcd: etcdutl/etcdutl/snapshot_command.go). */
 export default class SnapshotStatusCommand extends OfflineCommand<typeof SOURCE_FLAGS> {

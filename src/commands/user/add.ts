@@ -1,10 +1,10 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { newPassword } from '../../cli/auth/new-password.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
+import { newPassword } from '../../cli/etcdctl/auth/new-password.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
 import type { AuthUserAddRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 const FLAGS = {

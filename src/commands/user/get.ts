@@ -1,9 +1,9 @@
 import { boolFlag } from '../../base/flags/declaration.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
-import type { Printer } from '../../cli/printers/printer.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
+import type { Printer } from '../../cli/output/printer.js';
 import type { AuthClient } from '../../client/auth-client.js';
 
 const FLAGS = { detail: boolFlag('also show which keys each role may read and write') };

@@ -1,9 +1,9 @@
 import { boolFlag } from '../../base/flags/declaration.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { newPassword } from '../../cli/auth/new-password.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
+import { newPassword } from '../../cli/etcdctl/auth/new-password.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
 
 const FLAGS = {
   // This is etcd's help text, and it is inverted: the password is read from stdin if the flag is

@@ -1,7 +1,7 @@
-import { twoArguments } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { Section } from '../../cli/catalog/programs.js';
+import { twoArguments } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `user revoke-role` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserRevokeRole extends ClientCommand<Record<string, never>> {

@@ -1,20 +1,20 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { incompleteLog } from '../../cli/exit.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
 import { EntryDump } from '../../cli/logs/entry-dump.js';
 import { entryJson } from '../../cli/logs/entry-rows.js';
 import { logFailure } from '../../cli/logs/log-failure.js';
 import { SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flags.js';
-import { abortedBySignals } from '../../cli/terminal/interruption.js';
-import { searchFilter } from '../../tools/offline/logs/entry-search.js';
-import { findLog } from '../../tools/offline/logs/find-log.js';
-import { followLog } from '../../tools/offline/logs/follow-log.js';
-import { damageText } from '../../tools/offline/logs/log-limits.js';
+import { searchFilter } from '../../tools/logs/entry-search.js';
+import { findLog } from '../../tools/logs/find-log.js';
+import { followLog } from '../../tools/logs/follow-log.js';
+import { damageText } from '../../tools/logs/log-limits.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,

@@ -1,10 +1,10 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { momentOf, periodOf, requireAtMostOne, timeFlag } from '../../cli/args/time-flags.js';
-import { DatabaseCommand } from '../../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../cli/exit.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { momentOf, periodOf, requireAtMostOne, timeFlag } from '../../cli/frame/args/time-flags.js';
+import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import {
   nothingSelected,
   SELECTION_FLAGS,
@@ -22,21 +22,17 @@ import {
   requireInLog,
 } from '../../cli/logs/revision-range.js';
 import { entryKindsOf, SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flags.js';
-import type { OutputFormat } from '../../cli/printers/output-format.js';
-import type { DecodeOptions } from '../../tools/kubernetes/decode-value.js';
-import { SeveralRegistriesError } from '../../tools/kubernetes/object-selector.js';
-import { decodeEntryContent } from '../../tools/offline/logs/decode-entry.js';
-import {
-  type EntrySearch,
-  searchFilter,
-  writeFilter,
-} from '../../tools/offline/logs/entry-search.js';
-import type { LogEntry } from '../../tools/offline/logs/log-reader.js';
-import { withWrites } from '../../tools/offline/logs/written-keys.js';
-import type { LogOutcomes } from '../../tools/outcomes/log-outcomes.js';
-import { MatchSpan, mayMatch } from '../../tools/outcomes/may-match.js';
-import type { MemberLog } from '../../tools/outcomes/member-log.js';
-import { OUTCOME_KINDS, type OutcomeKind } from '../../tools/outcomes/outcome.js';
+import type { OutputFormat } from '../../cli/output/output-format.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { SeveralRegistriesError } from '../../tools/decoding/object-selector.js';
+import { decodeEntryContent } from '../../tools/logs/decode-entry.js';
+import { type EntrySearch, searchFilter, writeFilter } from '../../tools/logs/entry-search.js';
+import type { LogEntry } from '../../tools/logs/log-reader.js';
+import { withWrites } from '../../tools/logs/written-keys.js';
+import type { LogOutcomes } from '../../tools/replay/outcomes/log-outcomes.js';
+import { MatchSpan, mayMatch } from '../../tools/replay/outcomes/may-match.js';
+import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
+import { OUTCOME_KINDS, type OutcomeKind } from '../../tools/replay/outcomes/outcome.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,

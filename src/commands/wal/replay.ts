@@ -1,22 +1,22 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { ClientCommand } from '../../cli/bases/client-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
-import { callFailure } from '../../cli/connection/session.js';
 import { CommandFailure, ExitCode, incompleteLog } from '../../cli/exit.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../../cli/frame/bases/client-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
+import { callFailure } from '../../cli/frame/connection/session.js';
+import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
+import { ProgressLine } from '../../cli/frame/terminal/progress-line.js';
 import { logFailure } from '../../cli/logs/log-failure.js';
 import { LOG_FLAGS } from '../../cli/logs/log-flags.js';
 import { logPaths, withLog } from '../../cli/logs/log-reading.js';
 import { summaryJson, summaryText } from '../../cli/logs/replay-summary.js';
-import { abortedBySignals } from '../../cli/terminal/interruption.js';
-import { ProgressLine } from '../../cli/terminal/progress-line.js';
 import { etcdError } from '../../protocol/proto/errors.js';
-import { logStatistics } from '../../tools/outcomes/log-statistics.js';
-import type { MemberLog } from '../../tools/outcomes/member-log.js';
-import { LogReplay, type Pace } from '../../tools/sources/replay/log-replay.js';
-import { logHasTimes } from '../../tools/sources/replay/request-times.js';
+import { logStatistics } from '../../tools/replay/outcomes/log-statistics.js';
+import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
+import { LogReplay, type Pace } from '../../tools/write/wal-replay/log-replay.js';
+import { logHasTimes } from '../../tools/write/wal-replay/request-times.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'endpoints of the cluster that gets the writes'),

@@ -1,14 +1,14 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { LOG_FLAGS } from '../../cli/logs/log-flags.js';
 import { logPaths, withLog } from '../../cli/logs/log-reading.js';
-import { shownKey } from '../../cli/printers/shown-value.js';
-import type { LogStatistics, Writes } from '../../tools/outcomes/log-statistics.js';
+import { shownKey } from '../../cli/output/shown-value.js';
+import type { LogStatistics, Writes } from '../../tools/replay/outcomes/log-statistics.js';
 
 const FLAGS = {
   depth: valueFlag('uint', '2', 'number of key parts by which keys are grouped'),
@@ -39,7 +39,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
     if (flags.separator === '') {
       throw new CommandFailure(ExitCode.BadArguments, '--separator must not be empty');
     }
-    const { logStatistics } = await import('../../tools/outcomes/log-statistics.js');
+    const { logStatistics } = await import('../../tools/replay/outcomes/log-statistics.js');
     const separator = Buffer.from(flags.separator).toString('latin1');
     const options = { depth: Number(flags.depth), separator };
     const write = (content: string | Uint8Array) => this.write(content);
@@ -59,7 +59,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
       await this.write(statisticsJson(statistics, shown));
       return;
     }
-    const { table } = await import('../../cli/printers/table-printer.js');
+    const { table } = await import('../../cli/output/table-printer.js');
     const rows = shown.map(([prefix, writes]) =>
       cells(shownKey(Buffer.from(prefix, 'latin1')), writes),
     );

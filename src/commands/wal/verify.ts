@@ -1,10 +1,10 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { singleArgument } from '../../cli/args/argument-count.js';
-import type { ParsedArguments } from '../../cli/args/flag-set.js';
-import { DatabaseCommand } from '../../cli/bases/database-command.js';
-import type { ProgramName, Section } from '../../cli/catalog/programs.js';
+import { otherPartWarnings } from '../../cli/diagnose/member-findings.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { otherPartWarnings } from '../../cli/files/member-findings.js';
+import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
+import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { logVerdictJson, logVerdictText } from '../../cli/logs/log-verdict.js';
 
 type NoFlags = Record<string, never>;
@@ -23,7 +23,7 @@ export default class WalVerify extends DatabaseCommand<NoFlags> {
   protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
     const path = singleArgument(positionals, 'wal verify requires exactly one argument');
     const format = this.requireFormat('simple', 'json');
-    const { examineLog } = await import('../../tools/examination/parts.js');
+    const { examineLog } = await import('../../tools/replay/examination/parts.js');
     const { verdict, others } = await this.reading('verifying', (onProgress) =>
       examineLog(nodeFs, path, onProgress),
     );

@@ -94,3 +94,9 @@ function readWord(source: Buffer, offset: number): number {
   const high = ((source[offset] as number) << 24) | ((source[offset + 1] as number) << 16);
   return (high | ((source[offset + 2] as number) << 8) | (source[offset + 3] as number)) >>> 0;
 }
+
+/** Returns whether `key` is an encoded revision: 17 bytes, or 18 for a deletion. */
+export function isRevisionKey(key: Buffer): boolean {
+  const length = isTombstoneKey(key) ? REVISION_KEY_BYTES + 1 : REVISION_KEY_BYTES;
+  return key.length === length && key[SEPARATOR_OFFSET] === SEPARATOR;
+}

@@ -6,9 +6,9 @@ import {
   DatabaseChangedError,
   DatabaseNotFoundError,
   isDatabaseDamage,
-} from '../offline/database/database.js';
-import { DatabaseRowError } from '../offline/database/row-error.js';
-import { SnapshotSaveError } from '../offline/snapshots/snapshot-save.js';
+} from '../files/database/database.js';
+import { DatabaseRowError } from '../files/database/row-error.js';
+import { SnapshotSaveError } from '../files/snapshots/snapshot-save.js';
 import { BackupDamage } from './damage.js';
 import { BackupKeyError } from './encryption-keys.js';
 import { StoreError, StoreLocationError } from './store.js';

@@ -8,7 +8,10 @@ import { Client } from '../../client/client.js';
 import type { Row } from '../../storage/backend/backend.js';
 import { amendBboltFile } from '../../storage/bbolt/amend-file.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
-import { type RestoredCluster, restoreSnapshot } from '../offline/restore/snapshot-restore.js';
+import {
+  type RestoredCluster,
+  restoreSnapshot,
+} from '../files/snapshot-restore/snapshot-restore.js';
 import { DrillFailure } from './damage.js';
 import type { SnapshotFacts } from './snapshot-facts.js';
 

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/platform/time/clock.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
 import { FileGrowth } from '../../storage/file-growth.js';
-import { SnapshotFile } from '../offline/snapshots/snapshot-save.js';
+import { SnapshotFile } from '../files/snapshots/snapshot-save.js';
 import { writeManifest } from './catalog.js';
 import { claimName } from './claims.js';
 import type { EncryptionKeys } from './encryption-keys.js';

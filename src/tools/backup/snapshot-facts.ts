@@ -9,12 +9,12 @@ import {
   mainRevisionOf,
   REVISION_KEY_BYTES,
 } from '../../storage/mvcc/revision-key.js';
-import { findBucket, isLmdbFile, openDatabase } from '../offline/database/database.js';
-import { openKeyspace } from '../offline/database/keyspace.js';
-import { fileHashKv } from '../offline/keys/file-hash-kv.js';
-import { LiveKeyCount } from '../offline/keys/live-key-count.js';
-import { scanSnapshot } from '../offline/snapshots/scan-snapshot.js';
-import { snapshotStatus } from '../offline/snapshots/snapshot-status.js';
+import { findBucket, isLmdbFile, openDatabase } from '../files/database/database.js';
+import { openKeyspace } from '../files/database/keyspace.js';
+import { fileHashKv } from '../files/keys/file-hash-kv.js';
+import { LiveKeyCount } from '../files/keys/live-key-count.js';
+import { scanSnapshot } from '../files/snapshots/scan-snapshot.js';
+import { snapshotStatus } from '../files/snapshots/snapshot-status.js';
 import type { ContentHash } from './content-hash.js';
 import type { Manifest } from './manifest.js';
 

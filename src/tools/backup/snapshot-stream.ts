@@ -1,5 +1,5 @@
 import { SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
-import { SnapshotSaveError } from '../offline/snapshots/snapshot-save.js';
+import { SnapshotSaveError } from '../files/snapshots/snapshot-save.js';
 import { compressed } from './compression.js';
 import type { Compression } from './compression-kind.js';
 import { encrypted } from './encryption.js';

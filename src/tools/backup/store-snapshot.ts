@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { FileGrowth } from '../../storage/file-growth.js';
 import { SnapshotChecksumError, verifyHash } from '../../storage/snap/snapshot-checksum.js';
-import { type SnapshotFile, SnapshotSaveError } from '../offline/snapshots/snapshot-save.js';
+import { type SnapshotFile, SnapshotSaveError } from '../files/snapshots/snapshot-save.js';
 import { latestBackup } from './catalog.js';
 import { BLOCK_BYTES } from './compression.js';
 import type { Compression } from './compression-kind.js';

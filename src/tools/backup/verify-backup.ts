@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { hasTrailingHash } from '../../storage/snap/snapshot-checksum.js';
-import { damagePhrase } from '../offline/database/verify-file.js';
+import { damagePhrase } from '../files/database/verify-file.js';
 import { readManifest, writeManifest } from './catalog.js';
 import { BackupDamage, DrillFailure } from './damage.js';
 import { type Manifest, ManifestError, manifestFile, type Verification } from './manifest.js';

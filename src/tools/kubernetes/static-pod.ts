@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import type { PlainValue } from '../../base/plain-value.js';
-import { listAt, textAt } from './object-fields.js';
+import { listAt, textAt } from '../decoding/object-fields.js';
 
 /** How a client on the same machine reaches the etcd that a static pod runs or uses. */
 export interface PodConnection {

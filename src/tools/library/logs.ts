@@ -1,10 +1,10 @@
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { ToolError } from '../../base/tool-error.js';
-import { decodeEntryContent } from '../offline/logs/decode-entry.js';
-import { isComplete } from '../offline/logs/log-outline.js';
-import { LogReader } from '../offline/logs/log-reader.js';
-import { writtenKeys } from '../offline/logs/written-keys.js';
+import { decodeEntryContent } from '../logs/decode-entry.js';
+import { isComplete } from '../logs/log-outline.js';
+import { LogReader } from '../logs/log-reader.js';
+import { writtenKeys } from '../logs/written-keys.js';
 import { exportedError } from './access.js';
 
 export interface LogOptions extends OperationOptions {

@@ -2,7 +2,7 @@ import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveryTarget } from '../backup/recovery-target.js';
-import * as open from '../open/open-source.js';
+import * as open from '../sources/open/open-source.js';
 import { eachKey, prefixRange, type SourceRange } from '../sources/source.js';
 import { requireSound } from '../sources/source-damage.js';
 import { type SourceState, stateOf } from '../sources/source-diff.js';

@@ -11,8 +11,8 @@ import {
 } from '../../client/feed/past-events.js';
 import { etcdError, isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { hashOf } from '../offline/keys/key-row.js';
-import type { LiveEntry } from '../offline/keys/live-entries.js';
+import { hashOf } from '../files/keys/key-row.js';
+import type { LiveEntry } from '../files/keys/live-entries.js';
 import { summaryOf } from './entry-summary.js';
 import {
   ALL_KEYS,

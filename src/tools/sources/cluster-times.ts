@@ -6,8 +6,8 @@ import { errorFromReason, errorText } from '../../client/errors.js';
 import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import { TIMES_METHODS } from '../../protocol/proto/times-methods.js';
 import { decodeSpans } from '../../storage/revision-times.js';
-import { LeaseClocks } from '../kubernetes/lease-clocks.js';
-import { SeveralRegistriesError } from '../kubernetes/object-selector.js';
+import { LeaseClocks } from '../decoding/lease-clocks.js';
+import { SeveralRegistriesError } from '../decoding/object-selector.js';
 import { findRegistryPrefix } from './selected-objects.js';
 import { type KeySource, prefixRange, type SourceRevisions, type TimesRequest } from './source.js';
 

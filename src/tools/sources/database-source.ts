@@ -12,13 +12,13 @@ import {
   isTombstoneKey,
   mainRevisionOf,
 } from '../../storage/mvcc/revision-key.js';
-import { type Database, findBucket } from '../offline/database/database.js';
-import { pageProgress } from '../offline/database/file-hash.js';
-import { openKeyspace } from '../offline/database/keyspace.js';
-import { DatabaseRowError } from '../offline/database/row-error.js';
-import { type KeyRow, keyRowOf } from '../offline/keys/key-row.js';
-import { KeyRowIndex } from '../offline/keys/key-row-index.js';
-import type { LiveEntry } from '../offline/keys/live-entries.js';
+import { type Database, findBucket } from '../files/database/database.js';
+import { pageProgress } from '../files/database/file-hash.js';
+import { openKeyspace } from '../files/database/keyspace.js';
+import { DatabaseRowError } from '../files/database/row-error.js';
+import { type KeyRow, keyRowOf } from '../files/keys/key-row.js';
+import { KeyRowIndex } from '../files/keys/key-row-index.js';
+import type { LiveEntry } from '../files/keys/live-entries.js';
 import { ReadableDatabase } from './readable-database.js';
 import {
   ALL_KEYS,
@@ -176,7 +176,7 @@ export class DatabaseSource implements KeySource {
   async *times(revisions: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
     const { storedTimes, onProgress } = this.#options;
     if (storedTimes !== undefined) yield await storedTimes(revisions);
-    const { LeaseClocks } = await import('../kubernetes/lease-clocks.js');
+    const { LeaseClocks } = await import('../decoding/lease-clocks.js');
     const clocks = new LeaseClocks(request.decoding);
     const renewals = this.#database.rows(
       (key, row) => (key.includes('leases/') ? changeOf(copyOf(row)) : undefined),

@@ -1,6 +1,6 @@
 import { keyText } from '../../base/bytes.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { LiveEntry } from '../offline/keys/live-entries.js';
+import type { LiveEntry } from '../files/keys/live-entries.js';
 
 /** @param valueHash a hash of the value, or other text that differs whenever the value differs */
 export function summaryOf(

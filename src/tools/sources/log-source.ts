@@ -5,9 +5,9 @@ import type { TimeEvidence } from '../../base/time-span.js';
 import { ToolError } from '../../base/tool-error.js';
 import { etcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { LiveEntry } from '../offline/keys/live-entries.js';
-import { isComplete } from '../offline/logs/log-outline.js';
-import type { MemberLog } from '../outcomes/member-log.js';
+import type { LiveEntry } from '../files/keys/live-entries.js';
+import { isComplete } from '../logs/log-outline.js';
+import type { MemberLog } from '../replay/outcomes/member-log.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
 import type { Doubt } from './logged-rows.js';
 import {
@@ -243,7 +243,7 @@ export class LogSource implements KeySource {
 
   #openLog(): Promise<MemberLog> {
     const { fs, log, dataDirectory, onProgress } = this.#options;
-    this.#log ??= import('../outcomes/member-log.js').then(({ MemberLog }) =>
+    this.#log ??= import('../replay/outcomes/member-log.js').then(({ MemberLog }) =>
       MemberLog.open(fs, log, { dataDirectory, onProgress }),
     );
     return this.#log;

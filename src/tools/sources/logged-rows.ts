@@ -9,9 +9,9 @@ import { encodeTombstone, valueBytesOf } from '../../protocol/proto/hot/key-valu
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
 import { SortedRows } from '../../storage/backend/sorted-rows.js';
 import { encodeRevisionKey } from '../../storage/mvcc/revision-key.js';
-import type { Write } from '../outcomes/courses.js';
-import type { LogOutcomes } from '../outcomes/log-outcomes.js';
-import type { Bounds } from '../outcomes/outcome.js';
+import type { Write } from '../replay/outcomes/courses.js';
+import type { LogOutcomes } from '../replay/outcomes/log-outcomes.js';
+import type { Bounds } from '../replay/outcomes/outcome.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
 
 /** Of more doubts than this, each further one widens the last to all keys. */

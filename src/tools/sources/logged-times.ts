@@ -4,10 +4,14 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import { readWhole } from '../../base/platform/files/whole-file.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../base/time-span.js';
 import { RevisionTimes, TIMES_FILE } from '../../storage/revision-times.js';
-import type { DecodeOptions } from '../kubernetes/decode-value.js';
-import { LeaseClocks } from '../kubernetes/lease-clocks.js';
-import type { LogEntry, LogReader } from '../offline/logs/log-reader.js';
-import { forEachOperation, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import { LeaseClocks } from '../decoding/lease-clocks.js';
+import type { LogEntry, LogReader } from '../logs/log-reader.js';
+import {
+  forEachOperation,
+  loggedRequestOf,
+  operationOf,
+} from '../replay/outcomes/logged-request.js';
 import { timeOf } from './logged-writes.js';
 
 /** The ids of a member count as times after its counter has begun anew this often in a row. */

@@ -3,8 +3,12 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { boundsOf, overlap } from '../../base/range-bounds.js';
 import { requestTimeOf } from '../../member/proposals/pending-requests.js';
 import { decodeInternalRaftRequest } from '../../protocol/proto/hot/internal-request.js';
-import { forEachOperation, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
-import type { MemberLog } from '../outcomes/member-log.js';
+import {
+  forEachOperation,
+  loggedRequestOf,
+  operationOf,
+} from '../replay/outcomes/logged-request.js';
+import type { MemberLog } from '../replay/outcomes/member-log.js';
 import type { RequestOrigin, SourceRange } from './source.js';
 
 /** Maximum number of origins, and of leases, that are kept. The latest ones are kept. */

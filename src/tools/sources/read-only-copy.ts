@@ -7,12 +7,12 @@ import { LmdbBackend } from '../../storage/backend/lmdb.js';
 import { FOLLOW_STATE_KEY } from '../../storage/follow-rows.js';
 import { encodeMainRevision } from '../../storage/mvcc/revision-key.js';
 import { hasTrailingHash } from '../../storage/snap/snapshot-checksum.js';
-import { openKeyspace } from '../offline/database/keyspace.js';
+import { openKeyspace } from '../files/database/keyspace.js';
 import {
   type RestoredCluster,
   restoreSnapshot,
   SnapshotChecksumError,
-} from '../offline/restore/snapshot-restore.js';
+} from '../files/snapshot-restore/snapshot-restore.js';
 import { ReadableDatabase } from './readable-database.js';
 import type { SourceDamage } from './source.js';
 

@@ -11,11 +11,11 @@ import {
   isStillReadableAndChanged,
   openDatabase,
   type Row,
-} from '../offline/database/database.js';
-import { pageProgress } from '../offline/database/file-hash.js';
-import { openKeyspace } from '../offline/database/keyspace.js';
-import { DatabaseRowError } from '../offline/database/row-error.js';
-import { outdatedPhrase } from '../offline/members/outdated-database.js';
+} from '../files/database/database.js';
+import { pageProgress } from '../files/database/file-hash.js';
+import { openKeyspace } from '../files/database/keyspace.js';
+import { DatabaseRowError } from '../files/database/row-error.js';
+import { outdatedPhrase } from '../files/members/outdated-database.js';
 import { salvageDatabase } from './salvage.js';
 import type { SourceDamage } from './source.js';
 

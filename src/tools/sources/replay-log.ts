@@ -17,7 +17,7 @@ import { CompactionRequest, TxnRequest } from '../../protocol/proto/gen/etcdserv
 import { ConfChange, ConfChangeType, EntryType } from '../../protocol/proto/gen/raftpb/raft.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
 import { MvccStore } from '../../storage/mvcc/store.js';
-import type { LogReader } from '../offline/logs/log-reader.js';
+import type { LogReader } from '../logs/log-reader.js';
 
 const NO_VOTERS = {
   voters: [],

@@ -4,14 +4,14 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import { keyOfChecked } from '../../protocol/proto/hot/key-value.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
+import { isRevisionKey } from '../../storage/mvcc/revision-key.js';
 import {
   findBucket,
   isDatabaseDamage,
   openDatabase,
   type Row,
-} from '../offline/database/database.js';
-import { isRevisionKey } from '../offline/database/keyspace.js';
-import { scanLeaves } from '../offline/database/scan-keys.js';
+} from '../files/database/database.js';
+import { scanLeaves } from '../files/database/scan-keys.js';
 import type { SourceDamage } from './source.js';
 
 /**

@@ -1,18 +1,18 @@
 import { prefixEnd } from '../../base/key-range.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { matchesContent } from '../kubernetes/content-match.js';
-import type { DecodeOptions } from '../kubernetes/decode-value.js';
-import { DEFINITIONS_DIRECTORY, definedResource } from '../kubernetes/definitions.js';
-import { DEFAULT_REGISTRY_PREFIX, directoryOf, type ObjectKey } from '../kubernetes/object-key.js';
+import { matchesContent } from '../decoding/content-match.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import { DEFINITIONS_DIRECTORY, definedResource } from '../decoding/definitions.js';
+import { DEFAULT_REGISTRY_PREFIX, directoryOf, type ObjectKey } from '../decoding/object-key.js';
 import {
   hasCustomKinds,
   ObjectSelector,
   prefixSpellings,
   type Selection,
   SeveralRegistriesError,
-} from '../kubernetes/object-selector.js';
-import type { Resource } from '../kubernetes/resources.js';
-import type { SelectionMatches } from '../kubernetes/selection-matches.js';
+} from '../decoding/object-selector.js';
+import type { Resource } from '../decoding/resources.js';
+import type { SelectionMatches } from '../decoding/selection-matches.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from './source.js';
 
 /** Number of keys that are read to find the next directories. */

@@ -2,7 +2,7 @@ import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { differenceOf, type Equality, joinKeys, type KeyDifference } from '../../base/key-join.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { LiveEntry } from '../offline/keys/live-entries.js';
+import type { LiveEntry } from '../files/keys/live-entries.js';
 import { summaryOf } from './entry-summary.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
 

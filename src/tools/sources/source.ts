@@ -3,8 +3,8 @@ import { FROM_KEY_END } from '../../base/key-range.js';
 import type { TimeEvidence } from '../../base/time-span.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { DecodeOptions } from '../kubernetes/decode-value.js';
-import type { LiveEntry } from '../offline/keys/live-entries.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import type { LiveEntry } from '../files/keys/live-entries.js';
 
 /**
  * A key and the end of the range that starts there, as in etcd's requests: an empty `rangeEnd`

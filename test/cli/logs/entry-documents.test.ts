@@ -8,7 +8,7 @@ import {
   TxnRequest,
 } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { EntryType } from '../../../src/protocol/proto/gen/raftpb/raft.js';
-import { decodeEntryContent } from '../../../src/tools/offline/logs/decode-entry.js';
+import { decodeEntryContent } from '../../../src/tools/logs/decode-entry.js';
 
 const ID = 2n ** 62n + 1n;
 

@@ -3,11 +3,11 @@ import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { keepsCompactedDeletions } from '../../../src/client/feed/releases.js';
 import { RevisionFeed } from '../../../src/client/feed/revision-feed.js';
 import { CompactedError, EventType, followRange, prefixRange } from '../../../src/index.js';
-import { Mirror } from '../../../src/tools/mirror/plain-mirror.js';
+import { Mirror } from '../../../src/tools/cluster/mirror/plain-mirror.js';
 import { ALL_RELEASES, describeReleases } from '../../support/describe-releases.js';
 import { startRealEtcd } from '../../support/real-etcd.js';
 import { until } from '../../support/until.js';
-import { change, clientOf, contentsOf, linkTo, server } from '../../tools/mirror/scene.js';
+import { change, clientOf, contentsOf, linkTo, server } from '../../tools/cluster/mirror/scene.js';
 
 describeReleases('a compaction at the very revision of a deletion', ALL_RELEASES, (release) => {
   async function scene() {

@@ -6,7 +6,7 @@ import {
   RevisionFeed,
 } from '../../../src/client/feed/revision-feed.js';
 import { type Client, operation, prefixRange, RollbackError } from '../../../src/index.js';
-import { clientOf, linkTo, server } from '../../tools/mirror/scene.js';
+import { clientOf, linkTo, server } from '../../tools/cluster/mirror/scene.js';
 
 function feedOf(client: Client, options: FeedOptions): RevisionFeed {
   const feed = new RevisionFeed(client.caller, options);

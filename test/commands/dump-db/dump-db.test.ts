@@ -13,7 +13,7 @@ import { FIXTURES } from '../../support/fixtures.js';
 import { unpackRealEtcd } from '../../support/recorded-directory.js';
 import { runCommand } from '../../support/run-command.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
-import { keyRow } from '../../tools/offline/support.js';
+import { keyRow } from '../../tools/files/support.js';
 
 const lines = (text: string) => text.split('\n').filter((line) => line !== '');
 

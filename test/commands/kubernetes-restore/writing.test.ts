@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
-import { AllocationBitmap } from '../../../src/tools/kubernetes/restore/allocation-bitmap.js';
-import { ObjectWriter } from '../../../src/tools/kubernetes/restore/object-writer.js';
-import { selectedPastObjects } from '../../../src/tools/kubernetes/restore/past-objects.js';
-import { Registry } from '../../../src/tools/kubernetes/restore/registry.js';
-import { planRestore } from '../../../src/tools/kubernetes/restore/restore-plan.js';
+import { AllocationBitmap } from '../../../src/tools/kubernetes/objects/allocation-bitmap.js';
+import { ObjectWriter } from '../../../src/tools/kubernetes/objects/object-writer.js';
+import { selectedPastObjects } from '../../../src/tools/kubernetes/objects/past-objects.js';
+import { Registry } from '../../../src/tools/kubernetes/objects/registry.js';
+import { planRestore } from '../../../src/tools/kubernetes/objects/restore-plan.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { type Fields, Scene, WEB } from './scene.js';
 

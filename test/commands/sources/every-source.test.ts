@@ -5,7 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { readOnlyCommand, serveReadOnly } from '../../../src/cli/read-only/serve-read-only.js';
+import {
+  readOnlyCommand,
+  serveReadOnly,
+} from '../../../src/cli/serve/read-only/serve-read-only.js';
 import { processServeHost } from '../../../src/cli/serve/serve-host.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
 import BackupVerify from '../../../src/commands/backup/verify.js';

@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
-import { planRevert } from '../../../src/tools/keys/revert-plan.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { ALL_KEYS } from '../../../src/tools/sources/source.js';
-import { server } from '../../tools/mirror/scene.js';
+import { planRevert } from '../../../src/tools/write/revert-plan.js';
+import { server } from '../../tools/cluster/mirror/scene.js';
 import { type Fields, Scene, TERMINATING } from '../kubernetes-restore/scene.js';
 import { commandsFor, mark, output, undoOf } from './support.js';
 

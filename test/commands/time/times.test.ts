@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { startCluster, startEtcd } from '../../../src/testing.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
-import { change, clientOf, server } from '../../tools/mirror/scene.js';
+import { change, clientOf, server } from '../../tools/cluster/mirror/scene.js';
 import { startBackedUp } from '../sources/support.js';
 import { commandsFor, mark, output, recordsOf, type Truth, timed, widthOf } from './support.js';
 

@@ -6,7 +6,7 @@ import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { acquireDirectoryLock } from '../../../src/base/platform/locks/directory-lock.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { decodeMember } from '../../../src/member/membership/member.js';
-import { exportDataDirectory } from '../../../src/tools/offline/export/export-data-directory.js';
+import { exportDataDirectory } from '../../../src/tools/files/export/export-data-directory.js';
 import { refusingEndpoint } from '../../support/refusing-endpoint.js';
 import { tempDir } from '../../support/temp-dir.js';
 import {

@@ -15,8 +15,8 @@ import { hasRightPageCounts } from '../../../src/storage/backend/lmdb-builder.js
 import { allocateValue } from '../../../src/storage/backend/row-checksum.js';
 import { SCRUB_REST_MILLIS, SCRUB_STEP_MILLIS } from '../../../src/storage/backend/scrub.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
-import { scanLeaves } from '../../../src/tools/offline/database/scan-keys.js';
-import { verifyFile } from '../../../src/tools/offline/database/verify-file.js';
+import { scanLeaves } from '../../../src/tools/files/database/scan-keys.js';
+import { verifyFile } from '../../../src/tools/files/database/verify-file.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';

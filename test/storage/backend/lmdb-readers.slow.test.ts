@@ -15,7 +15,7 @@ import {
   type Database,
   findBucket,
   openDatabase,
-} from '../../../src/tools/offline/database/database.js';
+} from '../../../src/tools/files/database/database.js';
 import { buildChildProgram, type ChildProgram } from '../../support/child-program.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';

@@ -9,7 +9,7 @@ import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.j
 import { LmdbEnvironment, MAX_SNAPSHOTS } from '../../../src/storage/backend/lmdb-environment.js';
 import { checkLmdbFile } from '../../../src/storage/backend/lmdb-file-check.js';
 import { MAX_WHOLE_ROWS, WRITTEN_AHEAD_KEY } from '../../../src/storage/backend/written-ahead.js';
-import { openDatabase } from '../../../src/tools/offline/database/database.js';
+import { openDatabase } from '../../../src/tools/files/database/database.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { makeTempDir, tempDir } from '../../support/temp-dir.js';
 import { describeBackend } from './suite.js';

@@ -13,7 +13,7 @@ import {
   writeU64,
 } from '../../../src/storage/bbolt/page.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { bboltImage, keyRow } from '../../tools/offline/support.js';
+import { bboltImage, keyRow } from '../../tools/files/support.js';
 
 /** Moves the leaves about, as etcd does over time by reusing free pages. */
 function scattered(image: Buffer): Buffer {

@@ -15,7 +15,7 @@ import {
 import { binaryPath } from '../../support/binary.js';
 import { runBinary } from '../../support/run-binary.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { bboltImage } from '../../tools/offline/support.js';
+import { bboltImage } from '../../tools/files/support.js';
 
 const program = new URL('../dist/storage/snap/sha256-worker.js', pathToFileURL(binaryPath('etcd')));
 const script = (text: string) => new URL(`data:text/javascript,${encodeURIComponent(text)}`);

@@ -2,7 +2,7 @@ import { cp, readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { Client } from '../../../src/client/client.js';
-import { openDatabase } from '../../../src/tools/offline/database/database.js';
+import { openDatabase } from '../../../src/tools/files/database/database.js';
 import { refusingAddress } from '../loopback.js';
 import { until } from '../until.js';
 import {

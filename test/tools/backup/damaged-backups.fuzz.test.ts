@@ -15,8 +15,8 @@ import { runBackup } from '../../../src/tools/backup/run-backup.js';
 import { verifyBackup } from '../../../src/tools/backup/verify-backup.js';
 import { putFile } from '../../storage/wal/support.js';
 import { seededRandom } from '../../support/seeded-random.js';
-import { SEED } from '../offline/damage/budget.js';
-import { damage } from '../offline/damage/damage.js';
+import { SEED } from '../files/damage/budget.js';
+import { damage } from '../files/damage/damage.js';
 import { snapshotImage, sourceOf } from './support.js';
 
 /** Number of damaged backups in each test. */

@@ -4,8 +4,8 @@ import type { Row } from '../../../src/storage/backend/backend.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
 import { ContentHash } from '../../../src/tools/backup/content-hash.js';
 import { snapshotFacts } from '../../../src/tools/backup/snapshot-facts.js';
-import { fileHashKv } from '../../../src/tools/offline/keys/file-hash-kv.js';
-import { bboltImage, keyRow, withFile } from '../offline/support.js';
+import { fileHashKv } from '../../../src/tools/files/keys/file-hash-kv.js';
+import { bboltImage, keyRow, withFile } from '../files/support.js';
 
 describe('the facts of a snapshot', () => {
   it('are those of `hashkv` and of a set of keys, wherever the history was compacted', async () => {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { SnapshotSource } from '../../../src/tools/backup/snapshot-source.js';
-import { bboltImage, keyRow } from '../offline/support.js';
+import { bboltImage, keyRow } from '../files/support.js';
 
 /** Returns a snapshot with this number of keys, each with its own revision. */
 export function snapshotImage(keys: number): Buffer {

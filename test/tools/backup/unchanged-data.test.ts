@@ -11,7 +11,7 @@ import type { Manifest } from '../../../src/tools/backup/manifest.js';
 import { runBackup } from '../../../src/tools/backup/run-backup.js';
 import { verifyBackup } from '../../../src/tools/backup/verify-backup.js';
 import { putFile } from '../../storage/wal/support.js';
-import { bboltImage, keyRow } from '../offline/support.js';
+import { bboltImage, keyRow } from '../files/support.js';
 import { sourceOf } from './support.js';
 
 type Buckets = Parameters<typeof bboltImage>[0];

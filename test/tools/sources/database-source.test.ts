@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import type { KeyRow } from '../../../src/tools/offline/keys/key-row.js';
-import { KeyRowIndex } from '../../../src/tools/offline/keys/key-row-index.js';
+import type { KeyRow } from '../../../src/tools/files/keys/key-row.js';
+import { KeyRowIndex } from '../../../src/tools/files/keys/key-row-index.js';
 import { ALL_KEYS, keyPages, prefixRange } from '../../../src/tools/sources/source.js';
 import { anyHistory, World } from './world.js';
 

@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import { encodeRecord } from '../../../src/cli/keys/key-records.js';
+import { encodeRecord } from '../../../src/cli/output/key-records.js';
 import { bulkWrite, type GuardedWrite, type WriteResult } from '../../../src/client/bulk-write.js';
 import type { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
-import { decodeRecord } from '../../../src/tools/import/json-records.js';
-import { applyPlan } from '../../../src/tools/keys/apply-plan.js';
-import { KeyPlan } from '../../../src/tools/keys/restore-plan.js';
 import { keyHistory } from '../../../src/tools/sources/key-history.js';
 import { prefixRange } from '../../../src/tools/sources/source.js';
 import { sourceDifferences } from '../../../src/tools/sources/source-diff.js';
+import { applyPlan } from '../../../src/tools/write/apply-plan.js';
+import { decodeRecord } from '../../../src/tools/write/import/json-records.js';
+import { KeyPlan } from '../../../src/tools/write/restore-plan.js';
 import { anyHistory, World } from './world.js';
 
 /** Number of random histories. `ETCDKIT_HISTORIES` overrides it. */

@@ -24,7 +24,7 @@ import { planImage, writeImage } from '../../../src/storage/bbolt/image.js';
 import { DatabaseSource } from '../../../src/tools/sources/database-source.js';
 import { openTestStore, TestLeases, type TestStore } from '../../storage/mvcc/support.js';
 import { KeyspaceModel, type ModelChange, type ModelEvent } from '../../support/keyspace-model.js';
-import { withFile } from '../offline/support.js';
+import { withFile } from '../files/support.js';
 
 /**
  * One step of a random history: a transaction, or a compaction at the current revision minus

@@ -1,6 +1,6 @@
 import { type KeyText, keyBytes } from '../../../base/bytes.js';
-import type { ListingEntry } from '../../../tools/monitor/key-listing.js';
-import { shownKey } from '../../printers/shown-value.js';
+import type { ListingEntry } from '../../../tools/read/key-listing.js';
+import { shownKey } from '../../output/shown-value.js';
 import { padded } from './line.js';
 import { countText, rateText } from './numbers.js';
 

@@ -1,8 +1,8 @@
 import { valueFlag } from '../../../base/flags/declaration.js';
 import { clampToSafe } from '../../../base/flags/flag-values.js';
-import type { ParsedArguments } from '../../../cli/args/flag-set.js';
-import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/bbolt/surgery-command.js';
-import { clearElements } from '../../../tools/offline/surgery/edit-pages.js';
+import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/files/bbolt/surgery-command.js';
+import type { ParsedArguments } from '../../../cli/frame/args/flag-set.js';
+import { clearElements } from '../../../tools/files/surgery/edit-pages.js';
 
 const FLAGS = {
   ...OUTPUT_FLAG,

@@ -1,9 +1,13 @@
 import { valueFlag } from '../../../base/flags/declaration.js';
 import { clampToSafe } from '../../../base/flags/flag-values.js';
-import type { ParsedArguments } from '../../../cli/args/flag-set.js';
-import { OUTPUT_FLAG, SurgeryCommand, surgeryFailure } from '../../../cli/bbolt/surgery-command.js';
-import { copyPage } from '../../../tools/offline/surgery/edit-pages.js';
-import { storesFreelist } from '../../../tools/offline/surgery/meta-record.js';
+import {
+  OUTPUT_FLAG,
+  SurgeryCommand,
+  surgeryFailure,
+} from '../../../cli/files/bbolt/surgery-command.js';
+import type { ParsedArguments } from '../../../cli/frame/args/flag-set.js';
+import { copyPage } from '../../../tools/files/surgery/edit-pages.js';
+import { storesFreelist } from '../../../tools/files/surgery/meta-record.js';
 
 const FLAGS = {
   ...OUTPUT_FLAG,

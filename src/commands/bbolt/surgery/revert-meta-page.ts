@@ -1,6 +1,6 @@
-import type { ParsedArguments } from '../../../cli/args/flag-set.js';
-import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/bbolt/surgery-command.js';
-import { revertMetaPage } from '../../../tools/offline/surgery/edit-pages.js';
+import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/files/bbolt/surgery-command.js';
+import type { ParsedArguments } from '../../../cli/frame/args/flag-set.js';
+import { revertMetaPage } from '../../../tools/files/surgery/edit-pages.js';
 
 /** `bbolt surgery revert-meta-page`. */
 export default class BboltRevertMetaPage extends SurgeryCommand<typeof OUTPUT_FLAG> {

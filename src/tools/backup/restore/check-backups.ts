@@ -3,7 +3,7 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { alarmWarnings, storedAlarms } from '../../offline/database/stored-alarms.js';
+import { alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
 import { backupError } from '../backup-error.js';
 import { type BackupTarget, backupTargets } from '../backup-location.js';
 import { BackupDamage } from '../damage.js';

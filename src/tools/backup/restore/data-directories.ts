@@ -14,14 +14,14 @@ import { ToolError, type ToolErrorKind } from '../../../base/tool-error.js';
 import { planCluster } from '../../../member/bootstrap/new-member.js';
 import { decodeMember } from '../../../member/membership/member.js';
 import { parseInitialCluster, parseUrlList } from '../../../protocol/net/urls.js';
-import { findBucket, openDatabase } from '../../offline/database/database.js';
+import { findBucket, openDatabase } from '../../files/database/database.js';
 import {
   BboltError,
   RestoreError,
   restoreSnapshot,
   SnapshotChecksumError,
   type SnapshotRestoreOptions,
-} from '../../offline/restore/snapshot-restore.js';
+} from '../../files/snapshot-restore/snapshot-restore.js';
 
 export interface DirectoryOptions
   extends OperationOptions,
@@ -145,7 +145,7 @@ export function restoreError(cause: unknown): unknown {
 
 /** Checks that the log and the database of a restored directory are consistent. */
 async function verify(member: MemberTarget, { logger }: DirectoryOptions): Promise<void> {
-  const { verifyMember } = await import('../../offline/members/verify-member.js');
+  const { verifyMember } = await import('../../files/members/verify-member.js');
   const fields = { 'data-dir': member.directory };
   logger.info('verification of persisted state', fields);
   const { problems } = await verifyMember(nodeFs, member.directory, member.walDirectory ?? '');

@@ -4,7 +4,7 @@ import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { refuseUnusedDatabase } from '../../offline/database/unused-database.js';
+import { refuseUnusedDatabase } from '../../files/database/unused-database.js';
 import { type BackupTarget, backupTargets } from '../backup-location.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../encryption-keys.js';

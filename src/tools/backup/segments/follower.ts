@@ -5,7 +5,7 @@ import { isSystemError } from '../../../base/platform/errno.js';
 import { pause } from '../../../base/platform/time/pause.js';
 import { Pending } from '../../../base/platform/time/pending.js';
 import { GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
-import { SnapshotSaveError } from '../../offline/snapshots/snapshot-save.js';
+import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
 import type { EncryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import { StoreError } from '../store.js';

@@ -4,7 +4,7 @@ import {
   type PlainObject,
   type PlainValue,
 } from '../../../base/plain-value.js';
-import { listAt, objectAt, valueAt } from '../object-fields.js';
+import { listAt, objectAt, valueAt } from '../../decoding/object-fields.js';
 import { withMembers } from './edit-object.js';
 
 const KEEPS_UNKNOWN = 'x-kubernetes-preserve-unknown-fields';

@@ -5,7 +5,7 @@ import {
   type PlainValue,
   plainObject,
 } from '../../../base/plain-value.js';
-import { valueAt } from '../object-fields.js';
+import { valueAt } from '../../decoding/object-fields.js';
 
 /** Returns an object with other members. An undefined member is removed. */
 export function withMembers(

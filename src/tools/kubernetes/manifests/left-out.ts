@@ -1,6 +1,6 @@
 import type { PlainObject } from '../../../base/plain-value.js';
-import { listAt, objectAt, textAt, valueAt } from '../object-fields.js';
-import type { ObjectKey } from '../object-key.js';
+import { listAt, objectAt, textAt, valueAt } from '../../decoding/object-fields.js';
+import type { ObjectKey } from '../../decoding/object-key.js';
 
 /** Why a selected object gets no manifest. */
 export type OmissionReason = 'automatic' | 'owned' | 'finished' | 'secret';

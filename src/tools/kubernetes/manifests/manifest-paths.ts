@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { ObjectKey } from '../object-key.js';
+import type { ObjectKey } from '../../decoding/object-key.js';
 
 /*
  * kubectl applies the files of a tree in the order of their names, so the names begin with numbers.

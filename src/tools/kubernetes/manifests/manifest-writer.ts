@@ -2,13 +2,18 @@ import { type PlainObject, plainJson } from '../../../base/plain-value.js';
 import { shownKey } from '../../../base/shown-key.js';
 import { toYaml } from '../../../base/yaml.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import { type DecodeOptions, decodeValue } from '../decode-value.js';
-import { DEFINITIONS_DIRECTORY } from '../definitions.js';
-import { listAt, objectAt, textAt, valueAt } from '../object-fields.js';
-import { directoryOf, type ObjectKey, parseObjectKey, resourceAt } from '../object-key.js';
-import type { ObjectSelector } from '../object-selector.js';
-import { builtInAt } from '../resources.js';
-import { typeOfKind } from '../schema.js';
+import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
+import { DEFINITIONS_DIRECTORY } from '../../decoding/definitions.js';
+import { listAt, objectAt, textAt, valueAt } from '../../decoding/object-fields.js';
+import {
+  directoryOf,
+  type ObjectKey,
+  parseObjectKey,
+  resourceAt,
+} from '../../decoding/object-key.js';
+import type { ObjectSelector } from '../../decoding/object-selector.js';
+import { builtInAt } from '../../decoding/resources.js';
+import { typeOfKind } from '../../decoding/schema.js';
 import { definitionAsV1 } from './definition-version.js';
 import { withoutNulls } from './edit-object.js';
 import {

@@ -1,5 +1,5 @@
 import { isPlainObject, type PlainObject, type PlainValue } from '../../../base/plain-value.js';
-import { listAt, objectAt, textAt, valueAt } from '../object-fields.js';
+import { listAt, objectAt, textAt, valueAt } from '../../decoding/object-fields.js';
 import { definitionAsV1 } from './definition-version.js';
 import { editedAt, withMembers, without } from './edit-object.js';
 

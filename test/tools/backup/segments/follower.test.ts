@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import { Client } from '../../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
-import { fileHashKv } from '../../../../src/tools/offline/keys/file-hash-kv.js';
+import { fileHashKv } from '../../../../src/tools/files/keys/file-hash-kv.js';
 import { FollowedCluster } from './support.js';
 
 let etcd: TestEtcd;

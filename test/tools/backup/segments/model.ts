@@ -7,7 +7,7 @@ import {
   type RequestOp,
 } from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Row } from '../../../../src/storage/backend/backend.js';
-import { keyRow } from '../../offline/support.js';
+import { keyRow } from '../../files/support.js';
 
 const KEYS = 40;
 

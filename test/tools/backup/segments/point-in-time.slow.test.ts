@@ -4,9 +4,9 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { Client } from '../../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
 import { BackupKeyError } from '../../../../src/tools/backup/encryption-keys.js';
-import { fileHashKv } from '../../../../src/tools/offline/keys/file-hash-kv.js';
+import { fileHashKv } from '../../../../src/tools/files/keys/file-hash-kv.js';
 import { seededRandom } from '../../../support/seeded-random.js';
-import { SEED } from '../../offline/damage/budget.js';
+import { SEED } from '../../files/damage/budget.js';
 import { Model } from './model.js';
 import { FollowedCluster } from './support.js';
 

@@ -14,7 +14,7 @@ import {
   publishSegment,
 } from '../../../../src/tools/backup/segments/segment-store.js';
 import { verifyChanges } from '../../../../src/tools/backup/segments/stored-changes.js';
-import { keyRow } from '../../offline/support.js';
+import { keyRow } from '../../files/support.js';
 
 const START = Date.UTC(2026, 0, 31);
 const NAME = '2026-01-31T00-00-00.000Z';

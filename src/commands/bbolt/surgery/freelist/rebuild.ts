@@ -1,11 +1,11 @@
 import { nodeFs } from '../../../../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../../../../cli/args/flag-set.js';
 import {
   OUTPUT_FLAG,
   SurgeryCommand,
   surgeryFailure,
-} from '../../../../cli/bbolt/surgery-command.js';
-import { rebuildFreelist } from '../../../../tools/offline/surgery/rebuild-freelist.js';
+} from '../../../../cli/files/bbolt/surgery-command.js';
+import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
+import { rebuildFreelist } from '../../../../tools/files/surgery/rebuild-freelist.js';
 
 /** `bbolt surgery freelist rebuild`. */
 export default class BboltRebuildFreelist extends SurgeryCommand<typeof OUTPUT_FLAG> {

@@ -1,17 +1,17 @@
 import { valueFlag } from '../../../../base/flags/declaration.js';
 import { parseGoUint } from '../../../../base/flags/flag-values.js';
 import { quoteGo } from '../../../../base/go-format.js';
-import type { ParsedArguments } from '../../../../cli/args/flag-set.js';
 import {
   OUTPUT_FLAG,
   SurgeryCommand,
   surgeryFailure,
-} from '../../../../cli/bbolt/surgery-command.js';
+} from '../../../../cli/files/bbolt/surgery-command.js';
+import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
 import {
   CHANGEABLE_FIELDS,
   type ChangeableField,
   updateMeta,
-} from '../../../../tools/offline/surgery/edit-meta.js';
+} from '../../../../tools/files/surgery/edit-meta.js';
 
 const FLAGS = {
   ...OUTPUT_FLAG,

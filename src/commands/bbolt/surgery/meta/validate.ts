@@ -1,9 +1,9 @@
 import { errorMessage } from '../../../../base/errors.js';
 import { nodeFs } from '../../../../base/platform/files/node-fs.js';
-import type { ParsedArguments } from '../../../../cli/args/flag-set.js';
-import { BboltCommand } from '../../../../cli/bbolt/bbolt-command.js';
-import { surgeryFailure } from '../../../../cli/bbolt/surgery-command.js';
-import { metaFaults } from '../../../../tools/offline/surgery/edit-meta.js';
+import { BboltCommand } from '../../../../cli/files/bbolt/bbolt-command.js';
+import { surgeryFailure } from '../../../../cli/files/bbolt/surgery-command.js';
+import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
+import { metaFaults } from '../../../../tools/files/surgery/edit-meta.js';
 
 type NoFlags = Record<string, never>;
 

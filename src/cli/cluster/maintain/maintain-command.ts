@@ -1,0 +1,170 @@
+import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
+import { humanizeBytes } from '../../../base/go-format.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import {
+  carryOut,
+  type StepResult,
+  stopReason,
+} from '../../../tools/cluster/maintain/carry-out.js';
+import {
+  type ClusterState,
+  type ConnectedMember,
+  type ConnectOptions,
+  connectMembers,
+  fullMembers,
+  readMembers,
+  UnhealthyClusterError,
+} from '../../../tools/cluster/maintain/members.js';
+import type { Step } from '../../../tools/cluster/maintain/plan.js';
+import { CommandFailure, ExitCode } from '../../exit.js';
+import { noArguments } from '../../frame/args/argument-count.js';
+import { SourceCommand } from '../../frame/bases/source-command.js';
+import type { Session } from '../../frame/connection/session.js';
+import { abortedBySignals } from '../../frame/terminal/interruption.js';
+import { agrees } from '../../frame/terminal/prompt.js';
+import { WIPE_LINE } from '../../frame/terminal/status-line.js';
+import {
+  freedBytes,
+  leftOutText,
+  membersText,
+  planJson,
+  resultJson,
+  resultText,
+  stepJson,
+  stepText,
+} from './plan-text.js';
+
+export const MAINTAIN_FLAGS = {
+  yes: boolFlag('carry out the plan without asking', { short: 'y' }),
+};
+
+const NO_ARGUMENTS =
+  'this command takes no arguments: it works on all members of the cluster of --endpoints';
+
+/** A plan for a cluster. */
+export interface Plan {
+  readonly state: ClusterState;
+  readonly members: readonly ConnectedMember[];
+  readonly steps: readonly Step[];
+  /** Additional information that is printed before the steps. */
+  readonly text?: string | undefined;
+  readonly json?: object | undefined;
+  /** Why the steps do not reach the goal of the command, which then fails after the last one. */
+  readonly shortfall?: string | undefined;
+}
+
+/** Base of the commands that print a plan and carry it out. */
+export abstract class MaintainCommand<Declared extends Flags> extends SourceCommand<Declared> {
+  protected override readonly loggerName = undefined;
+
+  /**
+   * Connects to all members and reads their state.
+   * @throws CommandFailure if the cluster is not healthy; being out of space does not count as
+   *   unhealthy
+   */
+  protected async examine(
+    session: Session,
+    quotaOf?: ConnectOptions['quotaOf'],
+  ): Promise<{ readonly members: readonly ConnectedMember[]; readonly state: ClusterState }> {
+    noArguments(this.parsedArguments.positionals, NO_ARGUMENTS);
+    const callOptions = () => session.deadline();
+    try {
+      const members = await connectMembers({
+        client: await session.client(),
+        endpoints: session.endpoints,
+        connect: (endpoint) => session.client([endpoint]),
+        callOptions,
+        quotaOf,
+      });
+      const full = await fullMembers(members, callOptions);
+      return { members, state: { ...(await readMembers(members, callOptions)), full } };
+    } catch (error) {
+      if (!(error instanceof UnhealthyClusterError)) throw error;
+      throw new CommandFailure(ExitCode.Error, error.message, {
+        cause: error,
+        hint: 'Nothing was changed. All members must be healthy before maintenance.',
+      });
+    }
+  }
+
+  /** Prints a plan and, if the user agrees, carries it out. */
+  protected async follow(plan: Plan, session: Session): Promise<void> {
+    const { state, steps, text = '', shortfall } = plan;
+    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const isWanted = this.parsedArguments.flags.yes === true;
+    const asked = { ...planJson(state, steps), ...plan.json };
+    if (asJson) {
+      const outcome = isWanted ? await this.#run(plan, session, true) : undefined;
+      await this.write(`${JSON.stringify({ plan: asked, result: outcome?.json })}\n`);
+      if (outcome?.failure !== undefined) throw outcome.failure;
+      return;
+    }
+    await this.write(`${membersText(state)}${text}`);
+    if (steps.length === 0) {
+      await this.write(leftOutText(state, steps));
+      if (isWanted && shortfall !== undefined) throw new CommandFailure(ExitCode.Error, shortfall);
+      return;
+    }
+    const list = steps.map((step, at) => `  ${at + 1}. ${stepText(step)}\n`).join('');
+    await this.write(`\nPlan:\n${list}${leftOutText(state, steps)}`);
+    if (!isWanted && !(await agrees(this.terminal, 'Carry out this plan?'))) {
+      await this.write('Nothing was changed. --yes carries out the plan.\n');
+      return;
+    }
+    const { failure, freed } = await this.#run(plan, session, false);
+    if (failure !== undefined) throw failure;
+    await this.write(`Done: the databases are ${humanizeBytes(Math.max(0, freed))} smaller.\n`);
+  }
+
+  async #run(
+    { state: { leader }, members, steps, shortfall }: Plan,
+    session: Session,
+    isSilent: boolean,
+  ): Promise<{ readonly json: object; readonly failure?: CommandFailure; readonly freed: number }> {
+    const signal = abortedBySignals();
+    const label = (at: number): string => `${at + 1}/${steps.length}`;
+    signal.addEventListener('abort', () =>
+      this.terminal.error('Stopping after this step. Press Ctrl-C again to end at once.\n'),
+    );
+    const results: StepResult[] = [];
+    const onStep = (step: Step): void => {
+      if (isSilent || !this.terminal.errorIsTerminal) return;
+      this.terminal.error(`${WIPE_LINE}${label(results.length)} ${stepText(step)} ...`);
+    };
+    const callOptions = () => session.deadline();
+    const options = { leader, members, clock: nodeClock, callOptions, signal, onStep };
+    let failure: CommandFailure | undefined;
+    let reason: string | undefined;
+    try {
+      for await (const result of carryOut(steps, options)) {
+        if (!isSilent) await this.write(`${label(results.length)} ${resultText(result)}\n`);
+        results.push(result);
+      }
+      reason = shortfall;
+      if (reason !== undefined) failure = new CommandFailure(ExitCode.Error, reason);
+    } catch (error) {
+      reason = stopReason(error);
+      failure = stopped(reason, steps, results.length, error);
+    }
+    const json = {
+      done: results.map(resultJson),
+      remaining: steps.slice(results.length).map(stepJson),
+      freed_bytes: freedBytes(results),
+      error: reason,
+    };
+    return { json, freed: freedBytes(results), ...(failure === undefined ? {} : { failure }) };
+  }
+}
+
+function stopped(
+  reason: string,
+  steps: readonly Step[],
+  done: number,
+  cause: unknown,
+): CommandFailure {
+  const list = (some: readonly Step[]): string =>
+    some.length === 0 ? 'nothing' : some.map(stepText).join('; ');
+  const hint = `Done: ${list(steps.slice(0, done))}\nNot done: ${list(steps.slice(done))}\nRun the command again to plan the rest.`;
+  const message = `stopped at step ${done + 1} of ${steps.length}: ${reason}`;
+  return new CommandFailure(ExitCode.Error, message, { cause, hint });
+}

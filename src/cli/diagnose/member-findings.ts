@@ -1,0 +1,35 @@
+import { valueFlag } from '../../base/flags/declaration.js';
+import { isPrintable, quoteGo } from '../../base/go-format.js';
+import { shellWord } from '../../base/shell-word.js';
+import { type Finding, noteOf } from '../../tools/replay/examination/finding.js';
+import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
+
+export const WAL_DIR_FLAG = {
+  'wal-dir': valueFlag(
+    'string',
+    '',
+    'directory of the write-ahead log, if it is outside the data directory',
+  ),
+};
+
+/** Quotes an unprintable line: paths, member names and keys may contain control characters. */
+export function printable(line: string): string {
+  return isPrintable(line) ? line : quoteGo(line);
+}
+
+export function adviceHint({ dataDirectory, walDirectory }: MemberPlace): string {
+  const wal = walDirectory ? ` --wal-dir ${shellWord(walDirectory)}` : '';
+  return `"etcdkit doctor ${shellWord(dataDirectory)}${wal}" says what to do`;
+}
+
+/** Returns a line for each finding without effect. */
+export function noteLines(findings: readonly Finding[]): string[] {
+  return findings.filter(({ effect }) => effect === 'none').map((each) => printable(noteOf(each)));
+}
+
+/** Tells of the problems in the files of a member that a command was not asked about. */
+export function otherPartWarnings(dataDirectory: string, problems: readonly Finding[]): string {
+  if (problems.length === 0) return '';
+  const lines = [...problems.map(({ text }) => `Warning: ${text}`), adviceHint({ dataDirectory })];
+  return lines.map((line) => `${printable(line)}\n`).join('');
+}

@@ -1,0 +1,98 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import { coverage, sharedPrefixLength } from '../../../base/key-coverage.js';
+import type { KeyRange } from '../../../base/key-range-set.js';
+import { type Permission, Permission_Type } from '../../../protocol/proto/gen/authpb/auth.js';
+
+export const ACCESS_KINDS = ['read', 'write'] as const;
+
+export type Access = (typeof ACCESS_KINDS)[number];
+
+/** A permission and the role that has it. */
+export interface Rule {
+  readonly role: string;
+  readonly permission: Permission;
+}
+
+/** The roles of a user with their permissions. */
+export type RolePermissions = readonly {
+  readonly role: string;
+  readonly permissions: readonly Permission[];
+}[];
+
+/** Why an access is allowed or denied. */
+export type Reason =
+  /** The user has the role root. */
+  | 'root'
+  /** The permissions cover the whole range. */
+  | 'granted'
+  | 'no-roles'
+  | 'no-permissions'
+  /**
+   * The permissions cover the whole range, but some of them allow only the opposite kind of access
+   * (reading instead of writing, or vice versa).
+   */
+  | 'other-access'
+  /** The permissions for this kind of access cover only a part of the range. */
+  | 'partly'
+  /**
+   * No permission for this kind of access covers any part of the range. The nearest permission is
+   * reported.
+   */
+  | 'elsewhere';
+
+/** Whether a user may read or write a range, and why. */
+export interface Verdict {
+  readonly allowed: boolean;
+  readonly reason: Reason;
+  /** The permissions that the reason refers to. */
+  readonly rules: readonly Rule[];
+}
+
+export const MAY_EVERYTHING: Verdict = { allowed: true, reason: 'root', rules: [] };
+
+interface RuleRange extends KeyRange {
+  readonly rule: Rule;
+}
+
+/**
+ * Decides whether the roles allow an access, by the rules that etcd applies when authentication is
+ * enabled.
+ */
+export function judge(roles: RolePermissions, access: Access, wanted: KeyRange): Verdict {
+  if (roles.length === 0) return refused('no-roles', []);
+  const all = roles.flatMap(({ role, permissions }) =>
+    permissions.map((permission) => ruleRange({ role, permission })),
+  );
+  if (all.length === 0) return refused('no-permissions', []);
+  const fitting = all.filter(({ rule }) => allows(rule, access));
+  const found = coverage(fitting, wanted);
+  if (found.isCovered) return { allowed: true, reason: 'granted', rules: rulesOf(found.ranges) };
+  const regardless = coverage(all, wanted);
+  if (regardless.isCovered) return refused('other-access', regardless.ranges);
+  if (found.ranges.length > 0) return refused('partly', found.ranges);
+  return refused('elsewhere', [nearest(fitting.length > 0 ? fitting : all, wanted.key)]);
+}
+
+function ruleRange(rule: Rule): RuleRange {
+  const { key, rangeEnd } = rule.permission;
+  return { key: keyText(key), rangeEnd: keyText(rangeEnd), rule };
+}
+
+function allows({ permission: { permType } }: Rule, access: Access): boolean {
+  return permType !== (access === 'read' ? Permission_Type.WRITE : Permission_Type.READ);
+}
+
+function refused(reason: Reason, ranges: readonly RuleRange[]): Verdict {
+  return { allowed: false, reason, rules: rulesOf(ranges) };
+}
+
+function rulesOf(ranges: readonly RuleRange[]): Rule[] {
+  return ranges.map(({ rule }) => rule);
+}
+
+/** Returns the range whose key shares the longest prefix with `key`. */
+function nearest(ranges: readonly RuleRange[], key: KeyText): RuleRange {
+  return ranges.reduce((best, range) =>
+    sharedPrefixLength(range.key, key) > sharedPrefixLength(best.key, key) ? range : best,
+  );
+}

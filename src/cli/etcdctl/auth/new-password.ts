@@ -1,0 +1,38 @@
+import { errorMessage } from '../../../base/errors.js';
+import { CommandFailure, ExitCode } from '../../exit.js';
+import { askSecret, readLine } from '../../frame/terminal/prompt.js';
+import type { Terminal } from '../../frame/terminal/terminal.js';
+
+/**
+ * Reads the new password of a user. If `interactive`, asks for it twice. Otherwise reads a line of
+ * stdin and returns its first word, or an empty string if the line has no words.
+ * @throws CommandFailure if a typed password is empty or cannot be read, or if the two typed
+ *   passwords differ
+ */
+export async function newPassword(
+  terminal: Terminal,
+  user: string,
+  interactive: boolean,
+): Promise<string> {
+  if (!interactive) return firstWord(await readLine(terminal.stdin));
+  const password = await ask(terminal, `Password of ${user}: `);
+  if (password === '') throw new CommandFailure(ExitCode.BadArguments, 'empty password');
+  const again = await ask(terminal, `Type password of ${user} again for confirmation: `);
+  if (again !== password) {
+    throw new CommandFailure(ExitCode.BadArguments, 'given passwords are different');
+  }
+  return password;
+}
+
+async function ask(terminal: Terminal, prompt: string): Promise<string> {
+  try {
+    return await askSecret(terminal, prompt);
+  } catch (error) {
+    const cause = errorMessage(error);
+    throw new CommandFailure(ExitCode.BadArguments, `failed to ask password: ${cause}`);
+  }
+}
+
+function firstWord(line: string): string {
+  return /\S+/.exec(line)?.[0] ?? '';
+}

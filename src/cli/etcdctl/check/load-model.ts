@@ -1,0 +1,25 @@
+import { CommandFailure, ExitCode } from '../../exit.js';
+
+/** The workload size of a check. */
+export type LoadModel = 's' | 'm' | 'l' | 'xl';
+
+/** The values that shell completion offers for `--load`. */
+export const LOAD_NAMES = ['small', 'medium', 'large', 'xLarge'];
+
+const MODELS: ReadonlyMap<string, LoadModel> = new Map([
+  ['s', 's'],
+  ['small', 's'],
+  ['m', 'm'],
+  ['medium', 'm'],
+  ['l', 'l'],
+  ['large', 'l'],
+  ['xl', 'xl'],
+  ['xLarge', 'xl'],
+]);
+
+/** Returns the model that `--load` names. @throws CommandFailure */
+export function loadModel(text: string): LoadModel {
+  const model = MODELS.get(text);
+  if (model !== undefined) return model;
+  throw new CommandFailure(ExitCode.BadFeature, `unknown load option ${text}`);
+}

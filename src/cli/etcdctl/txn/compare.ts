@@ -1,0 +1,153 @@
+import { argumentBytes } from '../../../base/argument-bytes.js';
+import { clampToSafe, parseGoInt } from '../../../base/flags/flag-values.js';
+import { quoteGo } from '../../../base/go-format.js';
+import { unquoteGo } from '../../../base/go-unquote.js';
+import {
+  type Compare,
+  Compare_CompareResult as CompareResult,
+  Compare_CompareTarget as CompareTarget,
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { CommandFailure, ExitCode } from '../../exit.js';
+
+const RESULTS: Readonly<Record<string, CompareResult>> = {
+  '=': CompareResult.EQUAL,
+  '!=': CompareResult.NOT_EQUAL,
+  '<': CompareResult.LESS,
+  '>': CompareResult.GREATER,
+};
+
+type Subject = Pick<Compare, 'target' | 'targetUnion'>;
+
+/**
+ * Maps the first word of a condition, for example `mod` in `mod("k") > "0"`, to the parser for the
+ * condition's value.
+ */
+const SUBJECTS: Readonly<Record<string, (value: string) => Subject>> = {
+  ver: version,
+  version,
+  c: createRevision,
+  create: createRevision,
+  m: modRevision,
+  mod: modRevision,
+  val: content,
+  value: content,
+  lease: (value) => ({
+    target: CompareTarget.LEASE,
+    targetUnion: { $case: 'lease', value: leaseId(value) },
+  }),
+};
+
+/**
+ * Matches a lease id as `lease grant` prints it: 16 hexadecimal digits, or fewer with at least one
+ * letter.
+ */
+const HEXADECIMAL_ID = /^(?:[\da-f]{16}|\d*[a-f][\da-f]*)$/i;
+
+/** Parses a lease id in hexadecimal, or in decimal as printed in JSON output. */
+function leaseId(text: string): bigint {
+  return parseGoInt(text, HEXADECIMAL_ID.test(text) ? 16 : 10);
+}
+
+/**
+ * Parses a condition of a txn: `<target>("<key>") <op> "<value>"`. etcdctl 3.7 panics for an
+ * unknown operator and for every `lease` condition. Here an unknown operator is an ordinary error,
+ * and `lease` conditions work.
+ * @throws CommandFailure
+ */
+export function parseCompare(line: string): Compare {
+  const open = line.indexOf('(');
+  if (open < 0) throw invalid(`malformed comparison: ${line}`);
+  const target = line.slice(0, open);
+  const { key, operator, value } = scanOperands(line, target, line.slice(open + 1));
+  const subject = Object.hasOwn(SUBJECTS, target) ? SUBJECTS[target] : undefined;
+  if (subject === undefined) {
+    throw invalid(`malformed comparison: ${line} (unknown target ${target})`);
+  }
+  const result = Object.hasOwn(RESULTS, operator) ? RESULTS[operator] : undefined;
+  if (result === undefined) {
+    throw invalid(`malformed comparison: ${line} (unknown operator ${operator})`);
+  }
+  return {
+    ...parsedSubject(subject, value, line),
+    result,
+    key: argumentBytes(key),
+    rangeEnd: Buffer.alloc(0),
+  };
+}
+
+function parsedSubject(subject: (value: string) => Subject, value: string, line: string): Subject {
+  try {
+    return subject(value);
+  } catch {
+    throw invalid(`invalid txn compare request: ${line}`);
+  }
+}
+
+function version(value: string): Subject {
+  return {
+    target: CompareTarget.VERSION,
+    targetUnion: { $case: 'version', value: clampToSafe(parseGoInt(value, 10)) },
+  };
+}
+
+function createRevision(value: string): Subject {
+  return {
+    target: CompareTarget.CREATE,
+    targetUnion: { $case: 'createRevision', value: clampToSafe(parseGoInt(value, 10)) },
+  };
+}
+
+function modRevision(value: string): Subject {
+  return {
+    target: CompareTarget.MOD,
+    targetUnion: { $case: 'modRevision', value: clampToSafe(parseGoInt(value, 10)) },
+  };
+}
+
+function content(value: string): Subject {
+  return {
+    target: CompareTarget.VALUE,
+    targetUnion: { $case: 'value', value: argumentBytes(value) },
+  };
+}
+
+interface Operands {
+  readonly key: string;
+  readonly operator: string;
+  readonly value: string;
+}
+
+const QUOTED = '(?:"((?:[^"\\\\]|\\\\.)*)"|`([^`]*)`)';
+const KEY = new RegExp(`^[ \\t]*${QUOTED}\\)`);
+const OPERATOR = /^[ \t]+(\S+)/;
+const VALUE = new RegExp(`^[ \\t]+${QUOTED}`);
+
+/**
+ * Reads the key, operator and value. The error message shows what was read before the first
+ * mistake.
+ */
+function scanOperands(line: string, target: string, text: string): Operands {
+  let rest = text;
+  const read = (pattern: RegExp): string | undefined => {
+    const match = pattern.exec(rest);
+    if (match === null) return undefined;
+    rest = rest.slice(match[0].length);
+    const [, first, raw] = match;
+    if (pattern === OPERATOR) return first;
+    return raw ?? unquoteGo(first ?? '');
+  };
+  const key = read(KEY);
+  const operator = key === undefined ? undefined : read(OPERATOR);
+  const value = operator === undefined ? undefined : read(VALUE);
+  if (key !== undefined && operator !== undefined && value !== undefined) {
+    return { key, operator, value };
+  }
+  const quotedKey = quoteGo(argumentBytes(key ?? ''));
+  throw invalid(
+    `malformed comparison: ${line}; got ${target}(${quotedKey}) ${operator ?? ''} ${quoteGo('')}`,
+  );
+}
+
+function invalid(message: string): CommandFailure {
+  return new CommandFailure(ExitCode.InvalidInput, message);
+}

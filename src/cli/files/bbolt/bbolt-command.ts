@@ -1,0 +1,80 @@
+import { argumentBytes } from '../../../base/argument-bytes.js';
+import { errorMessage } from '../../../base/errors.js';
+import type { Flags } from '../../../base/flags/declaration.js';
+import { clampToSafe, parseGoUint } from '../../../base/flags/flag-values.js';
+import { quoteGo } from '../../../base/go-format.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import {
+  type BboltBucket,
+  type BboltFile,
+  readBboltFile,
+} from '../../../tools/files/bbolt/read-bbolt.js';
+import { CommandFailure, ExitCode } from '../../exit.js';
+import { DatabaseCommand } from '../../frame/bases/database-command.js';
+import type { ProgramName } from '../../frame/catalog/programs.js';
+
+/**
+ * Base of the commands of `etcdutl bbolt`, which read the files of etcd's storage engine (bbolt:
+ * cmd/bbolt). They take no lock, so a server may be using the file.
+ */
+export abstract class BboltCommand<Declared extends Flags> extends DatabaseCommand<Declared> {
+  static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
+
+  /** @throws CommandFailure with cobra's message */
+  protected requireExactly(positionals: readonly string[], count: number): void {
+    if (positionals.length === count) return;
+    throw new CommandFailure(
+      ExitCode.Error,
+      `accepts ${count} arg(s), received ${positionals.length}`,
+    );
+  }
+
+  /** @throws CommandFailure with cobra's message */
+  protected requireAtLeast(positionals: readonly string[], count: number): void {
+    if (positionals.length >= count) return;
+    throw new CommandFailure(
+      ExitCode.Error,
+      `requires at least ${count} arg(s), only received ${positionals.length}`,
+    );
+  }
+
+  /**
+   * Opens a file for `work` and closes it afterwards.
+   * @throws CommandFailure if the file does not exist
+   */
+  protected async withFile<Result>(
+    path: string,
+    work: (file: BboltFile) => Promise<Result>,
+  ): Promise<Result> {
+    await this.requireFile(path);
+    return readBboltFile(nodeFs, path, work);
+  }
+
+  /** @throws CommandFailure if the file does not exist */
+  protected async requireFile(path: string): Promise<void> {
+    if ((await nodeFs.stat(path)) !== undefined) return;
+    const name = quoteGo(argumentBytes(path));
+    throw new CommandFailure(ExitCode.Error, `source database file ${name} doesn't exist`);
+  }
+
+  /**
+   * Finds a bucket by its name. Buckets within buckets are not supported, because etcd has none.
+   * @throws CommandFailure if there is no such bucket, or several names are given
+   */
+  protected async bucketAt(file: BboltFile, names: readonly string[]): Promise<BboltBucket> {
+    const [name = ''] = names;
+    // Bucket names are compared byte by byte.
+    const bucket = await file.bucket(argumentBytes(name).toString('latin1'));
+    if (bucket !== undefined && names.length === 1) return bucket;
+    throw new CommandFailure(ExitCode.Error, 'bucket not found');
+  }
+}
+
+/** Parses page numbers. @throws CommandFailure with Go's message */
+export function pageNumbers(texts: readonly string[]): number[] {
+  try {
+    return texts.map((text) => clampToSafe(parseGoUint(text, 10)));
+  } catch (error) {
+    throw new CommandFailure(ExitCode.Error, errorMessage(error), { cause: error });
+  }
+}

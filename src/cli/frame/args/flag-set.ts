@@ -1,0 +1,143 @@
+import { argumentBytes } from '../../../base/argument-bytes.js';
+import { errorMessage } from '../../../base/errors.js';
+import { type Flags, type FlagValues, standsAlone } from '../../../base/flags/declaration.js';
+import { FlagSet, type NamedFlag } from '../../../base/flags/flag-set.js';
+import { quoteGo } from '../../../base/go-format.js';
+
+/** The command line cannot be parsed. The message matches Go's flag parser (pflag or flag). */
+export class ParseError extends Error {
+  override readonly name = 'ParseError';
+}
+
+/** A parsed command line. */
+export interface ParsedArguments<Declared extends Flags> {
+  readonly flags: FlagValues<Declared>;
+  /** Names of the flags that the command line sets. */
+  readonly given: ReadonlySet<string>;
+  /** Names of the flags that were given an empty value, or a list with an empty item. */
+  readonly givenEmpty: ReadonlySet<string>;
+  readonly positionals: readonly string[];
+  /** Number of positionals before `--`; undefined if there is no `--`. */
+  readonly beforeDash: number | undefined;
+}
+
+/** Returns what a parser has found. */
+export function parsedArguments<Declared extends Flags>(
+  { values, given, givenEmpty }: FlagSet<Declared>,
+  positionals: readonly string[],
+  beforeDash: number | undefined,
+): ParsedArguments<Declared> {
+  return { flags: values as FlagValues<Declared>, given, givenEmpty, positionals, beforeDash };
+}
+
+/**
+ * Parses a command line by the rules of Go's pflag library. Flags may appear anywhere before `--`,
+ * as `--name=value`, `--name value`, `-wjson`, `-w json` or `-w=json`, and short flags can be
+ * grouped. If a flag is repeated, the last value counts; lists are appended. Boolean flags take a
+ * value only after `=`: `--hex false` sets hex and adds a positional `false`.
+ * @param hasFlagsFirst whether everything after the first positional is positional, too
+ * @throws ParseError
+ */
+export function parseArguments<Declared extends Flags>(
+  flags: Declared,
+  argv: readonly string[],
+  hasFlagsFirst = false,
+): ParsedArguments<Declared> {
+  const set = new FlagSet(flags);
+  const parser = new Parser(set, hasFlagsFirst);
+  parser.parse(argv);
+  return parsedArguments(set, parser.positionals, parser.beforeDash);
+}
+
+class Parser {
+  readonly positionals: string[] = [];
+  beforeDash: number | undefined;
+  readonly #flags: FlagSet<Flags>;
+  readonly #hasFlagsFirst: boolean;
+  #rest: string[] = [];
+
+  constructor(flags: FlagSet<Flags>, hasFlagsFirst: boolean) {
+    this.#flags = flags;
+    this.#hasFlagsFirst = hasFlagsFirst;
+  }
+
+  parse(argv: readonly string[]): void {
+    this.#rest = [...argv];
+    for (let word = this.#rest.shift(); word !== undefined; word = this.#rest.shift()) {
+      if (word === '--') {
+        this.beforeDash = this.positionals.length;
+        this.positionals.push(...this.#rest);
+        return;
+      }
+      if (word.startsWith('--')) this.#long(word);
+      else if (word.startsWith('-') && word.length > 1) this.#shortGroup(word);
+      else {
+        this.positionals.push(word);
+        if (!this.#hasFlagsFirst) continue;
+        this.positionals.push(...this.#rest);
+        return;
+      }
+    }
+  }
+
+  #long(word: string): void {
+    const body = word.slice(2);
+    if (body.startsWith('-') || body.startsWith('=')) {
+      throw new ParseError(`bad flag syntax: ${word}`);
+    }
+    const equals = body.indexOf('=');
+    const name = equals < 0 ? body : body.slice(0, equals);
+    const named = this.#flags.find(name);
+    if (named === undefined) throw new ParseError(`unknown flag: --${name}`);
+    if (equals >= 0) this.#assign(named, body.slice(equals + 1));
+    else if (standsAlone(named.flag)) this.#assign(named, 'true');
+    else this.#assign(named, this.#next(`--${name}`));
+  }
+
+  #shortGroup(word: string): void {
+    let group = word.slice(1);
+    while (group !== '') {
+      const letter = group.charAt(0);
+      const named = this.#flags.findShort(letter);
+      if (named === undefined) {
+        throw new ParseError(`unknown shorthand flag: ${quoteLetter(letter)} in -${group}`);
+      }
+      if (group.length > 2 && group[1] === '=') {
+        this.#assign(named, group.slice(2));
+        return;
+      }
+      if (standsAlone(named.flag)) {
+        this.#assign(named, 'true');
+        group = group.slice(1);
+        continue;
+      }
+      const attached = group.slice(1);
+      const value = attached === '' ? this.#next(`${quoteLetter(letter)} in -${group}`) : attached;
+      this.#assign(named, value);
+      return;
+    }
+  }
+
+  #next(shown: string): string {
+    const value = this.#rest.shift();
+    if (value === undefined) throw new ParseError(`flag needs an argument: ${shown}`);
+    return value;
+  }
+
+  #assign(named: NamedFlag, text: string): void {
+    try {
+      this.#flags.set(named, text);
+    } catch (error) {
+      const cause = errorMessage(error);
+      const { spelling, flag } = named;
+      const shown = flag.char === undefined ? `--${spelling}` : `-${flag.char}, --${spelling}`;
+      const value = quoteGo(argumentBytes(text));
+      throw new ParseError(`invalid argument ${value} for "${shown}" flag: ${cause}`);
+    }
+  }
+}
+
+/** Quotes a single byte like Go's `%q`. */
+function quoteLetter(letter: string): string {
+  return letter === "'" ? "'\\''" : `'${letter}'`;
+}

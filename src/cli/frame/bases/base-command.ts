@@ -1,0 +1,218 @@
+import { format } from 'node:util';
+import { Command } from '@oclif/core/command';
+import type { Config } from '@oclif/core/config';
+import type { LoadOptions } from '@oclif/core/interfaces';
+import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
+import { HelpRequested } from '../../exit.js';
+import { OUTPUT_FORMATS, type OutputFormat, supportedFormat } from '../../output/output-format.js';
+import { refuseEmptyValues } from '../args/empty-values.js';
+import { type ParsedArguments, parseArguments } from '../args/flag-set.js';
+import { parseGoArguments } from '../args/go-flag-set.js';
+import { CONNECTION_FLAGS } from '../catalog/global-flags.js';
+import type { ManifestCommands } from '../catalog/manifest.js';
+import { flagsIn, PROGRAMS, type ProgramName, type Section } from '../catalog/programs.js';
+import type { SharedClients } from '../connection/shared-clients.js';
+import { processTerminal, type Terminal } from '../terminal/terminal.js';
+
+/** How a command was started: the name of the program, its streams, and all its commands. */
+export interface Invocation {
+  readonly program: ProgramName;
+  readonly terminal: Terminal;
+  /** All commands of the program, for help pages. */
+  readonly commands: ManifestCommands;
+  /** Runs another command line of the program. Returns its exit code. */
+  readonly runLine?: (
+    argv: readonly string[],
+    terminal: Terminal,
+    batch: BatchContext,
+  ) => Promise<number>;
+  /** Set for the commands that `batch` runs. */
+  readonly batch?: BatchContext | undefined;
+  /** oclif's configuration. The shortcut has none. */
+  readonly config?: Config;
+}
+
+/** What the commands of a batch have in common. */
+export interface BatchContext {
+  /**
+   * The command line of `batch`. Its global flags apply to each command, unless the command sets
+   * them itself.
+   */
+  readonly input: ParsedArguments<Flags>;
+  readonly clients: SharedClients;
+}
+
+const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
+
+/**
+ * Base of all commands. Subclasses declare `flags` and implement {@link execute}.
+ *
+ * The command line follows pflag's rules, so {@link run} does not use oclif's parser.
+ */
+export abstract class BaseCommand<Declared extends Flags> extends Command {
+  /** The usage line as in cobra: the command word and its arguments. */
+  declare static usage: string;
+  /** The heading under which the root help page lists the command. */
+  static section: Section = 'Utility commands';
+  static override flags: Flags = {};
+  static programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];
+  /**
+   * Whether the command starts without oclif, unless the user has named plugins. Meant for commands
+   * that scripts call hundreds of times. Such a command cannot use the members of oclif's `Command`.
+   */
+  static hasShortcut = false;
+  /** The flags that only `etcdkit` accepts, if other programs have the command too. */
+  static etcdkitFlags: readonly string[] | undefined;
+  /** Set by a command that etcd lacks but `etcdctl` offers, so that it refuses empty values. */
+  static isOwn: boolean | undefined;
+
+  /** Whether an argument of one of etcdkit's own commands may be empty, as a key may. */
+  static argumentMayBeEmpty(_index: number, _input: ParsedArguments<Flags>): boolean {
+    return false;
+  }
+
+  readonly invocation: Invocation;
+  /** Whether the first argument begins another command line, which has flags of its own. */
+  protected readonly hasFlagsFirst: boolean = false;
+  #parsed: ParsedArguments<Flags> | undefined;
+
+  constructor(argv: readonly string[], invocation: Invocation) {
+    super([...argv], invocation.config as Config);
+    this.invocation = invocation;
+  }
+
+  /** Called by oclif. The program adds the {@link Invocation} to oclif's configuration. */
+  static override async run<Created extends Command>(
+    this: new (
+      argv: string[],
+      config: never,
+    ) => Created,
+    argv: string[] = process.argv.slice(2),
+    options?: LoadOptions,
+  ): Promise<ReturnType<Created['run']>> {
+    const config = options as (Config & { invocation?: Invocation }) | undefined;
+    const invocation = config?.invocation ?? {
+      program: 'etcdkit',
+      terminal: processTerminal,
+      commands: {},
+    };
+    const command: Command = new this(argv, { ...invocation, config } as never);
+    if (config?.scopedEnvVarKeys === undefined) return command.run();
+    return (command as BaseCommand<never>)._run();
+  }
+
+  /** oclif's own `init` parses the command line of the process by oclif's rules. */
+  protected override async init(): Promise<void> {
+    this.parsed = true;
+  }
+
+  /** The program reports the error and chooses the exit code. */
+  protected override async catch(error: Error): Promise<never> {
+    throw error;
+  }
+
+  /** Prints a line through {@link terminal}, where `batch` can collect it. */
+  override log(message = '', ...values: unknown[]): void {
+    this.terminal.out(`${format(message, ...values)}\n`);
+  }
+
+  override logToStderr(message = '', ...values: unknown[]): void {
+    this.terminal.error(`${format(message, ...values)}\n`);
+  }
+
+  protected get terminal(): Terminal {
+    return this.invocation.terminal;
+  }
+
+  /**
+   * @throws ParseError, HelpRequested, CommandFailure
+   */
+  override async run(): Promise<void> {
+    const input = this.#parse();
+    refuseEmptyValues(this.constructor as typeof BaseCommand, this.ownFlags(), input);
+    this.#parsed = input;
+    await this.execute(input as unknown as ParsedArguments<Declared>);
+  }
+
+  /** @throws ParseError, HelpRequested */
+  #parse(): ParsedArguments<Flags> {
+    const declared = this.declaredFlags();
+    const { batch, program } = this.invocation;
+    if (PROGRAMS[this.invocation.program].hasGoFlags) return parseGoArguments(declared, this.argv);
+    const input = parseArguments({ ...declared, ...HELP_FLAG }, this.argv, this.hasFlagsFirst);
+    if (input.flags.help) throw new HelpRequested();
+    return batch === undefined ? input : withGlobalFlags(input, batch.input, program);
+  }
+
+  /** The parsed command line with all flags, including those that the type of `execute` omits. */
+  protected get parsedArguments(): ParsedArguments<Flags> {
+    if (this.#parsed === undefined) throw new Error('the command line has not been parsed yet');
+    return this.#parsed;
+  }
+
+  /**
+   * The output format. An unknown one counts as `simple` here, because etcd's tools refuse it only
+   * in commands that print a result. Such commands call {@link requireFormat} or get a printer.
+   */
+  protected get format(): OutputFormat {
+    return OUTPUT_FORMATS.find((format) => format === this.#formatName()) ?? 'simple';
+  }
+
+  /**
+   * Returns {@link format}, as one of the formats that the command supports; by default all.
+   * @throws CommandFailure if the format is unknown or not supported
+   */
+  protected requireFormat(...supported: OutputFormat[]): OutputFormat {
+    return supportedFormat(this.#formatName(), supported.length > 0 ? supported : OUTPUT_FORMATS);
+  }
+
+  #formatName(): unknown {
+    return this.parsedArguments.flags['write-out'];
+  }
+
+  /** Writes to stdout and waits until stdout accepts more data. */
+  protected async write(content: string | Uint8Array): Promise<void> {
+    this.terminal.out(content);
+    await this.terminal.outDrained?.();
+  }
+
+  /** Returns the flags of the command and the global flags of the program, without `--help`. */
+  protected declaredFlags(): Flags {
+    return { ...PROGRAMS[this.invocation.program].globalFlags, ...this.ownFlags() };
+  }
+
+  /** Returns the flags that the command itself declares. */
+  protected ownFlags(): Flags {
+    return flagsIn(this.invocation.program, this.constructor as typeof BaseCommand);
+  }
+
+  /** Runs the command with its parsed arguments. */
+  protected abstract execute(input: ParsedArguments<Declared>): Promise<void>;
+}
+
+const OF_CLUSTER: readonly string[] = [...CONNECTION_FLAGS, 'password', 'auth-jwt-token'];
+
+/** Adds the global flags of `batch` to the command line of one of its commands. */
+function withGlobalFlags(
+  input: ParsedArguments<Flags>,
+  batch: ParsedArguments<Flags>,
+  program: ProgramName,
+): ParsedArguments<Flags> {
+  const global = PROGRAMS[program].globalFlags;
+  const added = Object.entries(batch.flags).filter(
+    ([name]) =>
+      name in global &&
+      batch.given.has(name) &&
+      !input.given.has(name) &&
+      // A command with its own context is meant for another cluster.
+      !(input.given.has('context') && OF_CLUSTER.includes(name)) &&
+      // A command with its own `--user` does not inherit the password or token of the batch.
+      !(input.given.has('user') && ['password', 'auth-jwt-token'].includes(name)),
+  );
+  if (added.length === 0) return input;
+  return {
+    ...input,
+    flags: { ...input.flags, ...Object.fromEntries(added) },
+    given: new Set([...input.given, ...added.map(([name]) => name)]),
+  };
+}

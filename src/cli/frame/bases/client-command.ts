@@ -1,0 +1,149 @@
+import { type Flags, INHERITED_GROUP } from '../../../base/flags/declaration.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import type { CallOptions } from '../../../client/caller.js';
+import type { Client } from '../../../client/client.js';
+import { diagnosisText } from '../../../client/diagnosis.js';
+import { decodeOptions } from '../../decoding/decode-flags.js';
+import { CommandFailure, ExitCode } from '../../exit.js';
+import { createPrinter } from '../../output/create-printer.js';
+import { byteOptions } from '../../output/encoding-flags.js';
+import { isEtcdFormat, type OutputFormat, outputFormat } from '../../output/output-format.js';
+import type { Printer } from '../../output/printer.js';
+import { PROGRAMS, type ProgramName } from '../catalog/programs.js';
+import { callFailure, Session } from '../connection/session.js';
+import { BaseCommand } from './base-command.js';
+
+/**
+ * When the `--command-timeout` of a command starts to run; `none` for a command without a deadline.
+ * With `before-setup` the variable ETCDCTL_COMMAND_TIMEOUT has no effect, because etcdctl sets the
+ * deadline before it reads the environment.
+ */
+export type DeadlineRule = 'before-setup' | 'after-setup' | 'none';
+
+/** Time after which a command without a deadline reports why it is still waiting. */
+const WAIT_NOTICE_MILLIS = 5_000;
+
+/** The objects that {@link ClientCommand.withClient} passes to a command. */
+export interface ClientContext {
+  readonly client: Client;
+  readonly printer: Printer;
+  readonly session: Session;
+  /** Call options with the deadline of the command. */
+  readonly options: CallOptions;
+}
+
+/** Base of the commands that connect to a cluster. */
+export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<Declared> {
+  // oclif collects inherited static properties for its manifest, but stops at the first class that
+  // declares none. This class therefore has to declare a static property.
+  static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];
+
+  /**
+   * ETCDCTL_* variables that the command reads itself, in addition to the variables that set its
+   * flags.
+   */
+  protected readonly ownVariables: readonly string[] = [];
+  /**
+   * Name of the client in log lines; undefined if the command expects errors and does not log them.
+   */
+  protected readonly loggerName: string | undefined = 'etcd-client';
+  /** The output formats that this command supports in addition to etcdctl's. */
+  protected readonly moreFormats: readonly OutputFormat[] = ['jsonl', 'yaml'];
+
+  /** Runs `work` with a session and closes the session afterwards. */
+  protected async withSession<T>(
+    work: (session: Session, printer: Printer) => Promise<T>,
+  ): Promise<T> {
+    const { flags, given } = this.parsedArguments;
+    const session = await Session.open({
+      terminal: this.terminal,
+      inheritedFlags: this.#inheritedFlags(),
+      values: flags,
+      given,
+      ownVariables: this.ownVariables,
+      loggerName: this.loggerName,
+      sharedClients: this.invocation.batch?.clients,
+    });
+    try {
+      // As in etcdctl, ETCDCTL_WRITE_OUT can choose the printer too.
+      const format = outputFormat(session.flags['write-out']);
+      const decoding = await decodeOptions(flags);
+      const options = {
+        bytes: byteOptions(session.values, given, format, decoding),
+        isTerminal: this.terminal.outIsTerminal,
+      };
+      return await work(session, await createPrinter(format, session.flags.hex, options));
+    } catch (error) {
+      throw await session.explained(callFailure(error));
+    } finally {
+      session.close();
+    }
+  }
+
+  /** Runs `work` with a client that uses all endpoints. */
+  protected async withClient(
+    rule: DeadlineRule,
+    work: (context: ClientContext) => Promise<void>,
+  ): Promise<void> {
+    const started = nodeClock.monotonicMillis();
+    // The flag is declared as a duration, so its value is a number.
+    const timeout = Number(this.parsedArguments.flags['command-timeout']);
+    await this.withSession(async (session, printer) => {
+      this.checkFormat(printer.format);
+      const client = await session.client();
+      const options =
+        rule === 'before-setup' ? { deadlineMillis: started + timeout } : session.deadline(rule);
+      const notice =
+        rule === 'none'
+          ? nodeClock.setTimer(WAIT_NOTICE_MILLIS, () => this.#tellWhatItWaitsFor(client))
+          : undefined;
+      try {
+        await work({ client, printer, session, options });
+      } finally {
+        notice?.cancel();
+      }
+    });
+  }
+
+  /**
+   * Before the request is sent, rejects an etcdkit-only format that this command does not support.
+   * An unsupported etcdctl format fails only after the request, as it does in etcdctl.
+   * @throws CommandFailure
+   */
+  protected checkFormat(format: OutputFormat): void {
+    if (isEtcdFormat(format) || this.moreFormats.includes(format)) return;
+    throw new CommandFailure(ExitCode.BadFeature, `${format} not supported as output format`);
+  }
+
+  /**
+   * Prints which layer of the connection failed. Called after the command has printed its own line
+   * about the failed call.
+   */
+  protected async tellBrokenLayer(session: Session, error: unknown): Promise<void> {
+    const cause = error instanceof CommandFailure ? error.cause : error;
+    for (const diagnosis of await session.diagnoses(cause)) {
+      this.terminal.error(`${diagnosisText(diagnosis)}\n`);
+    }
+  }
+
+  /**
+   * Prints why no server can be reached. A command that has no deadline would otherwise wait
+   * silently.
+   */
+  #tellWhatItWaitsFor(client: Client): void {
+    const problems = client.diagnoses().map(diagnosisText);
+    if (problems.length === 0) return;
+    this.terminal.error(`still waiting for a connection: ${problems.join('; ')}\n`);
+  }
+
+  /**
+   * Returns the flags that environment variables can set: the global flags and the flags of the
+   * parent command.
+   */
+  #inheritedFlags(): Flags {
+    const inherited = Object.entries(this.ownFlags()).filter(
+      ([, flag]) => flag.helpGroup === INHERITED_GROUP,
+    );
+    return { ...PROGRAMS[this.invocation.program].globalFlags, ...Object.fromEntries(inherited) };
+  }
+}

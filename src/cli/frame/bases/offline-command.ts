@@ -1,0 +1,35 @@
+import { offerNativeCrc32c } from '../../../base/crc32c.js';
+import type { Flags } from '../../../base/flags/declaration.js';
+import { loadNativeCrc32c } from '../../../base/platform/process/native-crc32c.js';
+import { CommandFailure, ExitCode } from '../../exit.js';
+import { createPrinter } from '../../output/create-printer.js';
+import { type Printer, UnsupportedFormatError } from '../../output/printer.js';
+import type { ProgramName } from '../catalog/programs.js';
+import { BaseCommand } from './base-command.js';
+
+/** Base of the commands that work on files and need no server. */
+export abstract class OfflineCommand<Declared extends Flags> extends BaseCommand<Declared> {
+  // oclif collects inherited static properties for its manifest, but stops at the first class that
+  // declares none. This class therefore has to declare a static property.
+  static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
+
+  protected override init(): Promise<void> {
+    offerNativeCrc32c(loadNativeCrc32c);
+    return super.init();
+  }
+
+  /**
+   * Runs `work` and prints its result in the requested format.
+   * @throws CommandFailure; an unknown format is rejected before `work` starts
+   */
+  protected async print(work: (printer: Printer) => Promise<Uint8Array>): Promise<void> {
+    const { hex } = this.parsedArguments.flags;
+    const format = this.requireFormat();
+    try {
+      this.terminal.out(await work(await createPrinter(format, hex === true)));
+    } catch (error) {
+      if (!(error instanceof UnsupportedFormatError)) throw error;
+      throw new CommandFailure(ExitCode.BadFeature, error.message);
+    }
+  }
+}

@@ -1,0 +1,132 @@
+import type { LogLevel } from '../../../base/logger.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { shellWord } from '../../../base/shell-word.js';
+import type {
+  DirectoryOptions,
+  RestoredMember,
+} from '../../../tools/backup/restore/data-directories.js';
+import type { RestoreFormat } from '../../../tools/files/snapshot-restore/snapshot-restore.js';
+import { badArguments } from '../../exit.js';
+import type { RESTORE_FLAGS, RestoreFlags } from '../../files/member-flags.js';
+import { progressDisplay } from '../../reading.js';
+import type { ProgramName } from '../catalog/programs.js';
+import { undoneBySignals } from '../terminal/interruption.js';
+import { consoleLine, ToolLogger } from '../terminal/tool-log.js';
+import { OfflineCommand } from './offline-command.js';
+
+/** Values of ETCD_VERIFY for which a restored directory is checked, as in etcd. */
+const DIRECTORY_CHECKS = ['all', 'storage_wal'];
+
+export function dataDirectoryOf(flags: RestoreFlags): string {
+  return flags['data-dir'] || `${flags.name}.etcd`;
+}
+
+/** Base of the commands that create a data directory from a snapshot. */
+export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS> {
+  // oclif collects inherited static properties for its manifest, but stops at the first class that
+  // declares none. This class therefore has to declare a static property.
+  static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl', 'etcdutl'];
+
+  /**
+   * Returns the format of the directory.
+   * @throws CommandFailure if the flags contradict each other, or the format is unknown
+   */
+  protected checkFlags(flags: RestoreFlags): RestoreFormat {
+    if (flags['bump-revision'] > 0n !== flags['mark-compacted']) {
+      throw badArguments('--mark-compacted required if --revision-bump > 0');
+    }
+    return formatOf(flags.format);
+  }
+
+  /** Returns where to unpack a snapshot, so that {@link restore} can move it instead of copying it. */
+  protected async keptPrefix(flags: RestoreFlags): Promise<string | undefined> {
+    if (flags.format !== 'etcd') return undefined;
+    const { unpackingPrefix } = await import(
+      '../../../tools/files/snapshot-restore/restore-target.js'
+    );
+    return unpackingPrefix(nodeFs, dataDirectoryOf(flags));
+  }
+
+  /**
+   * Creates the data directory of the member that the flags name.
+   * @param path the snapshot
+   * @param isDisposable whether the snapshot may be moved
+   */
+  protected async restore(
+    path: string,
+    flags: RestoreFlags,
+    isDisposable: boolean,
+  ): Promise<RestoredMember> {
+    const { restoreMember } = await import('../../../tools/backup/restore/data-directories.js');
+    const member = { name: flags.name, directory: dataDirectoryOf(flags) };
+    const target = {
+      ...member,
+      walDirectory: flags['wal-dir'] || undefined,
+      peerUrls: flags['initial-advertise-peer-urls'],
+      initialCluster: flags['initial-cluster'],
+    };
+    await undoneBySignals((signal) =>
+      restoreMember(target, { ...this.directoryOptions(path, flags, signal), isDisposable }),
+    );
+    return member;
+  }
+
+  protected directoryOptions(
+    path: string,
+    flags: RestoreFlags,
+    signal: AbortSignal,
+  ): DirectoryOptions {
+    return {
+      path,
+      signal,
+      logger: this.#logger(),
+      token: flags['initial-cluster-token'],
+      format: this.checkFlags(flags),
+      skipsHashCheck: flags['skip-hash-check'],
+      bumpRevision: flags['bump-revision'],
+      initialMemoryMapBytes: flags['initial-memory-map-size'],
+      verifies: DIRECTORY_CHECKS.includes(
+        this.terminal.environment.ETCD_VERIFY?.toLowerCase() ?? '',
+      ),
+      onProgress: progressDisplay(this.terminal, this.format),
+    };
+  }
+
+  /** Warns about the alarms in a restored snapshot or data directory, and returns them. */
+  protected async tellAlarms(path: string): Promise<readonly string[]> {
+    const { alarmWarnings, storedAlarms } = await import(
+      '../../../tools/files/database/stored-alarms.js'
+    );
+    const alarms = await storedAlarms(nodeFs, path);
+    this.terminal.error(alarmWarnings(alarms));
+    return alarms;
+  }
+
+  /** Warns if the restored database is that of a member whose log has later changes. */
+  protected async tellLaterChanges(path: string): Promise<void> {
+    const { laterChanges } = await import('../../../tools/replay/examination/later-changes.js');
+    const later = await laterChanges(nodeFs, path);
+    if (later === undefined) return;
+    const { dataDirectory, appliedIndex, lastIndex } = later;
+    this.terminal.error(
+      `Warning: the restored database lacks later changes: it ends at entry ${appliedIndex}, and its member has entries up to ${lastIndex}. To get those too, run "etcdkit salvage ${shellWord(dataDirectory)} --to NEW_DATA_DIR" instead.\n`,
+    );
+  }
+
+  /** The least level of the log lines that are shown. etcd's tools log each step of a restore. */
+  protected get logLevel(): LogLevel {
+    return 'info';
+  }
+
+  /** etcdctl writes its log as JSON lines, and etcdutl writes it in columns. */
+  #logger(): ToolLogger {
+    const caller = 'snapshot/restore.ts';
+    const encoder = this.invocation.program === 'etcdctl' ? [] : [consoleLine];
+    return new ToolLogger(this.terminal, this.logLevel, undefined, caller, ...encoder);
+  }
+}
+
+function formatOf(text: string): RestoreFormat {
+  if (text === 'etcdkit' || text === 'etcd') return text;
+  throw badArguments(`unknown --format "${text}": it is etcdkit or etcd`);
+}

@@ -1,0 +1,106 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { isUtf8 } from 'node:buffer';
+import type { Readable } from 'node:stream';
+import { StringDecoder } from 'node:string_decoder';
+import { CommandFailure, ExitCode } from '../../exit.js';
+import type { Output } from '../../output/output.js';
+import type { Terminal } from '../terminal/terminal.js';
+
+/** Maximum number of bytes of a command's output that are kept in memory. */
+const MAX_KEPT_BYTES = 256 * 1024 * 1024;
+/** Number of bytes of such output that are encoded at once. */
+const PART_BYTES = 1024 * 1024;
+
+/** The output of a command. */
+export class KeptOutput {
+  readonly stdout: Buffer[] = [];
+  readonly stderr: Buffer[] = [];
+  #bytes = 0;
+
+  /** @throws CommandFailure if the command prints too much */
+  keep(stream: 'stdout' | 'stderr', content: string | Uint8Array): void {
+    const bytes = Buffer.from(content as string);
+    this.#bytes += bytes.length;
+    if (this.#bytes > MAX_KEPT_BYTES) {
+      // Discard the output, so that the message of the error below fits within the limit.
+      this.stdout.length = 0;
+      this.stderr.length = 0;
+      this.#bytes = 0;
+      const message = `the output is larger than ${MAX_KEPT_BYTES} bytes; run this command alone`;
+      throw new CommandFailure(ExitCode.Io, message);
+    }
+    this[stream].push(bytes);
+  }
+}
+
+/**
+ * The terminal for the commands of a batch. Each command writes to its own {@link KeptOutput}, even
+ * if several run at the same time. A command without a KeptOutput writes to the terminal of the
+ * batch.
+ */
+export class BatchTerminal implements Terminal {
+  readonly environment: Terminal['environment'];
+  readonly errorIsTerminal: boolean;
+  readonly outIsTerminal: boolean;
+  readonly keyboard: Readable | undefined;
+  readonly #terminal: Terminal;
+  readonly #output = new AsyncLocalStorage<KeptOutput>();
+
+  constructor(terminal: Terminal, keepsOutput: boolean, isPrompt = false) {
+    this.keyboard = isPrompt ? terminal.stdin : undefined;
+    this.#terminal = terminal;
+    // Copy the variables, because reading `process.env` is slow.
+    this.environment = { ...terminal.environment };
+    this.errorIsTerminal = terminal.errorIsTerminal && !keepsOutput;
+    this.outIsTerminal = terminal.outIsTerminal === true && !keepsOutput;
+  }
+
+  /** Runs a command and collects its output in `output`. */
+  keeping<Result>(output: KeptOutput, run: () => Promise<Result>): Promise<Result> {
+    return this.#output.run(output, run);
+  }
+
+  get stdin(): Readable {
+    throw new CommandFailure(
+      ExitCode.BadArguments,
+      'this command reads from standard input, which the commands of a batch do not have',
+      { hint: 'give the input as an argument, or run the command alone' },
+    );
+  }
+
+  /** This is an arrow function because `top` calls it on an object derived from this one. */
+  readonly out = (content: string | Uint8Array): void => {
+    const output = this.#output.getStore();
+    if (output === undefined) this.#terminal.out(content);
+    else output.keep('stdout', content);
+  };
+
+  error(content: string | Uint8Array): void {
+    const output = this.#output.getStore();
+    if (output === undefined) this.#terminal.error(content);
+    else output.keep('stderr', content);
+  }
+
+  readonly outDrained = async (): Promise<void> => {
+    if (this.#output.getStore() === undefined) await this.#terminal.outDrained?.();
+  };
+}
+
+/**
+ * Yields a line of JSON with the outcome and the output of a command. Binary output is encoded in
+ * base64. With its escapes, the line may be longer than a string can be.
+ */
+export function* resultLine(outcome: object, output: KeptOutput): Output {
+  yield JSON.stringify(outcome).slice(0, -1);
+  for (const name of ['stdout', 'stderr'] as const) {
+    const bytes = Buffer.concat(output[name]);
+    const isText = isUtf8(bytes);
+    const decoder = new StringDecoder(isText ? 'utf8' : 'base64');
+    yield `,"${name}":"`;
+    for (let at = 0; at < bytes.length; at += PART_BYTES) {
+      yield JSON.stringify(decoder.write(bytes.subarray(at, at + PART_BYTES))).slice(1, -1);
+    }
+    yield `${decoder.end()}"${isText ? '' : `,"${name}Encoding":"base64"`}`;
+  }
+  yield '}\n';
+}

@@ -1,0 +1,168 @@
+import { createReadStream, ReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import type { Readable } from 'node:stream';
+import { argumentText } from '../../../base/argument-bytes.js';
+import { TextError, utf8Stream } from '../../../base/decode-text.js';
+import { isSystemError } from '../../../base/platform/errno.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { CommandFailure, ExitCode } from '../../exit.js';
+import { fileFailure } from '../../file-failure.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { LineError } from './split-line.js';
+
+/** Maximum length of a line in bytes. This is far above etcd's default request size limit. */
+const MAX_LINE_BYTES = 64 * 1024 * 1024;
+
+/**
+ * A pipe is read ahead until it ends. But its writer may be waiting for an answer, or may never
+ * stop, so the first command also starts after a pause, a time or a number of characters.
+ */
+const PAUSE_MILLIS = 250;
+const MAX_AHEAD_MILLIS = 5_000;
+const MAX_AHEAD_LENGTH = 64 * 1024 * 1024;
+
+type CheckLine = (text: string) => void;
+type Groups = AsyncGenerator<string[]>;
+
+/**
+ * Yields the lines of a batch, after it has checked as many as can be known: all of a
+ * file, and those that a pipe has delivered. Where each line gets an answer before the next one is
+ * written, the lines are not checked here, so that a wrong one fails like any other command.
+ * @param hasResults whether a program can read the outcome of each line
+ * @param checkLine throws a LineError for a line that cannot be run
+ * @throws CommandFailure if a line is refused, or the input cannot be read
+ */
+export async function* checkedLines(
+  path: string,
+  terminal: Terminal,
+  hasResults: boolean,
+  checkLine: CheckLine,
+): AsyncGenerator<string> {
+  const groups = readLines(path, terminal);
+  const isTyped = path === '-' && 'isTTY' in terminal.stdin && terminal.stdin.isTTY === true;
+  if (path !== '-' && (await isFile(path))) {
+    let count = 0;
+    for await (const lines of readLines(path, terminal)) count = check(lines, count, 0, checkLine);
+  } else if (!isTyped) {
+    // Node gives standard input this class if it is a file, which has no pauses to wait for.
+    yield* pipedLines(
+      groups,
+      path === '-' && terminal.stdin instanceof ReadStream,
+      hasResults,
+      checkLine,
+    );
+    return;
+  }
+  for await (const lines of groups) yield* lines;
+}
+
+async function* pipedLines(
+  groups: Groups,
+  endsSurely: boolean,
+  hasResults: boolean,
+  checkLine: CheckLine,
+): AsyncGenerator<string> {
+  const ahead: string[][] = [];
+  let length = 0;
+  let next = groups.next();
+  let arrived: Awaited<typeof next> | undefined = await next;
+  const deadline = nodeClock.monotonicMillis() + MAX_AHEAD_MILLIS;
+  while (arrived !== undefined && arrived.done !== true) {
+    ahead.push(arrived.value);
+    for (const line of arrived.value) length += line.length + 1;
+    next = groups.next();
+    // The promise is awaited below, unless the batch ends before it needs further lines.
+    next.catch(() => {});
+    if (length > MAX_AHEAD_LENGTH || (!endsSurely && nodeClock.monotonicMillis() > deadline)) break;
+    arrived = endsSurely ? await next : await unlessPaused(next);
+  }
+  const isDialogue = hasResults && arrived === undefined;
+  let count = 0;
+  const checked = (lines: string[]): string[] => {
+    if (!isDialogue) count = check(lines, count, count, checkLine);
+    return lines;
+  };
+  yield* checked(ahead.splice(0).flat());
+  const following = await next;
+  if (following.done === true) return;
+  yield* checked(following.value);
+  for await (const lines of groups) yield* checked(lines);
+}
+
+/** Returns the result, or undefined if it takes longer than a pause. */
+function unlessPaused<Result>(result: Promise<Result>): Promise<Result | undefined> {
+  return new Promise((resolve, reject) => {
+    // If this process was held up, input that has arrived meanwhile is read before setImmediate.
+    const timer = nodeClock.setTimer(PAUSE_MILLIS, () => setImmediate(() => resolve(undefined)));
+    result.finally(() => timer.cancel()).then(resolve, reject);
+  });
+}
+
+/**
+ * @param before the number of earlier lines
+ * @param started the number of lines that have been run
+ * @returns the number of the last line
+ */
+function check(
+  lines: readonly string[],
+  before: number,
+  started: number,
+  checkLine: CheckLine,
+): number {
+  for (const [index, line] of lines.entries()) {
+    try {
+      checkLine(line);
+    } catch (error) {
+      if (!(error instanceof LineError)) throw error;
+      const message = `line ${before + index + 1}: ${error.message}`;
+      const hint =
+        started === 0 ? 'no command was run' : `no command after line ${started} was run`;
+      throw new CommandFailure(ExitCode.BadArguments, message, { hint });
+    }
+  }
+  return before + lines.length;
+}
+
+async function isFile(path: string): Promise<boolean> {
+  try {
+    return (await stat(path)).isFile();
+  } catch (error) {
+    throw fileFailure('open', path, error);
+  }
+}
+
+/**
+ * Reads a file, or standard input if the path is `-`, and yields the lines that have arrived
+ * together. UTF-16 is converted; other bytes that are not UTF-8 are preserved, as by a shell.
+ * @throws CommandFailure if the file cannot be read or a line is too long
+ */
+async function* readLines(path: string, terminal: Terminal): AsyncGenerator<string[]> {
+  try {
+    yield* linesOf(path === '-' ? terminal.stdin : createReadStream(path));
+  } catch (error) {
+    if (error instanceof TextError) throw new CommandFailure(ExitCode.InvalidInput, error.message);
+    throw isSystemError(error) ? fileFailure(error.syscall ?? 'open', path, error) : error;
+  }
+}
+
+async function* linesOf(stream: Readable): AsyncGenerator<string[]> {
+  let parts: Buffer[] = [];
+  let length = 0;
+  for await (let rest of utf8Stream(stream)) {
+    const lines: string[] = [];
+    for (let end = rest.indexOf('\n'); end >= 0; end = rest.indexOf('\n')) {
+      lines.push(argumentText(Buffer.concat([...parts, rest.subarray(0, end)])));
+      parts = [];
+      length = 0;
+      rest = rest.subarray(end + 1);
+    }
+    yield lines;
+    parts.push(rest);
+    length += rest.length;
+    if (length > MAX_LINE_BYTES) {
+      const message = `a line has more than ${MAX_LINE_BYTES} bytes`;
+      throw new CommandFailure(ExitCode.InvalidInput, message);
+    }
+  }
+  if (length > 0) yield [argumentText(Buffer.concat(parts))];
+}

@@ -1,0 +1,82 @@
+import { appendFile, readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isErrno } from '../../../base/platform/errno.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { userDirectory } from '../../../base/platform/files/user-files.js';
+import { replaceFile } from '../../../base/platform/files/whole-file.js';
+import type { Terminal } from '../terminal/terminal.js';
+
+/** Number of lines that are recalled. The file is cut back to them when it has twice as many. */
+const MAX_LINES = 1_000;
+const MAX_LINE_LENGTH = 4_096;
+
+/** They are matched against the text, not its words, so that a mistyped line counts too. */
+const SECRETS = [
+  /(^|\s)-\S*(pas+w|token)/i,
+  /(^|\s)-\S*use?r[=\s]+('[^']*|"[^"]*|\S*):/,
+  /(^|\s)-u.*:/,
+  /(^|\s)us(er?)?\s.*:/,
+  /(^|\s)us(er?)?\s+(add|passwd)\s+\S+\s+[^\s-]/,
+  /:\/\/[^\s/]*:[^\s/]*@|[?&]sig=/,
+  /(^|\s)pu?t?\s.*(passw|pwd|secret|token|credential)/i,
+];
+
+/** Whether a line stays out of the history: it may have a password, or begins with a space. */
+export function isPrivateLine(line: string): boolean {
+  if (line.length > MAX_LINE_LENGTH || line.startsWith(' ')) return true;
+  return SECRETS.some((pattern) => pattern.test(line));
+}
+
+/** The lines of earlier prompts, in a private file. The prompt also works without the file. */
+export class PromptHistory {
+  /** The newest first. */
+  #lines: string[] = [];
+  readonly #terminal: Terminal;
+  readonly #path: string;
+  #hasFailed = false;
+
+  private constructor(terminal: Terminal) {
+    this.#terminal = terminal;
+    this.#path = join(userDirectory('state', terminal.environment), 'history');
+  }
+
+  static async open(terminal: Terminal): Promise<PromptHistory> {
+    const history = new PromptHistory(terminal);
+    await history.#read().catch((error: unknown) => {
+      if (!isErrno(error, 'ENOENT')) history.#giveUp(error);
+    });
+    return history;
+  }
+
+  get lines(): readonly string[] {
+    return this.#lines;
+  }
+
+  /** @param isCommand if not, it may be a password typed at the wrong moment, and is not saved */
+  async add(line: string, isCommand: boolean): Promise<void> {
+    if (isPrivateLine(line) || line === this.#lines[0]) return;
+    this.#lines = [line, ...this.#lines].slice(0, MAX_LINES);
+    if (!isCommand || this.#hasFailed) return;
+    try {
+      await nodeFs.makeDirectory(dirname(this.#path), { recursive: true, mode: 0o700 });
+      await appendFile(this.#path, `${line}\n`, { mode: 0o600 });
+    } catch (error) {
+      this.#giveUp(error);
+    }
+  }
+
+  async #read(): Promise<void> {
+    const all = (await readFile(this.#path, 'utf8')).split('\n').filter((line) => line !== '');
+    const kept = all.slice(-MAX_LINES);
+    this.#lines = kept.toReversed();
+    if (all.length > 2 * MAX_LINES) await replaceFile(nodeFs, this.#path, `${kept.join('\n')}\n`);
+  }
+
+  #giveUp(error: unknown): void {
+    this.#hasFailed = true;
+    this.#terminal.error(
+      `Warning: no history is saved: ${fileErrorText('open', this.#path, error)}\n`,
+    );
+  }
+}

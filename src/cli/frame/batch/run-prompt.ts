@@ -1,0 +1,60 @@
+import { shownText } from '../../../base/shown-key.js';
+import { ExitCode } from '../../exit.js';
+import { findCommand, UnknownCommandError } from '../args/command-tree.js';
+import type { BatchContext, Invocation } from '../bases/base-command.js';
+import { programTree } from '../catalog/program-tree.js';
+import { PromptHistory } from './prompt-history.js';
+import { TypedLines } from './typed-lines.js';
+
+export interface PromptOptions {
+  readonly invocation: Invocation;
+  readonly input: BatchContext['input'];
+  /** Whether pasted lines go on after one has failed. */
+  readonly keepsGoing: boolean;
+  /** Runs a line and returns its exit code, or undefined if the line has no command. */
+  readonly run: (line: string) => Promise<number | undefined>;
+}
+
+/** Runs the commands that the user types, and returns the exit code of the last one. */
+export async function runPrompt(options: PromptOptions): Promise<number> {
+  const { invocation, input, keepsGoing, run } = options;
+  const { program, commands, terminal } = invocation;
+  const tree = programTree(program, commands);
+  const isCommand = (line: string): boolean => {
+    try {
+      const words = line.split(/\s+/);
+      return findCommand(tree, words.slice(words[0] === program ? 1 : 0)).path.length > 1;
+    } catch (error) {
+      if (error instanceof UnknownCommandError) return false;
+      throw error;
+    }
+  };
+  const history = await PromptHistory.open(terminal);
+  const lines = new TypedLines(invocation, input);
+  const place = placeOf(input, terminal.environment);
+  const prompt = `${place === undefined ? program : shownText(place)}> `;
+  terminal.error('Tab completes commands and keys, "help" lists the commands, and Ctrl-D ends.\n');
+  let exitCode: number = ExitCode.Success;
+  for (;;) {
+    const line = await lines.next(prompt, history.lines);
+    if (line === undefined || /^\s*(exit|quit)\s*$/.test(line)) return exitCode;
+    if (line.trim() === '') continue;
+    await history.add(line, isCommand(line));
+    const code = await run(line);
+    if (code === undefined) continue;
+    exitCode = code;
+    const dropped = code === ExitCode.Success || keepsGoing ? 0 : lines.dropWaiting();
+    if (dropped > 0) terminal.error(`pasted lines that were not run: ${dropped}\n`);
+  }
+}
+
+/** Names the cluster, in the order in which the settings win. */
+function placeOf(
+  { flags, given }: BatchContext['input'],
+  environment: Invocation['terminal']['environment'],
+): string | undefined {
+  if (given.has('endpoints')) return String(flags.endpoints);
+  return (
+    environment.ETCDCTL_ENDPOINTS || (given.has('context') ? String(flags.context) : undefined)
+  );
+}

@@ -1,0 +1,73 @@
+import { defaultValues } from '../../../base/flags/flag-set.js';
+import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
+import { badArguments } from '../../exit.js';
+import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { CONTEXT_SETTINGS, ContextsFile, PLACE_SETTINGS, READ_ONLY } from './contexts-file.js';
+import { type EnvironmentTarget, variableOf } from './environment.js';
+import { ReadOnlyGuard } from './read-only-guard.js';
+
+/** A flag or variable for one of a group's settings replaces all that the context has of it. */
+const GROUPS: readonly (readonly string[])[] = [
+  PLACE_SETTINGS,
+  ['cert', 'key'],
+  ['user', 'auth-jwt-token'],
+];
+
+interface CommandLine {
+  readonly terminal: Terminal;
+  /** The flags of the command line, without those that variables have set. */
+  readonly given: ReadonlySet<string>;
+}
+
+/**
+ * Sets the flags that neither the command line nor a variable has set from the context that
+ * `--context NAME` or `--endpoints context:NAME` names.
+ * @throws CommandFailure
+ */
+export async function applyContext(
+  target: EnvironmentTarget,
+  { terminal, given: typed }: CommandLine,
+): Promise<{ readonly name: string; readonly guard: ReadOnlyGuard | undefined }> {
+  const { values, given } = target;
+  const asEndpoint = contextNameIn(String(values.endpoints));
+  if (asEndpoint !== undefined) {
+    if (given.has('context') && values.context !== asEndpoint) {
+      throw badArguments(`two contexts are given: ${values.context} and ${asEndpoint}`);
+    }
+    values.endpoints = defaultValues(GLOBAL_FLAGS).endpoints;
+    given.delete('endpoints');
+  }
+  const name = asEndpoint ?? String(values.context);
+  const context = await new ContextsFile(target, terminal.environment).get(name);
+  const chosen = new Set(given);
+  const variable = PLACE_SETTINGS.find((setting) => chosen.has(setting) && !typed.has(setting));
+  if (variable !== undefined) {
+    terminal.error(
+      `Warning: ${variableOf(variable)} replaces the endpoints of the context ${name}\n`,
+    );
+  }
+  const isChosen = (setting: string): boolean =>
+    (GROUPS.find((group) => group.includes(setting)) ?? [setting]).some((each) => chosen.has(each));
+  for (const setting of CONTEXT_SETTINGS) {
+    if (!(setting in context) || isChosen(setting)) continue;
+    if (setting === 'password' && isChosen('user')) continue;
+    values[setting] = context[setting];
+    given.add(setting);
+  }
+  return { name, guard: context[READ_ONLY] ? new ReadOnlyGuard(name) : undefined };
+}
+
+/** Returns the flags for a place named `context:NAME`: a session's, without its own cluster. */
+export function contextTarget(
+  name: string,
+  own: Readonly<Record<string, unknown>>,
+  { given }: CommandLine,
+): EnvironmentTarget {
+  const defaults: Record<string, unknown> = defaultValues(GLOBAL_FLAGS);
+  const values: Record<string, unknown> = { ...own, context: name };
+  for (const setting of [...CONTEXT_SETTINGS, 'auth-jwt-token'])
+    values[setting] = defaults[setting];
+  const kept = given.has('contexts-file') ? ['contexts-file'] : [];
+  return { flags: GLOBAL_FLAGS, values, given: new Set(['context', ...kept]) };
+}

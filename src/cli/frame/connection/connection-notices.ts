@@ -1,0 +1,40 @@
+import type { Clock, Timer } from '../../../base/platform/time/clock.js';
+import type { Client } from '../../../client/client.js';
+import { diagnosisText } from '../../../client/diagnosis.js';
+import type { Terminal } from '../terminal/terminal.js';
+
+/** Interval at which the connections are checked. */
+const INTERVAL_MILLIS = 5_000;
+
+/**
+ * Prints a notice on stderr when a client of a long-running command has been disconnected for a
+ * while. Each interruption is reported once.
+ */
+export class ConnectionNotices {
+  readonly #terminal: Terminal;
+  readonly #timer: Timer;
+  readonly #missing = new Set<Client>();
+
+  constructor(terminal: Terminal, clock: Pick<Clock, 'setPeriodic'>, clients: readonly Client[]) {
+    this.#terminal = terminal;
+    this.#timer = clock.setPeriodic(INTERVAL_MILLIS, () => {
+      for (const client of clients) this.#look(client);
+    });
+  }
+
+  end(): void {
+    this.#timer.cancel();
+  }
+
+  #look(client: Client): void {
+    if (client.isConnected) {
+      this.#missing.delete(client);
+      return;
+    }
+    client.connect();
+    const problems = client.diagnoses().map(diagnosisText);
+    if (this.#missing.has(client) || problems.length === 0) return;
+    this.#missing.add(client);
+    this.#terminal.error(`still waiting for a connection: ${problems.join('; ')}\n`);
+  }
+}

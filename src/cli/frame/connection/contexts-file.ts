@@ -1,0 +1,228 @@
+import type { Stats } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isMap, parseAllDocuments, parseDocument } from 'yaml';
+import { decodeText, TextError } from '../../../base/decode-text.js';
+import { isPlainList, isPlainObject, type PlainValue } from '../../../base/plain-value.js';
+import { isErrno } from '../../../base/platform/errno.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import {
+  accessOfOthers,
+  homeDirectory,
+  userDirectory,
+} from '../../../base/platform/files/user-files.js';
+import { replaceFile } from '../../../base/platform/files/whole-file.js';
+import type { DirectoryLock } from '../../../base/platform/locks/directory-lock.js';
+import { shellWord } from '../../../base/shell-word.js';
+import { shownText } from '../../../base/shown-key.js';
+import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
+import { readConfigFile } from '../../decoding/config-file.js';
+import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
+import { fileFailure } from '../../file-failure.js';
+import { EMPTY_HINT } from '../args/empty-values.js';
+import { CONNECTION_FLAGS, GLOBAL_FLAGS } from '../catalog/global-flags.js';
+import type { Terminal } from '../terminal/terminal.js';
+
+/** The global flags that a context can hold. */
+export const CONTEXT_SETTINGS = [...CONNECTION_FLAGS, 'password'] as const;
+/** The settings that choose the cluster. */
+export const PLACE_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
+export const PATH_SETTINGS: readonly string[] = ['cacert', 'cert', 'key', 'static-pod'];
+export const READ_ONLY = 'read-only';
+const LOCK_ATTEMPTS = 600;
+const LOCK_PAUSE_MILLIS = 50;
+
+/** The values of flags, and {@link READ_ONLY}. Paths are absolute. */
+export type Context = Readonly<Record<string, string | boolean | readonly string[]>>;
+
+interface CommandLine {
+  readonly values: Readonly<Record<string, unknown>>;
+  readonly given: ReadonlySet<string>;
+}
+
+/** The user's file of contexts. All methods throw CommandFailure, and repeat no value of the file. */
+export class ContextsFile {
+  readonly path: string;
+  readonly #environment: Terminal['environment'];
+
+  constructor({ values, given }: CommandLine, environment: Terminal['environment']) {
+    const named = String(values['contexts-file'] ?? '');
+    if (named === '' && given.has('contexts-file')) {
+      throw badArguments('--contexts-file must not be empty', { hint: EMPTY_HINT });
+    }
+    this.path = named || join(userDirectory('config', environment), 'contexts.yaml');
+    this.#environment = environment;
+  }
+
+  /** Returns all contexts; none if there is no file. */
+  async all(): Promise<Map<string, Context>> {
+    const found = await this.#status();
+    if (found === undefined) return new Map();
+    const file = await readConfigFile(this.path).catch((error: unknown) => {
+      throw error instanceof TextError ? this.#invalid(error.message) : error;
+    });
+    const { contexts = '', ...others } = this.#mapping(file, 'the file');
+    const [other] = Object.keys(others);
+    if (other !== undefined) throw this.#invalid(`it must begin with "contexts:", not "${other}"`);
+    const entries = Object.entries(this.#mapping(contexts, '"contexts"')).map(
+      ([name, settings]) => [name, this.#context(name, settings)] as const,
+    );
+    const hasPassword = entries.some(([, { password }]) => password !== undefined);
+    const { reads, writes } = accessOfOthers(found.mode);
+    if (found.isFile() && (writes || (reads && hasPassword))) {
+      const reason = writes ? 'other users may change it' : 'other users may read its passwords';
+      throw this.#invalid(reason, `chmod 600 ${shellWord(this.path)}`);
+    }
+    return new Map(entries);
+  }
+
+  async get(name: string): Promise<Context> {
+    if (name === '') throw badArguments('--context must not be empty', { hint: EMPTY_HINT });
+    const all = await this.all();
+    const context = all.get(name);
+    if (context !== undefined) return context;
+    throw badArguments(`there is no context ${shownText(name)} in ${this.path}`, {
+      hint:
+        all.size > 0
+          ? `there are: ${[...all.keys()].join(', ')}`
+          : '"etcdkit context set" adds one',
+    });
+  }
+
+  /**
+   * Changes settings of a context, and keeps the rest of the file with its comments.
+   * @param changes an undefined value removes the setting; undefined removes the context
+   */
+  async change(name: string, changes: Readonly<Partial<Context>> | undefined): Promise<void> {
+    const problem = nameProblem(name);
+    if (problem !== undefined) throw badArguments(problem);
+    const lock = await this.#lock();
+    try {
+      await this.#rewrite(name, changes);
+    } finally {
+      await lock.release();
+    }
+  }
+
+  /** Two commands that change the file at once must not lose a change. */
+  async #lock(): Promise<DirectoryLock> {
+    const { acquireDirectoryLock, DirectoryLockedError } = await import(
+      '../../../base/platform/locks/directory-lock.js'
+    );
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await nodeFs.makeDirectory(dirname(this.path), { recursive: true, mode: 0o700 });
+        return await acquireDirectoryLock(dirname(this.path));
+      } catch (error) {
+        if (!(error instanceof DirectoryLockedError)) throw fileFailure('write', this.path, error);
+        if (attempt === LOCK_ATTEMPTS)
+          throw new CommandFailure(
+            ExitCode.Error,
+            `another process has locked the directory of ${shownText(this.path)}`,
+          );
+      }
+      await sleep(LOCK_PAUSE_MILLIS);
+    }
+  }
+
+  async #rewrite(name: string, changes: Readonly<Partial<Context>> | undefined): Promise<void> {
+    await this.all();
+    const old = await this.#status();
+    const text = old === undefined ? '' : decodeText(await readFile(this.path));
+    if (parseAllDocuments(text).length > 1) throw this.#invalid('it has several documents');
+    // Scalars stay text, so that a password such as 007 keeps its spelling.
+    const document = parseDocument(text, { schema: 'failsafe', merge: true });
+    if (!isMap(document.contents)) document.contents = document.createNode({}) as never;
+    if (!isMap(document.get('contexts'))) document.set('contexts', document.createNode({}));
+    if (changes === undefined) document.deleteIn(['contexts', name]);
+    else {
+      const path = ['contexts', name];
+      if (!document.hasIn(path)) document.setIn(path, document.createNode({}));
+      for (const [setting, value] of Object.entries(changes)) {
+        if (value === undefined) document.deleteIn([...path, setting]);
+        else document.setIn([...path, setting], Array.isArray(value) ? value : String(value));
+      }
+      this.#context(name, document.toJS().contexts[name]);
+    }
+    try {
+      const options = old && { access: { uid: old.uid, gid: old.gid, mode: 0o600 } };
+      const content = document.toString({ lineWidth: 0, collectionStyle: 'block' });
+      await replaceFile(nodeFs, this.path, content, options);
+    } catch (error) {
+      throw fileFailure('write', this.path, error);
+    }
+  }
+
+  #status(): Promise<Stats | undefined> {
+    return stat(this.path).catch((error: unknown) => {
+      if (isErrno(error, 'ENOENT')) return undefined;
+      throw fileFailure('open', this.path, error);
+    });
+  }
+
+  /** A misspelt `read-only` must not be ignored, so every unknown setting is refused. */
+  #context(name: string, settings: PlainValue): Context {
+    const problem = nameProblem(name);
+    if (problem !== undefined) throw this.#invalid(problem);
+    const context: Record<string, Context[string]> = {};
+    for (const [setting, value] of Object.entries(this.#mapping(settings, `"${name}"`))) {
+      const known = CONTEXT_SETTINGS.find((each) => each === setting);
+      if (known === undefined && setting !== READ_ONLY) {
+        const hint = `the settings are ${[...CONTEXT_SETTINGS, READ_ONLY].join(', ')}`;
+        throw this.#invalid(`"${name}" has the unknown setting "${setting}"`, hint);
+      }
+      const kind = known === undefined ? 'bool' : GLOBAL_FLAGS[known].kind;
+      const parsed = parsedValue(kind, value);
+      if (parsed === undefined)
+        throw this.#invalid(`${setting} of "${name}" must be ${KINDS[kind]}`);
+      context[setting] = PATH_SETTINGS.includes(setting) ? this.#pathOf(String(parsed)) : parsed;
+    }
+    if (!PLACE_SETTINGS.some((setting) => context[setting])) {
+      throw this.#invalid(`"${name}" needs endpoints`);
+    }
+    const [, user, password] = /^([^:]*):(.*)$/s.exec(String(context.user ?? '')) ?? [];
+    const isJoined = user !== undefined && password !== undefined && !('password' in context);
+    return isJoined && password !== '' ? { ...context, user, password } : context;
+  }
+
+  #pathOf(text: string): string {
+    const inHome = /^~[/\\]/.test(text)
+      ? join(homeDirectory(this.#environment), text.slice(2))
+      : text;
+    return resolve(dirname(this.path), inHome);
+  }
+
+  #mapping(value: PlainValue, what: string): Readonly<Record<string, PlainValue>> {
+    if (value === null || value === '') return {};
+    if (isPlainObject(value)) return value;
+    throw this.#invalid(`${what} must be a mapping of names to values`);
+  }
+
+  #invalid(reason: string, hint?: string): CommandFailure {
+    return new CommandFailure(ExitCode.InvalidInput, shownText(`${this.path}: ${reason}`), {
+      hint,
+    });
+  }
+}
+
+const KINDS = { bool: 'true or false', string: 'a text', strings: 'a list of addresses' } as const;
+
+function parsedValue(kind: keyof typeof KINDS, value: PlainValue): Context[string] | undefined {
+  if (kind === 'strings') {
+    const items = (isPlainList(value) ? value : [value]).flatMap((item) =>
+      typeof item === 'string' ? item.split(',').map((each) => each.trim()) : '',
+    );
+    const isValid = (item: string) => /^\S+$/.test(item) && contextNameIn(item) === undefined;
+    return items.length > 0 && items.every(isValid) ? items : undefined;
+  }
+  if (typeof value !== 'string' || value === '') return undefined;
+  if (kind === 'string') return value;
+  if (/^(true|yes|on)$/i.test(value)) return true;
+  return /^(false|no|off)$/i.test(value) ? false : undefined;
+}
+
+function nameProblem(name: string): string | undefined {
+  if (contextNameIn(`context:${name}`) !== undefined) return undefined;
+  return `the name ${shownText(name)} must begin with a letter, followed by letters, digits, ".", "_" or "-"`;
+}

@@ -1,0 +1,315 @@
+import type { Flags } from '../../../base/flags/declaration.js';
+import { type Logger, silentLogger } from '../../../base/logger.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import type { CallOptions } from '../../../client/caller.js';
+import { Client, type ClientOptions, type InternalClientOptions } from '../../../client/client.js';
+import { type ConnectionDiagnosis, diagnosisText } from '../../../client/diagnosis.js';
+import { ClientConfigError, diagnosesOf, errorText } from '../../../client/errors.js';
+import type { Connector } from '../../../client/transport/connection-options.js';
+import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
+import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../exit.js';
+import { UnsupportedFormatError } from '../../output/printer.js';
+import type { GlobalValues } from '../catalog/global-flags.js';
+import { goLogTime } from '../catalog/go-log.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { isLogLevel, ToolLogger } from '../terminal/tool-log.js';
+import { authOptions, clientTls } from './client-config.js';
+import { applyEnvironment, debugLines, type EnvironmentTarget } from './environment.js';
+import type { ReadOnlyGuard } from './read-only-guard.js';
+import type { SharedClients } from './shared-clients.js';
+
+export interface SessionOptions {
+  readonly terminal: Terminal;
+  /** Flags that environment variables can set. */
+  readonly inheritedFlags: Flags;
+  readonly values: Readonly<Record<string, unknown>>;
+  readonly given: ReadonlySet<string>;
+  /** ETCDCTL_* variables that the command reads itself. */
+  readonly ownVariables: readonly string[];
+  /** Name of the client in log lines; undefined for a client that logs nothing. */
+  readonly loggerName: string | undefined;
+  /**
+   * The clients that the commands of a batch share; absent if the session creates its own clients.
+   */
+  readonly sharedClients?: SharedClients | undefined;
+}
+
+interface SharedOptions extends Omit<ClientOptions, 'endpoints'> {
+  /** Set for a read-only context. */
+  readonly guard?: ReadOnlyGuard | undefined;
+}
+
+/**
+ * Creates the clients of a command from its global flags and the environment. Evaluates the
+ * settings in the same order as etcdctl: variables, discovery, TLS, password, output format, login.
+ */
+export class Session {
+  /** All flags of the command, including values from the environment. */
+  readonly values: Readonly<Record<string, unknown>>;
+  /** The same values, with the types of the global flags. */
+  readonly flags: GlobalValues;
+  readonly endpoints: readonly string[];
+  readonly #shared: SharedOptions;
+  readonly #options: SessionOptions;
+  readonly #sharedClients: SharedClients | undefined;
+  readonly #clients = new Map<Client, readonly string[]>();
+  /** The sessions for places that are named `context:NAME`. */
+  readonly #ofContexts = new Map<string, Session>();
+
+  private constructor(
+    values: Readonly<Record<string, unknown>>,
+    endpoints: readonly string[],
+    shared: SharedOptions,
+    options: SessionOptions,
+  ) {
+    this.values = values;
+    // The flags are declared in GLOBAL_FLAGS, so the values have these types.
+    this.flags = values as unknown as GlobalValues;
+    this.endpoints = endpoints;
+    this.#shared = shared;
+    this.#options = options;
+    this.#sharedClients = options.sharedClients;
+  }
+
+  /** @throws CommandFailure */
+  static async open(options: SessionOptions): Promise<Session> {
+    const { terminal } = options;
+    const values = { ...options.values };
+    const target = { flags: options.inheritedFlags, values, given: new Set(options.given) };
+    applyEnvironment(terminal.environment, target, new ToolLogger(terminal), options.ownVariables);
+    return Session.#configured(options, target);
+  }
+
+  static async #configured(options: SessionOptions, target: EnvironmentTarget): Promise<Session> {
+    const { terminal } = options;
+    const { values, given } = target;
+    // The flags are declared in GLOBAL_FLAGS, so the values have these types.
+    const flags = values as unknown as GlobalValues;
+    const isNamed = given.has('context') || contextIn(flags.endpoints) !== undefined;
+    const context = isNamed
+      ? await (await import('./apply-context.js')).applyContext(target, options)
+      : undefined;
+    if (flags.kubeadm || given.has('static-pod')) {
+      const { applyStaticPod } = await import('./static-pod.js');
+      await applyStaticPod(target, given.has('static-pod') ? flags['static-pod'] : undefined);
+    }
+    if (flags.debug) terminal.error(debugLines(values, options.inheritedFlags));
+    const discovery = await discover(flags, terminal);
+    const tls = await clientTls(flags, given, discovery.serverName);
+    const shared: SharedOptions = {
+      dialTimeoutMillis: flags['dial-timeout'],
+      keepaliveMillis: flags['keepalive-time'],
+      keepaliveTimeoutMillis: flags['keepalive-timeout'],
+      maxSendBytes: flags['max-request-bytes'],
+      maxReceiveBytes: flags['max-recv-bytes'],
+      environment: terminal.environment,
+      ...(flags.debug ? { onConnectionChange: connectionLog(terminal) } : {}),
+      logger: clientLogger(terminal, options.loggerName),
+      tls,
+      guard: context?.guard,
+      ...(await authOptions(flags, terminal, context?.name)),
+    };
+    return new Session(values, discovery.endpoints, shared, options);
+  }
+
+  /**
+   * Creates a client, and logs in if the flags contain credentials.
+   * @param endpoints default: all endpoints from the command line or from discovery. `context:NAME`
+   *   stands for the endpoints, certificates and user of that context.
+   * @param exitCode exit code if the login fails
+   * @throws CommandFailure
+   */
+  async client(
+    endpoints: readonly string[] = this.endpoints,
+    exitCode: number = ExitCode.BadConnection,
+  ): Promise<Client> {
+    const name = contextIn(endpoints);
+    if (name !== undefined) return (await this.#ofContext(name)).client(undefined, exitCode);
+    try {
+      return await this.#open({ ...this.#shared, endpoints });
+    } catch (error) {
+      throw callFailure(error, exitCode);
+    }
+  }
+
+  /** Of this session's settings, only the limits and the file of contexts apply to the result. */
+  async #ofContext(name: string): Promise<Session> {
+    const known = this.#ofContexts.get(name);
+    if (known !== undefined) return known;
+    const { contextTarget } = await import('./apply-context.js');
+    const target = contextTarget(name, this.values, this.#options);
+    const session = await Session.#configured(this.#options, target);
+    this.#ofContexts.set(name, session);
+    return session;
+  }
+
+  /**
+   * Ends a command before it does what would be in vain. The clients refuse writes by themselves.
+   * @throws ToolError if the context is read-only
+   */
+  requireWritable(): void {
+    if (this.#shared.guard !== undefined) throw this.#shared.guard.refusal();
+  }
+
+  /** Returns a second session with the same settings. Both must be closed. */
+  another(): Session {
+    return new Session(this.values, this.endpoints, this.#shared, this.#options);
+  }
+
+  /**
+   * Like {@link client}, with connections that `connector` makes.
+   * @throws CommandFailure
+   */
+  async clientThrough(connector: Connector): Promise<Client> {
+    try {
+      return await this.#open({ ...this.#shared, endpoints: this.endpoints, connector });
+    } catch (error) {
+      throw callFailure(error, ExitCode.BadConnection);
+    }
+  }
+
+  /** The TLS settings that the flags ask for. */
+  get tls(): ClientOptions['tls'] {
+    return this.#shared.tls;
+  }
+
+  /**
+   * Creates a client for another cluster, with the time and size limits of this session.
+   * @param access TLS settings and credentials for that cluster
+   * @throws CommandFailure if the login fails
+   */
+  async foreignClient(
+    endpoint: string,
+    access: Pick<ClientOptions, 'tls' | 'user' | 'password'>,
+  ): Promise<Client> {
+    if (contextNameIn(endpoint) !== undefined) {
+      if (access.tls === undefined && access.user === undefined) return this.client([endpoint]);
+      throw badArguments(`${endpoint} has its own certificates and user, and excludes --dest-*`);
+    }
+    const { tls: _tls, user: _user, password: _password, token: _token, ...limits } = this.#shared;
+    const guard = this.endpoints.includes(endpoint) ? limits.guard : undefined;
+    try {
+      return await this.#open({ ...limits, ...access, guard, endpoints: [endpoint] });
+    } catch (error) {
+      throw callFailure(error, ExitCode.BadConnection);
+    }
+  }
+
+  async #open(
+    options: InternalClientOptions & { readonly endpoints: readonly string[] },
+  ): Promise<Client> {
+    const shared = this.#sharedClients?.get(options);
+    const client = shared ?? new Client(options);
+    this.#clients.set(client, options.endpoints);
+    if (shared === undefined) await client.authenticate();
+    else await this.#sharedClients?.logIn(shared);
+    return client;
+  }
+
+  /**
+   * Returns options for a call that starts now. `--command-timeout` limits the call, unless `rule`
+   * is `none`.
+   */
+  deadline(rule: 'after-setup' | 'none' = 'after-setup'): CallOptions {
+    if (rule === 'none') return {};
+    return { deadlineMillis: nodeClock.monotonicMillis() + this.flags['command-timeout'] };
+  }
+
+  /**
+   * Returns which layer of the connections failed. If the call got no answer, also asks the members
+   * whether they have a leader.
+   */
+  async diagnoses(error: unknown): Promise<readonly ConnectionDiagnosis[]> {
+    const known = diagnosesOf(error);
+    const silent = known.filter(({ layer }) => layer === 'deadline');
+    for (const [client, endpoints] of this.#clients) {
+      const asked = silent.some(({ endpoint }) =>
+        endpoints.some((text) => text.endsWith(endpoint)),
+      );
+      const explained = asked ? await client.explain(error) : known;
+      if (explained !== known) return explained;
+    }
+    return known;
+  }
+
+  /** Adds the connection diagnoses to a failure as its hint. */
+  async explained(failure: CommandFailure): Promise<CommandFailure> {
+    const { exitCode, message, cause } = failure;
+    const diagnoses = await this.diagnoses(cause);
+    if (diagnoses.length === 0) return failure;
+    const hint = diagnoses.map(diagnosisText).join('\n');
+    return new CommandFailure(exitCode, message, { cause, hint });
+  }
+
+  close(): void {
+    if (this.#sharedClients === undefined) {
+      for (const client of this.#clients.keys()) client.close();
+    }
+    this.#clients.clear();
+    for (const session of this.#ofContexts.values()) session.close();
+  }
+}
+
+function contextIn(endpoints: readonly string[]): string | undefined {
+  return endpoints.length === 1 ? contextNameIn(endpoints[0] ?? '') : undefined;
+}
+
+/**
+ * Turns the error of a call into the failure that ends the command: etcdctl's message, with the
+ * connection diagnoses as a hint.
+ * @param message builds the message from the error's text
+ */
+export function callFailure(
+  error: unknown,
+  exitCode: number = ExitCode.Error,
+  message: (text: string) => string = (text) => text,
+): CommandFailure {
+  const known = toolFailure(error);
+  if (known instanceof CommandFailure) return known;
+  if (error instanceof UnsupportedFormatError) {
+    return new CommandFailure(ExitCode.BadFeature, error.message);
+  }
+  const code = error instanceof ClientConfigError ? ExitCode.BadConnection : exitCode;
+  const hint = diagnosesOf(error).map(diagnosisText).join('\n');
+  return new CommandFailure(code, message(errorText(error)), {
+    cause: error,
+    ...(hint === '' ? {} : { hint }),
+  });
+}
+
+/** Logs connection state changes in grpc's format, as etcdctl does with `--debug`. */
+function connectionLog(terminal: Terminal): NonNullable<ClientOptions['onConnectionChange']> {
+  return ({ endpoint, state, failure }) => {
+    const cause = failure === undefined ? '' : `, last error: ${diagnosisText(failure)}`;
+    const text = `Subchannel Connectivity change to ${state}${cause}`;
+    terminal.error(`${goLogTime()}INFO: [core] [${endpoint}] ${text}\n`);
+  };
+}
+
+/** Creates the logger of the client. ETCD_CLIENT_DEBUG sets its level. */
+function clientLogger(terminal: Terminal, name: string | undefined): Logger {
+  if (name === undefined) return silentLogger;
+  const level = terminal.environment.ETCD_CLIENT_DEBUG ?? '';
+  return new ToolLogger(terminal, isLogLevel(level) ? level : 'info', name, 'client/caller.ts');
+}
+
+async function discover(
+  flags: GlobalValues,
+  terminal: Terminal,
+): Promise<{ endpoints: readonly string[]; serverName: string | undefined }> {
+  const domain = flags['discovery-srv'];
+  if (domain === '') return { endpoints: flags.endpoints, serverName: undefined };
+  const { discoverEndpoints } = await import('../../../client/srv-discovery.js');
+  const found = await discoverEndpoints(domain, flags['discovery-srv-name']).catch((error) => {
+    throw callFailure(error);
+  });
+  if (flags['insecure-discovery']) {
+    return { endpoints: found.length > 0 ? found : flags.endpoints, serverName: undefined };
+  }
+  const secure = found.filter((endpoint) => {
+    const keep = endpoint.startsWith('https://');
+    if (!keep) terminal.error(`ignoring discovered insecure endpoint "${endpoint}"\n`);
+    return keep;
+  });
+  return { endpoints: secure.length > 0 ? secure : flags.endpoints, serverName: domain };
+}

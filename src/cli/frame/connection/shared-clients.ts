@@ -1,0 +1,35 @@
+import { Client, type InternalClientOptions } from '../../../client/client.js';
+
+/** The clients of a batch: commands with the same settings use one connection and one login. */
+export class SharedClients {
+  readonly #clients = new Map<string, Client>();
+  readonly #logins = new Map<Client, Promise<void>>();
+
+  /** Returns the client with these settings. */
+  get(options: InternalClientOptions): Client {
+    // Leave the environment and the logger out of the cache key: all commands of a batch have the
+    // same environment, and every logger writes to whichever command is currently running.
+    const key = JSON.stringify({ ...options, environment: undefined, logger: undefined });
+    const known = this.#clients.get(key);
+    if (known !== undefined) return known;
+    const client = new Client(options);
+    this.#clients.set(key, client);
+    return client;
+  }
+
+  /** Logs in, unless an earlier command has done so. A failed login is retried next time. */
+  async logIn(client: Client): Promise<void> {
+    const login = this.#logins.get(client) ?? client.authenticate();
+    this.#logins.set(client, login);
+    try {
+      await login;
+    } catch (error) {
+      this.#logins.delete(client);
+      throw error;
+    }
+  }
+
+  close(): void {
+    for (const client of this.#clients.values()) client.close();
+  }
+}

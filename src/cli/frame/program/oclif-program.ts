@@ -1,0 +1,136 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Config, Plugin } from '@oclif/core/config';
+import type { Hook, Hooks } from '@oclif/core/interfaces';
+import { settings } from '@oclif/core/settings';
+import { HelpRequested } from '../../exit.js';
+import { type CommandNode, findCommand, UnknownCommandError } from '../args/command-tree.js';
+import type { Invocation } from '../bases/base-command.js';
+import type { ManifestCommands } from '../catalog/manifest.js';
+import { programTree } from '../catalog/program-tree.js';
+import type { ProgramName } from '../catalog/programs.js';
+import { exitAfterFlush, prepareStreams, processTerminal } from '../terminal/terminal.js';
+import { wantsDebug } from './debug-flag.js';
+import { reportFailure } from './failure-report.js';
+import { type Dispatcher, runCommandLine } from './main.js';
+import { describeCommand, loadPlugins, ownError } from './plugins.js';
+
+/**
+ * Lets oclif load the program and its plugins and run a command line, then ends the process.
+ * @param plugins the value of ETCDKIT_PLUGINS
+ */
+export async function runWithOclif(
+  program: ProgramName,
+  argv: readonly string[],
+  plugins: string,
+): Promise<void> {
+  prepareStreams();
+  let dispatcher: OclifDispatcher;
+  try {
+    dispatcher = new OclifDispatcher(program, await loadConfig(plugins));
+    await dispatcher.init(argv);
+  } catch (error) {
+    return exitAfterFlush(reportFailure(ownError(error), processTerminal, wantsDebug(argv)));
+  }
+  exitAfterFlush(await runCommandLine(dispatcher, argv, processTerminal));
+}
+
+/** oclif ignores most errors of hooks. Here they end the command, so a hook can forbid it. */
+class StrictConfig extends Config {
+  override async runHook<Event extends keyof Hooks>(
+    event: Event,
+    options: Hooks[Event]['options'],
+    timeout?: number,
+    captureErrors?: boolean,
+  ): Promise<Hook.Result<Hooks[Event]['return']>> {
+    const result = await super.runHook(event, options, timeout, captureErrors);
+    const [failure] = result.failures;
+    if (failure !== undefined && captureErrors !== true) throw failure.error;
+    return result;
+  }
+}
+
+async function loadConfig(pluginNames: string): Promise<Config> {
+  // Otherwise NODE_ENV decides whether oclif looks for TypeScript sources.
+  settings.enableAutoTranspile = false;
+  const root = join(fileURLToPath(import.meta.url), '../../..');
+  const pjson = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const own = new Plugin({ root, pjson, isRoot: true });
+  await own.load();
+  const plugins = [own, ...(await loadPlugins(pluginNames, own.root))];
+  // If oclif is given the plugins, it does not search for others.
+  const byName = new Map(plugins.map((plugin) => [plugin.name, plugin]));
+  const config = new StrictConfig({ root: own.root, plugins: byName });
+  await config.load();
+  return config;
+}
+
+/** Finds a command among oclif's by cobra's rules, and lets oclif load and run it. */
+class OclifDispatcher implements Dispatcher {
+  readonly program: ProgramName;
+  readonly commands: ManifestCommands;
+  readonly #config: Config;
+  readonly #tree: CommandNode;
+
+  constructor(program: ProgramName, config: Config) {
+    this.program = program;
+    this.#config = config;
+    this.commands = Object.fromEntries(
+      config.commands.map((command) => [command.id, describeCommand(command)]),
+    );
+    this.#tree = programTree(program, this.commands);
+  }
+
+  find(argv: readonly string[]) {
+    return findCommand(this.#tree, argv);
+  }
+
+  async init(argv: readonly string[]): Promise<void> {
+    let command: { id: string | undefined; argv: readonly string[] };
+    try {
+      const found = this.find(argv);
+      command = { id: found.node.id, argv: found.argv };
+    } catch (error) {
+      if (!(error instanceof UnknownCommandError)) throw error;
+      command = { id: error.id, argv: error.argv };
+    }
+    await this.#config.runHook('init', { id: command.id, argv: [...command.argv] });
+  }
+
+  async run(id: string, words: readonly string[], invocation: Invocation): Promise<void> {
+    const argv = [...words];
+    const command = this.#config.findCommand(id, { must: true });
+    // A plain oclif command expects the program to handle the help flags.
+    if (command.programs === undefined && asksForHelp(argv)) throw new HelpRequested();
+    // oclif passes only the configuration to a command. The commands of a batch run at the same
+    // time, so each gets its own view of the configuration.
+    const config: Config = Object.assign(Object.create(this.#config), { invocation });
+    let error: Error | undefined;
+    try {
+      await config.runCommand(id, argv, command);
+    } catch (failure) {
+      error = failure as Error;
+      throw ownError(failure);
+    } finally {
+      await config.runHook('finally', { id, argv, Command: command, error });
+    }
+  }
+
+  async runUnknown({ id, argv }: UnknownCommandError): Promise<boolean> {
+    try {
+      const { successes } = await this.#config.runHook('command_not_found', {
+        id,
+        argv: [...argv],
+      });
+      return successes.length > 0;
+    } catch (error) {
+      throw ownError(error);
+    }
+  }
+}
+
+function asksForHelp(argv: readonly string[]): boolean {
+  const first = argv.find((word) => ['--help', '--'].includes(word));
+  return first === '--help';
+}

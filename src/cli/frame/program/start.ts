@@ -1,0 +1,124 @@
+import { createRequire } from 'node:module';
+import { basename, dirname, join } from 'node:path';
+import { CodeLoader, type Require } from '../../../base/platform/process/code-loader.js';
+import { programArguments } from '../../../base/platform/process/program-arguments.js';
+import { SYSTEM_NAME } from '../../../base/platform/process/system-name.js';
+import { widenThreadPool } from '../../../base/platform/process/thread-pool.js';
+import type * as serverProgram from '../../serve/server-program.js';
+import type { ProgramName } from '../catalog/programs.js';
+import { wantsDebug } from './debug-flag.js';
+import { endBySignals } from './first-process.js';
+import type * as oclifProgram from './oclif-program.js';
+
+/** The build takes these from oclif's manifest, which is too large to read before the shortcut. */
+declare const COMMAND_IDS: Readonly<Record<ProgramName, readonly string[]>>;
+declare const SHORTCUT_IDS: readonly string[];
+
+/** Modules that take long to load. oclif or many commands import them, but few runs use them. */
+const SELDOM_USED = [
+  'lilconfig',
+  'minimatch',
+  'tinyglobby',
+  'node:child_process',
+  'node:crypto',
+  'node:http',
+  'node:readline',
+  'node:tls',
+  'node:tty',
+  'node:worker_threads',
+  'node:zlib',
+];
+
+/** The commands that compress or decompress whole databases. */
+const PACKING_COMMANDS = /^(backup|snapshot):/;
+
+/** The exports of shortcut.cjs: `runShortcut`, with the commands filled in. */
+interface Shortcut {
+  run(program: ProgramName, ids: readonly string[], argv: readonly string[]): Promise<boolean>;
+}
+
+/** A server changes V8's flags, so no other process could use code that is saved after its start. */
+let isServer = false;
+
+/**
+ * Runs the program under one of its names, then ends the process. DESIGN.md explains the three
+ * ways of loading it.
+ */
+export async function start(program: ProgramName): Promise<void> {
+  // Exit with 13, as an ES module would, if the event loop becomes empty before the command has
+  // ended. Otherwise the exit code of the command replaces this one.
+  process.exitCode = 13;
+  endBySignals(process);
+  const argv = programArguments();
+  const plugins = process.env.ETCDKIT_PLUGINS ?? '';
+  if (wantsDebug(argv)) process.setSourceMapsEnabled(true);
+  // Only Node's own loader reads source maps, and shares its modules with plugins.
+  if (plugins !== '' || wantsDebug(argv) || process.sourceMapsEnabled) {
+    skipSystemProbes(require);
+    const loaded: typeof oclifProgram = require(join(__dirname, 'oclif-program.cjs'));
+    return loaded.runWithOclif(program, argv, plugins);
+  }
+  const ids = COMMAND_IDS[program];
+  const id = likelyCommand(ids, argv);
+  if (PACKING_COMMANDS.test(id)) widenThreadPool();
+  let loader: CodeLoader;
+  const loaderOf = (name: string): CodeLoader =>
+    new CodeLoader(join(__dirname, name), dirname(__dirname), ['@oclif/core'], SELDOM_USED);
+  process.once('exit', (code) => {
+    if (!isServer) loader?.keepCompiled(code === 0 ? id : `${id} failed`);
+  });
+  if (SHORTCUT_IDS.includes(id)) {
+    loader = loaderOf('shortcut.cjs');
+    if (await (loader.load() as Shortcut).run(program, ids, argv)) return;
+  }
+  loader = loaderOf('oclif-program.cjs');
+  skipSystemProbes(loader.require);
+  return (loader.load() as typeof oclifProgram).runWithOclif(program, argv, plugins);
+}
+
+/** Loads the server, with the compiled code of an earlier start. */
+export function loadServer(): typeof serverProgram {
+  isServer = true;
+  const entry = join(__dirname, 'server.cjs');
+  if (process.sourceMapsEnabled) return require(entry);
+  // Damaged code would keep a member from starting, or make it store wrong data.
+  const { createHash }: typeof import('node:crypto') = createRequire(entry)('node:crypto');
+  const checksum = (bytes: Buffer): Buffer => createHash('sha256').update(bytes).digest();
+  const loader = new CodeLoader(entry, dirname(__dirname), [], [], checksum);
+  const loaded = loader.load() as typeof serverProgram;
+  loader.keepCompiled('load');
+  return loaded;
+}
+
+/**
+ * Guesses the id of the command, to choose what to load. The exact rules take too long to compile
+ * here, outside the cache. A wrong guess only costs time.
+ */
+function likelyCommand(ids: readonly string[], argv: readonly string[]): string {
+  const all = `\n${ids.join('\n')}\n`;
+  let group = '';
+  for (const word of argv) {
+    if (ids.includes(group + word)) return group + word;
+    if (all.includes(`\n${group}${word}:`)) group += `${word}:`;
+  }
+  return '';
+}
+
+/**
+ * Replaces the functions with which oclif examines the system at each start; it has no setting for
+ * them. They fail for a user who is not in /etc/passwd, as in many containers, start PowerShell on
+ * Windows, and load ES modules to detect WSL.
+ */
+function skipSystemProbes(load: Require): void {
+  const os = load('node:os') as { homedir(): string };
+  try {
+    os.homedir();
+  } catch {
+    os.homedir = () => '/';
+  }
+  const file = join(load.resolve('@oclif/core/package.json'), '../lib/util/os.js');
+  Object.assign(load(file) as object, {
+    getPlatform: async () => SYSTEM_NAME,
+    getShell: async () => basename(process.env.SHELL ?? 'unknown'),
+  });
+}

@@ -1,0 +1,119 @@
+import { execa } from 'execa';
+import { argumentBytes } from '../../../base/argument-bytes.js';
+import { quoteGo } from '../../../base/go-format.js';
+import { errnoError, isErrno } from '../../../base/platform/errno.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { HAS_PROCESS_GROUPS, ProcessGroup } from '../../../base/platform/process/process-group.js';
+import { isKnownMissing } from '../../../base/platform/process/program-search.js';
+import { forwardEndingSignals } from '../../../base/platform/process/signals.js';
+import { ExitCode } from '../../exit.js';
+
+/** etcdctl's exit code if a signal killed the child process: Go reports -1, which becomes 255. */
+const EXIT_BY_SIGNAL = 255;
+
+/** Why a program did not succeed. */
+export interface ProgramFailure {
+  /** Go's message: `exit status 1`, `signal: killed`. */
+  readonly message: string;
+  /** The exit code with which etcdctl passes on the failure. */
+  readonly exitCode: number;
+  /** The signal that ended the program. */
+  readonly signal?: string | undefined;
+  /** Whether the program did not start. */
+  readonly isMissing?: boolean;
+}
+
+export interface RunOptions {
+  /**
+   * `inherit` if the program reads the stdin of this process; by default the program has no stdin.
+   */
+  readonly stdin?: 'ignore' | 'inherit' | undefined;
+  /** Whether to pass on SIGTERM, SIGHUP and SIGQUIT. Default: false. */
+  readonly passesTermination?: boolean | undefined;
+  /**
+   * When the signal is aborted, the program and all that it has started get SIGTERM, and SIGKILL
+   * after `graceMillis`. They then run in a process group of their own, which gets our signals.
+   */
+  readonly stop?: { readonly signal: AbortSignal; readonly graceMillis: number } | undefined;
+}
+
+/**
+ * Runs a program without a shell and waits until it exits. The program writes to the stdout and
+ * stderr of this process.
+ * @returns undefined if the program succeeded
+ */
+export async function runProgram(
+  [program = '', ...rest]: readonly string[],
+  environment: NodeJS.ProcessEnv,
+  { stdin = 'ignore', passesTermination = false, stop }: RunOptions = {},
+): Promise<ProgramFailure | undefined> {
+  if (isKnownMissing(program, environment))
+    return startFailure(program, errnoError('ENOENT', 'spawn', program));
+  // A signal may come as soon as the program runs, which can be before `execa` has returned.
+  const stopForwarding = passesTermination
+    ? forwardEndingSignals({ kill: (signal) => child.kill(signal) })
+    : undefined;
+  const child = execa(program, rest, {
+    env: environment,
+    extendEnv: false,
+    stdin,
+    stdout: 'inherit',
+    stderr: 'inherit',
+    reject: false,
+    // As in Go, the child keeps running if this process is killed.
+    cleanup: false,
+    detached: stop !== undefined && HAS_PROCESS_GROUPS,
+  });
+  const group = stop && child.pid !== undefined ? new ProcessGroup(child.pid) : undefined;
+  let stopped: Promise<void> | undefined;
+  const stopGroup = (): void => {
+    stopped = group?.stop(stop?.graceMillis ?? 0);
+  };
+  if (stop?.signal.aborted) stopGroup();
+  stop?.signal.addEventListener('abort', stopGroup);
+  // execa 8 rejects the promise if `spawn` itself throws, even with `reject: false`.
+  const result: Ending & { readonly failed: boolean } = await child.catch(
+    (error: Ending & { readonly failed: boolean }) => error,
+  );
+  stop?.signal.removeEventListener('abort', stopGroup);
+  await stopped;
+  group?.release();
+  stopForwarding?.();
+  return result.failed ? failureOf(program, result) : undefined;
+}
+
+/** How a program ended. If it did not start, this is the error of `spawn`. */
+interface Ending {
+  readonly exitCode?: number | undefined;
+  readonly signal?: string | undefined;
+}
+
+function failureOf(program: string, ending: Ending): ProgramFailure {
+  const { exitCode, signal } = ending;
+  if (exitCode !== undefined) return { message: `exit status ${exitCode}`, exitCode };
+  if (signal !== undefined) {
+    const message = `signal: ${SIGNAL_WORDS[signal] ?? signal}`;
+    return { message, exitCode: EXIT_BY_SIGNAL, signal };
+  }
+  return startFailure(program, ending);
+}
+
+function startFailure(program: string, error: unknown): ProgramFailure {
+  const isMissing = program === '' || (isErrno(error, 'ENOENT') && !program.includes('/'));
+  const message = isMissing
+    ? `exec: ${quoteGo(argumentBytes(program))}: executable file not found in $PATH`
+    : fileErrorText('fork/exec', program, error);
+  return { message, exitCode: ExitCode.Error, isMissing: true };
+}
+
+/** Go's names of signals. */
+const SIGNAL_WORDS: Readonly<Record<string, string>> = {
+  SIGABRT: 'aborted',
+  SIGHUP: 'hangup',
+  SIGINT: 'interrupt',
+  SIGKILL: 'killed',
+  SIGPIPE: 'broken pipe',
+  SIGQUIT: 'quit',
+  SIGSEGV: 'segmentation fault',
+  SIGTERM: 'terminated',
+};

@@ -1,0 +1,97 @@
+import type { Readable } from 'node:stream';
+import type { Clock, Timer } from '../../../base/platform/time/clock.js';
+import { WIPE_LINE } from './status-line.js';
+import type { Terminal } from './terminal.js';
+
+const TICK_MILLIS = 1_000;
+/** Number of ticks without output after which the notice appears. */
+const SILENT_TICKS = 2;
+const NEWLINE = 0x0a;
+
+/**
+ * A terminal that shows the seconds since the start while a command is silent, for work whose
+ * progress is not known. It stays away from a progress bar, from a question, and from the screen of
+ * a program that reads the output.
+ */
+export class SilenceNotice implements Terminal {
+  readonly environment: Terminal['environment'];
+  readonly #terminal: Terminal;
+  readonly #isWanted: () => boolean;
+  readonly #timer: Timer;
+  #ticks = 0;
+  #silentTicks = 0;
+  #isAtLineStart = true;
+  #isShown = false;
+  #input: Readable | undefined;
+
+  /** @param isWanted is asked only after the command has been silent, because it may be slow */
+  constructor(terminal: Terminal, clock: Pick<Clock, 'setPeriodic'>, isWanted: () => boolean) {
+    this.environment = terminal.environment;
+    this.#terminal = terminal;
+    this.#isWanted = isWanted;
+    this.#timer = clock.setPeriodic(TICK_MILLIS, () => this.#tick());
+  }
+
+  get stdin(): Readable {
+    this.#input = this.#terminal.stdin;
+    return this.#input;
+  }
+
+  get keyboard(): Readable | undefined {
+    this.#input ??= this.#terminal.keyboard;
+    return this.#terminal.keyboard;
+  }
+
+  get errorIsTerminal(): boolean {
+    return this.#terminal.errorIsTerminal;
+  }
+
+  get outIsTerminal(): boolean {
+    return this.#terminal.outIsTerminal === true;
+  }
+
+  readonly out = (content: string | Uint8Array): void => {
+    if (this.#terminal.outIsTerminal) this.#before(content);
+    else this.end();
+    this.#terminal.out(content);
+  };
+
+  readonly error = (content: string | Uint8Array): void => {
+    this.#before(content);
+    this.#terminal.error(content);
+  };
+
+  readonly outDrained = async (): Promise<void> => this.#terminal.outDrained?.();
+
+  /** Erases the notice, and shows no further one. */
+  end(): void {
+    this.#timer.cancel();
+    this.#wipe();
+  }
+
+  #wipe(): void {
+    if (this.#isShown) this.#terminal.error(WIPE_LINE);
+    this.#isShown = false;
+  }
+
+  #before(content: string | Uint8Array): void {
+    if (content.length === 0) return;
+    this.#wipe();
+    this.#silentTicks = 0;
+    const last = content.at(-1);
+    this.#isAtLineStart = last === '\n' || last === NEWLINE || content === WIPE_LINE;
+  }
+
+  #tick(): void {
+    this.#ticks++;
+    if (++this.#silentTicks < SILENT_TICKS || !this.#isAtLineStart) return;
+    const input = this.#input;
+    const isTyping = input?.listenerCount('readable') && 'isTTY' in input && input.isTTY === true;
+    if (!this.#isShown && !(this.#terminal.errorIsTerminal && this.#isWanted())) this.end();
+    else if (isTyping) this.#wipe();
+    else {
+      this.#terminal.error(`${WIPE_LINE}working, ${this.#ticks} s`);
+      this.#isShown = true;
+    }
+  }
+}

@@ -1,0 +1,158 @@
+import { once } from 'node:events';
+import { fstatSync, writeSync } from 'node:fs';
+import type { Readable } from 'node:stream';
+import { isSystemError } from '../../../base/platform/errno.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { EXIT_BROKEN_PIPE, ExitCode } from '../../exit.js';
+import { StatusLineWriter } from './status-line.js';
+
+/** The streams and the environment of a command. Tests pass their own implementation. */
+export interface Terminal {
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly stdin: Readable;
+  /** Set at the prompt of `batch`, whose commands may ask the user but have no `stdin`. */
+  readonly keyboard?: Readable | undefined;
+  /** Whether stderr is a terminal. If so, commands print more than etcdctl does. */
+  readonly errorIsTerminal: boolean;
+  /** Whether stdout is a terminal, which must not get binary data from `-w raw`. */
+  readonly outIsTerminal?: boolean;
+  /**
+   * Writes to stdout, in the order of the calls. Text is written as UTF-8, and bytes are written
+   * unchanged.
+   */
+  out(content: string | Uint8Array): void;
+  /** Writes to stderr. */
+  error(content: string | Uint8Array): void;
+  /** Resolves when stdout accepts more data. Absent if stdout never blocks. */
+  readonly outDrained?: () => Promise<void>;
+}
+
+/** Returns the same terminal with another way to write to stderr. */
+export function withErrorOutput(terminal: Terminal, error: Terminal['error']): Terminal {
+  return {
+    environment: terminal.environment,
+    get stdin() {
+      return terminal.stdin;
+    },
+    get keyboard() {
+      return terminal.keyboard;
+    },
+    errorIsTerminal: terminal.errorIsTerminal,
+    outIsTerminal: terminal.outIsTerminal === true,
+    out: (content) => terminal.out(content),
+    error,
+    outDrained: async () => terminal.outDrained?.(),
+  };
+}
+
+const STDERR = 2;
+
+type StreamName = 'stdout' | 'stderr';
+
+/** The streams that have been used. Node.js creates a stream on first use, which takes time. */
+const used = new Map<StreamName, NodeJS.WriteStream>();
+
+/**
+ * Returns a stream of the process. If the reader of the output closes the pipe (`etcdctl get ... |
+ * head`), the process ends silently, as SIGPIPE ends a Go program.
+ */
+function use(name: StreamName): NodeJS.WriteStream {
+  const known = used.get(name);
+  if (known !== undefined) return known;
+  const stream = process[name];
+  // oclif has a listener that throws most errors, so this one must run first.
+  stream.prependListener('error', exitForStreamError);
+  if (name === 'stdout') completeWrites(process.stdout);
+  used.set(name, stream);
+  return stream;
+}
+
+/**
+ * Node.js takes a short write to a file for a complete one. If the disk filled up during the last
+ * write, the command would succeed with a part of its output.
+ */
+function completeWrites(stream: typeof process.stdout): void {
+  if (stream.fd === undefined || !isRegularFile(stream.fd)) return;
+  stream._write = (chunk: Buffer, _encoding, done) => {
+    try {
+      for (let at = 0; at < chunk.length; ) at += writeSync(stream.fd, chunk, at);
+    } catch (error) {
+      return done(error as Error);
+    }
+    done();
+  };
+}
+
+/** An output that the process has inherited from another kind of system may tell nothing of itself. */
+function isRegularFile(descriptor: number): boolean {
+  try {
+    return fstatSync(descriptor).isFile();
+  } catch (error) {
+    if (isSystemError(error)) return false;
+    throw error;
+  }
+}
+
+const outputOf = (name: StreamName) => ({
+  get isTTY() {
+    return use(name).isTTY === true;
+  },
+  write: (content: string | Uint8Array) => use(name).write(content),
+});
+const writer = new StatusLineWriter(outputOf('stdout'), outputOf('stderr'));
+
+/** The terminal of this process. */
+export const processTerminal: Terminal = {
+  environment: process.env,
+  get stdin() {
+    return process.stdin;
+  },
+  get errorIsTerminal() {
+    return use('stderr').isTTY === true;
+  },
+  get outIsTerminal() {
+    return use('stdout').isTTY === true;
+  },
+  out: (content) => writer.out(content),
+  error: (content) => writer.error(content),
+  outDrained: async () => {
+    const stdout = use('stdout');
+    if (stdout.writableNeedDrain) await once(stdout, 'drain');
+  },
+};
+
+/** Prepares stdout and stderr for commands that write to them without a {@link Terminal}. */
+export function prepareStreams(): void {
+  use('stdout');
+  use('stderr');
+}
+
+/** Ends the process after all its output has been written. */
+export function exitAfterFlush(exitCode: number): void {
+  process.exitCode = exitCode;
+  const streams = [...used.values()];
+  const flushNext = (): void => {
+    const stream = streams.shift();
+    if (stream === undefined) process.exit(exitCode);
+    flush(stream, flushNext);
+  };
+  flushNext();
+}
+
+function flush(stream: NodeJS.WriteStream, done: () => void): void {
+  stream.write('', (error) => {
+    // The callback gets the error of a failed write before the error event is emitted.
+    if (error) exitForStreamError(error);
+    done();
+  });
+}
+
+function exitForStreamError(error: NodeJS.ErrnoException): never {
+  if (error.code === 'EPIPE') process.exit(EXIT_BROKEN_PIPE);
+  try {
+    writeSync(STDERR, `Error: ${fileErrorText('write', 'standard output', error)}\n`);
+  } catch {
+    // It is stderr that cannot be written, so only the exit code is left.
+  }
+  process.exit(ExitCode.Error);
+}

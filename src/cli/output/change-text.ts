@@ -1,0 +1,103 @@
+import { plainObject } from '../../base/plain-value.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import type { OriginalChange } from '../../tools/sources/change-origins.js';
+import type { RequestOrigin } from '../../tools/sources/source.js';
+import { leaseId } from './go-text.js';
+import { type RecordFormat, recordFields, recordText } from './key-records.js';
+import type { Members } from './record-fields.js';
+import { shownKey, shownValue } from './shown-value.js';
+import { valueDiff } from './value-diff.js';
+
+const INDENT = '    ';
+
+export interface ChangeTextOptions extends DecodeOptions {
+  /** Whether to print the key, which is needed when changes of several keys are shown. */
+  readonly showsKey: boolean;
+  /** Whether the values are shown. */
+  readonly showsValues: boolean;
+  /** The time of the change in words, in place of what its request tells. */
+  readonly when?: string | undefined;
+}
+
+/** Describes a change of a key in one line, followed by lines that show its value. */
+export function changeText(change: OriginalChange, options: ChangeTextOptions): string {
+  const { isDelete, keyValue, previous, origin } = change;
+  const { key, modRevision, version, lease, value } = keyValue;
+  const name = options.showsKey ? ` ${shownKey(key)}` : '';
+  const facts: string[] = [];
+  if (isDelete) {
+    facts.push('deleted');
+  } else {
+    // A log does not tell the version of a key that is older than itself.
+    facts.push(version === 1 ? 'created' : version === 0 ? 'written' : `version ${version}`);
+    const more = previous === undefined ? 0 : value.length - previous.value.length;
+    const growth = more === 0 ? '' : ` (${more > 0 ? '+' : ''}${more})`;
+    facts.push(`${value.length} ${value.length === 1 ? 'byte' : 'bytes'}${growth}`);
+    if (lease !== 0n) facts.push(`lease ${leaseId(lease)}`);
+  }
+  const { when } = options;
+  if (origin !== undefined)
+    facts.push(...originFacts(when === undefined ? origin : { ...origin, notBefore: undefined }));
+  if (when !== undefined) facts.push(when);
+  const heading = `revision ${modRevision}${name}: ${facts.join(', ')}`;
+  if (!options.showsValues) return heading;
+  const after = isDelete ? undefined : keyValue;
+  const lines = contentDiff(previous, after, options);
+  // Omit the hunk header if there is only one hunk and it begins at the first line.
+  const isFirst = /^@@ -[01],\d+ \+[01],/.test(lines[0] ?? '');
+  const hasOne = lines.findLastIndex((line) => line.startsWith('@@')) === 0;
+  return [heading, ...(isFirst && hasOne ? lines.slice(1) : lines)].join(`\n${INDENT}`);
+}
+
+/** Returns the lines of a unified diff between the shown values of a key. */
+export function contentDiff(
+  before: KeyValue | undefined,
+  after: KeyValue | undefined,
+  decoding: DecodeOptions,
+): string[] {
+  const textOf = (keyValue: KeyValue | undefined, earlier?: Buffer) =>
+    keyValue && shownValue(keyValue.key, keyValue.value, 'auto', { ...decoding, earlier });
+  const lines = valueDiff(textOf(before), textOf(after, before?.value));
+  const isHidden = lines.length === 0 && before && after && !before.value.equals(after.value);
+  return isHidden ? ['the value changed in parts that are not shown'] : lines;
+}
+
+/** Returns a change as a record. */
+export function changeRecord(
+  change: OriginalChange,
+  format: RecordFormat,
+  decoding: DecodeOptions,
+  more: Members = [],
+): string {
+  const { isDelete, keyValue, previous, origin } = change;
+  const before =
+    previous && recordFields(previous, format, decoding).filter(([name]) => !isKey(name));
+  const record = plainObject([
+    ['type', isDelete ? 'DELETE' : 'PUT'],
+    ...recordFields(keyValue, format, { ...decoding, earlier: previous?.value }),
+    ...(before ?? []).map(([name, value]) => [`prev_${name}`, value] as const),
+    ...(origin === undefined ? [] : originMembers(origin)),
+    ...more,
+  ]);
+  return recordText(record, format);
+}
+
+const isKey = (name: string): boolean => name === 'key' || name === 'key_encoding';
+
+function originFacts({ user, notBefore }: RequestOrigin): string[] {
+  return [
+    ...(user === '' ? [] : [`by ${shownKey(Buffer.from(user))}`]),
+    ...(notBefore === undefined ? [] : [`not before ${new Date(notBefore).toISOString()}`]),
+  ];
+}
+
+function originMembers({ index, user, notBefore }: RequestOrigin): Members {
+  return [
+    ['log_index', index],
+    ...(user === '' ? [] : [['user', user] as const]),
+    ...(notBefore === undefined
+      ? []
+      : [['not_before', new Date(notBefore).toISOString()] as const]),
+  ];
+}

@@ -1,0 +1,30 @@
+import { asBuffer } from '../../base/bytes.js';
+import { quoteGo } from '../../base/go-format.js';
+import { plainText, shownKey } from '../../base/shown-key.js';
+import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
+import { objectDocument } from '../../tools/decoding/object-document.js';
+import type { ByteEncoding } from './encoding-flags.js';
+
+export { plainText, shownKey };
+
+/**
+ * Returns a value as text that is safe to print on a terminal. The text may have several lines, and
+ * no line break is added at the end. With `auto`, a Kubernetes object is returned as YAML and
+ * binary data as base64. The contents of Secrets are hidden unless `options` ask for them.
+ */
+export function shownValue(
+  key: Uint8Array,
+  value: Uint8Array,
+  encoding: ByteEncoding = 'auto',
+  options: DecodeOptions = {},
+): string {
+  const bytes = asBuffer(value);
+  if (encoding === 'hex' || encoding === 'base64') return bytes.toString(encoding);
+  if (encoding === 'auto') {
+    const decoded = decodeValue(key, bytes, options);
+    if (decoded !== undefined) return objectDocument(decoded).slice(0, -1);
+  }
+  const text = plainText(bytes);
+  if (text !== undefined) return text;
+  return encoding === 'auto' ? bytes.toString('base64') : quoteGo(bytes);
+}

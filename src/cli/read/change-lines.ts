@@ -1,0 +1,97 @@
+import { plainObject } from '../../base/plain-value.js';
+import { shownKey, shownText } from '../../base/shown-key.js';
+import type { ChangeSummary } from '../../tools/read/describe-change.js';
+import { timeText } from '../../tools/sources/time/moment.js';
+import { isExact, type TimeBounds } from '../../tools/sources/time/timeline.js';
+import type { Members } from '../output/record-fields.js';
+
+/** A line names at most this many fields, and shows this many characters of a value. */
+const SHOWN_FIELDS = 3;
+const SHOWN_CHARACTERS = 48;
+/** Of a long text that two values begin with, this many characters are shown. */
+const SHARED_CHARACTERS = 16;
+/** `2026-01-31T` and `12:00:00`, in a text of `timeText`. */
+const DAY_LENGTH = 11;
+const CLOCK_END = 19;
+
+/** Writes one line for each change, below a line with the day whenever that changes. */
+export class ChangeLines {
+  #day = '';
+
+  line(change: ChangeSummary): string {
+    const { time, revision, action, key, user, manager } = change;
+    const [start, end] = endsOf(time);
+    const day = dayOf(end ?? start);
+    const heading = day === this.#day || day === '' ? '' : `${day}\n`;
+    this.#day = day || this.#day;
+    const clock = (text: string) =>
+      dayOf(text) === day ? text.slice(DAY_LENGTH, CLOCK_END) : text;
+    const when =
+      start === undefined
+        ? end && `before ${clock(end)}`
+        : end === undefined
+          ? `after ${clock(start)}`
+          : [...new Set([start, end])].map(clock).join('..');
+    const parts = [
+      when,
+      `revision ${revision}`,
+      `${action} ${shownKey(key)}`,
+      user && `by user ${shownText(user)}`,
+      manager && `by field manager ${shownText(manager)}`,
+      fieldsText(change),
+    ];
+    return `${heading}${parts.filter(Boolean).join('  ')}\n`;
+  }
+}
+
+/** An exact time has two equal ends. */
+function endsOf(time: TimeBounds): [start: string | undefined, end: string | undefined] {
+  const { notBefore, notAfter } = time;
+  const start = notBefore === undefined ? undefined : timeText(notBefore);
+  if (isExact(time)) return [start, start];
+  return [start, notAfter === undefined ? undefined : timeText(Math.ceil(notAfter / 1000) * 1000)];
+}
+
+function dayOf(time: string | undefined): string {
+  if (time === undefined) return '';
+  return `${time.slice(0, DAY_LENGTH - 1)}, UTC${time.slice(CLOCK_END).replace('Z', '')}`;
+}
+
+/** Returns the first changed fields, with both values, as a part of a line. */
+export function fieldsText({ fields, moreFields }: ChangeSummary): string {
+  const shown = fields.slice(0, SHOWN_FIELDS).map(({ path, before, after }) => {
+    let shared = 0;
+    while (shared < (before?.length ?? 0) && before?.[shared] === after?.[shared]) shared++;
+    const isLong = Math.max(before?.length ?? 0, after?.length ?? 0) > SHOWN_CHARACTERS;
+    const from = isLong ? Math.max(0, shared - SHARED_CHARACTERS) : 0;
+    const cut = (text: string | undefined): string => {
+      if (text === undefined) return '(none)';
+      const rest = from + SHOWN_CHARACTERS < text.length ? '...' : '';
+      return `${from > 0 ? '...' : ''}${shownText(text.slice(from, from + SHOWN_CHARACTERS))}${rest}`;
+    };
+    return `${path === '' ? '' : `${shownText(path)}: `}${cut(before)} -> ${cut(after)}`;
+  });
+  const more = fields.length - shown.length + moreFields;
+  return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join(', ');
+}
+
+/** Returns what a record of a change has in addition. */
+export function summaryMembers(change: ChangeSummary): Members {
+  const { time, manager, routine, fields, moreFields } = change;
+  const iso = (millis: number | undefined) => millis && new Date(millis).toISOString();
+  const members = {
+    time_not_before: iso(time.notBefore),
+    time_not_after: iso(time.notAfter),
+    field_manager: manager,
+    routine,
+    fields:
+      fields.length > 0 &&
+      fields.map((field) =>
+        plainObject(Object.entries(field).filter(([, text]) => text !== undefined)),
+      ),
+    more_fields: moreFields,
+  };
+  return Object.entries(members).flatMap(([name, value]) =>
+    value ? [[name, value] as const] : [],
+  );
+}

@@ -1,0 +1,131 @@
+import { shellWord } from '../../base/shell-word.js';
+import { recordedRelease } from '../../tools/decoding/content-match.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { type ChangeSummary, describeChange } from '../../tools/read/describe-change.js';
+import type { OriginalChange } from '../../tools/sources/change-origins.js';
+import type { KeySource } from '../../tools/sources/source.js';
+import { boundsText } from '../../tools/sources/time/choose-revision.js';
+import { isExact, type Timeline } from '../../tools/sources/time/timeline.js';
+import type { Period } from '../frame/args/time-flags.js';
+import { changeRecord, changeText } from '../output/change-text.js';
+import type { RecordFormat } from '../output/key-records.js';
+import { type TimeContext, TimeReport } from '../sources/chosen-time.js';
+import { ChangeLines, summaryMembers } from './change-lines.js';
+
+/** Maximum number of uninstalled releases for which a command is printed. */
+const MAX_RELEASES = 10;
+
+export interface TimedViewOptions extends TimeContext, Period {
+  readonly decoding: DecodeOptions;
+  readonly format: RecordFormat | undefined;
+  /** `lines`: one for each change, with its fields. Otherwise as without times. */
+  readonly layout: 'lines' | 'values';
+  readonly showsKey: boolean;
+  /** Whether routine changes are only counted. */
+  readonly folds: boolean;
+  /** The flags with which `revert` reaches the cluster; undefined if another source is read. */
+  readonly connection: readonly string[] | undefined;
+}
+
+/** A change that is shown. Its text depends on the one before it. */
+type Entry = () => string;
+
+/** What `history` prints when it shows times. */
+export class TimedView {
+  readonly #options: TimedViewOptions;
+  readonly #lines = new ChangeLines();
+  readonly #folded = new Map<string, number>();
+  readonly #estimatedBy = new Set<string>();
+  readonly #uninstalls = new Set<string>();
+  #timeline: Timeline | undefined;
+  #hasShown = false;
+
+  constructor(options: TimedViewOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Reads the times of the next source, and returns which of its revisions are to be shown.
+   * @param isOnly whether no other source has earlier revisions
+   * @throws ToolError
+   */
+  async narrow(
+    source: KeySource,
+    part: { readonly from: number; readonly to: number | undefined },
+    isOnly: boolean,
+  ): Promise<{ readonly from: number; readonly to: number }> {
+    const { since, until, terminal } = this.#options;
+    const report = await TimeReport.of(source, this.#options, since ?? until);
+    const { timeline } = report.chooser;
+    const { compacted } = await source.revisions();
+    this.#timeline = timeline;
+    report.tellNotes();
+    const isGone = (moment: typeof since) =>
+      moment !== undefined && report.chooser.around(moment).high < compacted;
+    if (until && isOnly && isGone(until)) report.state(until);
+    const after = !since ? 0 : isGone(since) ? 1 : report.around(since, '--since').low;
+    const last = until ? report.around(until, '--until').high : timeline.current;
+    if (since && isOnly && after < compacted) {
+      const when = boundsText(timeline.boundsOf(compacted));
+      terminal.error(
+        `Warning: the changes up to revision ${compacted}, made ${when}, are compacted; --from reads backups or a data directory\n`,
+      );
+    }
+    return {
+      from: Math.max(part.from, since ? after + 1 : 0),
+      to: Math.min(part.to ?? last, last),
+    };
+  }
+
+  /** Returns the entries of those changes that are not folded. */
+  entries(changes: readonly OriginalChange[]): Entry[] {
+    const { decoding, format, layout, showsKey, folds } = this.#options;
+    const timeline = this.#timeline;
+    return changes.flatMap((change): Entry[] => {
+      const summary = describeChange(change, { timeline, decoding });
+      const { routine, time } = summary;
+      if (format !== undefined)
+        return [() => changeRecord(change, format, decoding, summaryMembers(summary))];
+      if (folds && routine !== undefined) {
+        this.#folded.set(routine, (this.#folded.get(routine) ?? 0) + 1);
+        return [];
+      }
+      this.#hasShown = true;
+      for (const name of isExact(time) ? [] : (timeline?.evidence ?? []))
+        this.#estimatedBy.add(name);
+      this.#noteUninstall(summary);
+      if (layout === 'lines') return [() => this.#lines.line(summary)];
+      const when = boundsText(time);
+      return [() => `${changeText(change, { ...decoding, showsKey, showsValues: true, when })}\n`];
+    });
+  }
+
+  /** Returns the lines after the last change. */
+  endText(): string {
+    const { format, layout, connection } = this.#options;
+    if (format !== undefined) return '';
+    const counts = [...this.#folded].sort(([, a], [, b]) => b - a);
+    const folded = counts.map(([name, count]) => `${name} (${count})`).join(', ');
+    const witnesses = [...this.#estimatedBy].join(' and ');
+    const command = (...words: string[]) =>
+      ['etcdkit', 'revert', ...words, ...(connection ?? [])].map(shellWord).join(' ');
+    const advice = [
+      `to take a change back: ${command('--rev', 'REVISION')}`,
+      ...[...this.#uninstalls].map(
+        (flags) => `to take the uninstall back: ${command(...flags.split('/'))}`,
+      ),
+    ];
+    const lines = [
+      folded && `folded, and shown by --all: ${folded}`,
+      witnesses && `times with two bounds, or with one, are estimates from ${witnesses}`,
+      ...(connection && layout === 'lines' && this.#hasShown ? advice : []),
+    ];
+    return lines.map((line) => line && `${line}\n`).join('');
+  }
+
+  #noteUninstall({ key, fields }: ChangeSummary): void {
+    const release = fields.some(({ after }) => after === 'uninstalling') && recordedRelease(key);
+    if (!release || this.#uninstalls.size >= MAX_RELEASES) return;
+    this.#uninstalls.add(`--release=${release.name}/--namespace=${release.namespace}`);
+  }
+}

@@ -1,0 +1,156 @@
+import { errorMessage } from '../../../base/errors.js';
+import {
+  boolFlag,
+  declaredName,
+  type FlagValues,
+  valueFlag,
+} from '../../../base/flags/declaration.js';
+import { silentLogger } from '../../../base/logger.js';
+import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import type { ServeEnd, ServeHost } from '../../../server/serve.js';
+import { withSource } from '../../../tools/sources/open/open-source.js';
+import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
+import { parseArguments } from '../../frame/args/flag-set.js';
+import { ProgressLine } from '../../frame/terminal/progress-line.js';
+import type { Terminal } from '../../frame/terminal/terminal.js';
+import { namedSource } from '../../sources/named-source.js';
+import { chosenState, SOURCE_FLAGS } from '../../sources/source-flags.js';
+
+const NAME = 'default';
+/** Never used: the server has no peers. */
+const PEER_URLS = ['http://127.0.0.1:2380'];
+
+/**
+ * Flags that are refused because they would point the server at different data, or would replace
+ * the cluster recorded in the served data.
+ */
+const REFUSED_FLAGS = ['config-file', 'data-dir', 'wal-dir', 'force-new-cluster'];
+
+/** The flags of `serve` that apply only with `--read-only`. */
+const READ_ONLY_FLAGS = {
+  'read-only': valueFlag('string', '', 'snapshot, backups or data directory to serve'),
+  'without-auth': boolFlag('serve the keys without a login'),
+  ...SOURCE_FLAGS,
+};
+
+/** A command line with `--read-only`. */
+export interface ReadOnlyCommand {
+  readonly sourceFlags: FlagValues<typeof READ_ONLY_FLAGS>;
+  /** The remaining flags, which are passed to the server. */
+  readonly flags: readonly string[];
+}
+
+/**
+ * Separates the flags that are specific to `--read-only` from the ordinary server flags.
+ * @throws CommandFailure
+ */
+export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
+  const flags: string[] = [];
+  const ofSource: string[] = [];
+  for (let at = 0; at < argv.length; at++) {
+    const word = argv[at] ?? '';
+    const [, spelling = '', attached] = /^--?([\w-]+)(?:=(.*))?$/s.exec(word) ?? [];
+    if (REFUSED_FLAGS.includes(spelling))
+      throw badArguments(`--read-only cannot be used with --${spelling}`);
+    const name = declaredName(READ_ONLY_FLAGS, spelling);
+    if (name === undefined) {
+      flags.push(word);
+      continue;
+    }
+    const value = attached ?? (name === 'without-auth' ? 'true' : (argv[++at] ?? ''));
+    if (name === 'rev' && !/^[1-9]\d{0,14}$/.test(value))
+      throw badArguments(`--${spelling} ${value} is not a revision`);
+    ofSource.push(`--${spelling}=${value}`);
+  }
+  const { flags: sourceFlags, givenEmpty } = parseArguments(READ_ONLY_FLAGS, ofSource);
+  if (sourceFlags['read-only'] === '')
+    throw badArguments('--read-only needs a snapshot or a data directory');
+  const [empty] = givenEmpty;
+  if (empty !== undefined) throw badArguments(`--${empty} must not be empty`);
+  return { sourceFlags, flags };
+}
+
+/** Returns the value of a flag, which follows after `=` or in the next word. */
+function flagValue(flags: readonly string[], name: string): string | undefined {
+  for (const [at, flag] of flags.entries()) {
+    const word = flag.replace(/^--?/, '');
+    if (word === name) return flags[at + 1];
+    if (word.startsWith(`${name}=`)) return word.slice(name.length + 1);
+  }
+  return undefined;
+}
+
+/**
+ * Serves etcd's API on a copy of the data in a temporary directory, until a signal ends the server.
+ * @throws CommandFailure if the data cannot be read
+ */
+export async function serveReadOnly(
+  { flags, sourceFlags }: ReadOnlyCommand,
+  host: ServeHost,
+  terminal: Terminal,
+): Promise<ServeEnd> {
+  const { 'read-only': source, 'without-auth': withoutAuth } = sourceFlags;
+  const state = chosenState(sourceFlags);
+  const options = {
+    terminal,
+    flags: sourceFlags,
+    format: 'simple' as const,
+    state,
+    readsRevisions: true,
+  };
+  const { copyData } = await import('../../../tools/sources/read-only-copy.js');
+  const { planCluster } = await import('../../../member/bootstrap/new-member.js');
+  const { runServe } = await import('../../../server/serve.js');
+  const temporary = await temporaryDirectory('etcdkit-read-only-');
+  const progress = new ProgressLine(terminal, nodeClock, `copying ${source}`);
+  try {
+    const onProgress = (done: number, total: number) => progress.update(done, total);
+    const cluster = planCluster({
+      name: NAME,
+      peerUrls: new Map([[NAME, PEER_URLS]]),
+      advertisedPeerUrls: PEER_URLS,
+      token: 'etcdkit-read-only',
+    });
+    const directory = temporary.path;
+    const request = { atRevision: state.revision, withoutAuth, directory, cluster, onProgress };
+    const copied = await withSource(namedSource(source, options), async (opened) => {
+      const path = await opened.path();
+      const made = await copyData({ ...request, source: path, logger: silentLogger }).catch(
+        (error: unknown) => {
+          const message = `${source}: ${errorMessage(error)}`;
+          throw new CommandFailure(ExitCode.Error, message, { cause: error });
+        },
+      );
+      const named = (file: string) => (file === path ? source : file);
+      return { ...made, damage: made.damage.map((each) => ({ ...each, file: named(each.file) })) };
+    });
+    progress.end();
+    for (const { file, reason } of copied.damage) terminal.error(`${file}: ${reason}\n`);
+    const shown = `${source} at revision ${copied.revision}`;
+    const given = (name: string) => flags.some((flag) => flag.replace(/^--?/, '').startsWith(name));
+    const listenUrls = flagValue(flags, 'listen-client-urls');
+    const advertises = listenUrls === undefined || given('advertise-client-urls');
+    const argv = [
+      ...(advertises ? [] : [`--advertise-client-urls=${listenUrls}`]),
+      ...(given('log-level') ? [] : ['--log-level=error']),
+      ...(given('quota-backend-bytes') ? [] : ['--quota-backend-bytes=-1']),
+      ...flags,
+      `--name=${NAME}`,
+      `--data-dir=${copied.dataDirectory}`,
+      '--listen-peer-urls=http://127.0.0.1:0',
+      '--unsafe-no-fsync',
+    ];
+    return await runServe(argv, {
+      ...host,
+      // Ignore the environment: variables such as ETCD_WAL_DIR point to another server's data.
+      environment: {},
+      readOnlyReason: `this server is read-only: it shows ${shown}`,
+      onServing: (addresses) =>
+        terminal.error(`serving ${shown} on ${addresses.join(', ')}, read-only\n`),
+    });
+  } finally {
+    progress.end();
+    await temporary.remove();
+  }
+}

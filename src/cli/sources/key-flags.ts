@@ -1,0 +1,90 @@
+import type { FlagValues } from '../../base/flags/declaration.js';
+import { valueFlag } from '../../base/flags/declaration.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { DecryptionKeys, EncryptionKeys } from '../../tools/backup/encryption-keys.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
+
+const PASSPHRASE_VARIABLE = 'ETCDKIT_BACKUP_PASSPHRASE';
+
+/** Flags of the commands that encrypt backups. */
+export const ENCRYPTION_FLAGS = {
+  recipient: valueFlag(
+    'strings',
+    '',
+    'encrypt the backup for this age recipient (age1..., or a public SSH key); can be repeated',
+  ),
+  'recipients-file': valueFlag(
+    'string',
+    '',
+    'encrypt the backup for the age recipients in this file, one on each line',
+  ),
+  'passphrase-file': valueFlag(
+    'string',
+    '',
+    `encrypt the backup with the passphrase in this file (default: the environment variable ${PASSPHRASE_VARIABLE})`,
+  ),
+};
+
+/** Flags of the commands that read backups. */
+export const DECRYPTION_FLAGS = {
+  identity: valueFlag(
+    'string',
+    '',
+    'file with the age identity or private SSH key for which the backup is encrypted',
+    { mayBeEmpty: false },
+  ),
+  'passphrase-file': valueFlag(
+    'string',
+    '',
+    `file with the passphrase of the backup (default: the environment variable ${PASSPHRASE_VARIABLE})`,
+    { mayBeEmpty: false },
+  ),
+};
+
+/**
+ * Returns the encryption keys for a new backup; undefined if it is not to be encrypted.
+ * @throws CommandFailure for invalid keys; StoreError if a file cannot be read
+ */
+export function encryptionKeysOf(
+  flags: FlagValues<typeof ENCRYPTION_FLAGS>,
+  terminal: Terminal,
+): Promise<EncryptionKeys | undefined> {
+  return checked(({ encryptionKeys }) =>
+    encryptionKeys(nodeFs, {
+      recipients: flags.recipient,
+      recipientsFile: flags['recipients-file'],
+      passphraseFile: flags['passphrase-file'],
+      passphrase: terminal.environment[PASSPHRASE_VARIABLE],
+    }),
+  );
+}
+
+/**
+ * Returns the decryption keys for reading backups.
+ * @throws CommandFailure for invalid keys; StoreError if a file cannot be read
+ */
+export function decryptionKeysOf(
+  flags: FlagValues<typeof DECRYPTION_FLAGS>,
+  terminal: Terminal,
+): Promise<DecryptionKeys> {
+  return checked(({ decryptionKeys }) =>
+    decryptionKeys(nodeFs, {
+      identityFile: flags.identity,
+      passphraseFile: flags['passphrase-file'],
+      passphrase: terminal.environment[PASSPHRASE_VARIABLE],
+    }),
+  );
+}
+
+type KeyModule = typeof import('../../tools/backup/encryption-keys.js');
+
+async function checked<T>(read: (keys: KeyModule) => Promise<T>): Promise<T> {
+  const keys = await import('../../tools/backup/encryption-keys.js');
+  try {
+    return await read(keys);
+  } catch (error) {
+    if (!(error instanceof keys.BackupKeyError)) throw error;
+    throw new CommandFailure(ExitCode.BadArguments, error.message, { cause: error });
+  }
+}

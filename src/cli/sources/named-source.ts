@@ -1,0 +1,33 @@
+import type { DecryptionKeys } from '../../tools/backup/encryption-keys.js';
+import type { SourceOptions, SourceRequest } from '../../tools/sources/open/open-source.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
+import type { OutputFormat } from '../output/output-format.js';
+import { progressDisplay } from '../reading.js';
+import { decryptionKeysOf } from './key-flags.js';
+import type { UnpackFlags } from './source-flags.js';
+
+/** How a command reads its sources. */
+export interface SourceInput extends Pick<SourceOptions, 'state' | 'readsRevisions'> {
+  readonly terminal: Terminal;
+  readonly flags: UnpackFlags & { readonly 'wal-dir'?: string };
+  readonly format: OutputFormat;
+}
+
+/** Returns the options of `openSource` that follow from the flags and the terminal. */
+export function sourceOptions({ terminal, flags, format, ...chosen }: SourceInput): SourceOptions {
+  // A file of keys may be a pipe, which can be read only once.
+  let keys: Promise<DecryptionKeys> | undefined;
+  return {
+    ...chosen,
+    walDirectory: flags['wal-dir'] || undefined,
+    maxBytes: flags['max-unpacked-bytes'],
+    decryptionKeys: () => (keys ??= decryptionKeysOf(flags, terminal)),
+    onNotice: (line) => terminal.error(`${line}\n`),
+    onProgress: progressDisplay(terminal, format),
+  };
+}
+
+/** Returns the request for a source that the user has named. */
+export function namedSource(name: string, input: SourceInput): SourceRequest {
+  return { ...sourceOptions(input), location: name };
+}

@@ -1,0 +1,60 @@
+import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import type { RecoveryTarget } from '../../tools/backup/recovery-target.js';
+import { MAX_UNPACKED_BYTES } from '../../tools/backup/unpacking/refusal.js';
+import { badArguments } from '../exit.js';
+import { momentOf, TIME_FORMS } from '../frame/args/time-flags.js';
+import { DECRYPTION_FLAGS } from './key-flags.js';
+
+/** Flags of the commands that read a packed snapshot. */
+export const UNPACK_FLAGS = {
+  ...DECRYPTION_FLAGS,
+  'max-unpacked-bytes': valueFlag(
+    'int',
+    String(MAX_UNPACKED_BYTES),
+    'size limit for unpacking a snapshot that has no manifest',
+  ),
+};
+
+/** Flags that choose one of the states in a directory or bucket of backups. */
+const STATE_FLAGS = {
+  rev: valueFlag(
+    'int',
+    '0',
+    'take the keys from backups as they were at this revision (default: the latest state)',
+    { aliases: ['to-revision', 'at', 'at-rev'] },
+  ),
+  time: valueFlag('string', '', `take the keys as they were at this time: ${TIME_FORMS}`, {
+    aliases: ['to-time'],
+    mayBeEmpty: false,
+  }),
+};
+
+/** Flags of the commands that read snapshots and backups. */
+export const SOURCE_FLAGS = { ...STATE_FLAGS, ...UNPACK_FLAGS };
+
+export type UnpackFlags = FlagValues<typeof UNPACK_FLAGS>;
+export type StateFlags = FlagValues<typeof STATE_FLAGS>;
+
+/** `ageMillis` is set if the time was given as an age. */
+export type ChosenState = RecoveryTarget & { readonly ageMillis?: number };
+
+/**
+ * Returns the state that the flags choose.
+ * @param revision a revision that the command line names in another way, such as `SOURCE@N`
+ * @throws CommandFailure
+ */
+export function chosenState(flags: StateFlags, revision = 0): ChosenState {
+  const { rev, time } = flags;
+  if (revision !== 0 && rev !== 0 && revision !== rev) {
+    throw badArguments(`two revisions are given: ${revision} and ${rev}`);
+  }
+  const wanted = revision || rev;
+  if (wanted !== 0 && time !== '') {
+    const other = revision === 0 ? '--rev' : 'a revision';
+    throw badArguments(`${other} and --time exclude each other`);
+  }
+  if (wanted < 0) throw badArguments('--rev must be above 0');
+  if (time === '') return wanted === 0 ? {} : { revision: wanted };
+  const { millis, ageMillis } = momentOf(time, '--time') ?? {};
+  return { timeMillis: millis, ...(ageMillis !== undefined && { ageMillis }) };
+}

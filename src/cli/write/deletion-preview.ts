@@ -1,0 +1,27 @@
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
+import type { DeleteRangeRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { JsonObject, jsonBytes } from '../output/go-json.js';
+import { shownKey } from '../output/shown-value.js';
+
+const SAMPLE_KEYS = 10;
+
+/** Describes what a deletion would remove: the number of keys, and the first few keys. */
+export async function deletionPreview(
+  { key, rangeEnd }: DeleteRangeRequest,
+  { client, options }: { readonly client: Client; readonly options: CallOptions },
+  asJson: boolean,
+): Promise<string> {
+  const request = { key, rangeEnd, limit: SAMPLE_KEYS, keysOnly: true };
+  const { kvs, count } = await client.kv.range(request, options);
+  if (asJson) {
+    const json = new JsonObject()
+      .requiredNumber('would_delete', count)
+      .list('keys', kvs, (keyValue) => jsonBytes(keyValue.key));
+    return `${json}\n`;
+  }
+  const lines = [`${count} ${count === 1 ? 'key' : 'keys'} would be deleted`];
+  for (const keyValue of kvs) lines.push(`  ${shownKey(keyValue.key)}`);
+  if (count > kvs.length) lines.push(`  and ${count - kvs.length} more`);
+  return `${lines.join('\n')}\n`;
+}

@@ -1,0 +1,116 @@
+import type { Flags } from '../../base/flags/declaration.js';
+import { type PlainObject, plainObject } from '../../base/plain-value.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { shellWord } from '../../base/shell-word.js';
+import { shownKey } from '../../base/shown-key.js';
+import type { NamespaceDeletion } from '../../tools/decoding/namespace-life.js';
+import { isEndpoint } from '../../tools/sources/endpoint-text.js';
+import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
+import type { ParsedArguments } from '../frame/args/flag-set.js';
+import { UNPACK_FLAGS } from '../sources/source-flags.js';
+import { connectionFlags } from './undo-command.js';
+
+/** The flags, besides those of the connection, that a source needs to be read. */
+const SOURCE_FLAG_NAMES = [
+  'registry-prefix',
+  ...Object.keys({ ...UNPACK_FLAGS, ...PROVIDER_CONFIG_FLAG }),
+];
+
+/** What `history` says about a deleted namespace. */
+export interface DeletionReport {
+  readonly text: string;
+  readonly record: PlainObject;
+}
+
+interface DeletionContext {
+  /** The flags with which another command reaches the same source and the same cluster. */
+  readonly sourceWords: readonly string[];
+  /** Whether the source was read up to its last revision. */
+  readonly isLatest: boolean;
+}
+
+/**
+ * Describes deleted namespaces.
+ * @param source undefined for the cluster of `--endpoints`
+ */
+export async function deletionReports(
+  deletions: readonly [name: string, NamespaceDeletion][],
+  input: ParsedArguments<Flags>,
+  source: string | undefined,
+  isLatest: boolean,
+): Promise<DeletionReport[]> {
+  const { flags, given } = input;
+  const hasCluster = ['context', 'endpoints', 'discovery-srv'].some((name) => given.has(name));
+  const isTarget = source !== undefined && !hasCluster && (await isEndpoint(nodeFs, source));
+  const sourceWords = [
+    ...(source === undefined ? [] : [`--${isTarget ? 'endpoints' : 'from'}=${source}`]),
+    ...SOURCE_FLAG_NAMES.filter((name) => given.has(name)).map(
+      (name) => `--${name}=${flags[name]}`,
+    ),
+    ...connectionFlags(input),
+  ];
+  return deletions.map((each) => deletionReport(...each, { sourceWords, isLatest }));
+}
+
+function deletionReport(
+  name: string,
+  deletion: NamespaceDeletion,
+  context: DeletionContext,
+): DeletionReport {
+  const { time, before, gone, createdAgain } = deletion;
+  const command = commandFor(name, deletion, context);
+  const members = Object.entries({
+    name,
+    deletion_timestamp: time,
+    revision_before: before,
+    gone_revision: gone,
+    created_again_revision: createdAgain,
+    command,
+  });
+  return {
+    text: `namespace ${shownKey(Buffer.from(name))} ${whatHappened(deletion)}\n${advice(deletion, command)}\n`,
+    record: plainObject(members.flatMap(([key, value]) => (value ? [[key, value] as const] : []))),
+  };
+}
+
+function whatHappened({ time, before, isExact, gone, createdAgain }: NamespaceDeletion): string {
+  const when = time === undefined ? undefined : shownKey(Buffer.from(time));
+  const start =
+    before === undefined
+      ? undefined
+      : isExact
+        ? `revision ${before + 1}`
+        : `after revision ${before}`;
+  if (gone === undefined) return `is being deleted since ${when}${start ? ` (${start})` : ''}`;
+  const revisions =
+    isExact && before !== undefined && gone > before + 1
+      ? `revisions ${before + 1} to ${gone}`
+      : isExact
+        ? start
+        : `${start ? `${start}, ` : ''}by revision ${gone}`;
+  const again = createdAgain === undefined ? '' : `, and created again at revision ${createdAgain}`;
+  return `was deleted${when ? ` at ${when}` : ''} (${revisions})${again}`;
+}
+
+function advice({ gone, createdAgain }: NamespaceDeletion, command: string | undefined): string {
+  if (command === undefined) {
+    return 'its state from before the deletion is not in these revisions; an earlier backup may have it';
+  }
+  if (createdAgain !== undefined) return `to write its earlier objects as files: ${command}`;
+  return `to bring it back${gone === undefined ? ' when it is gone' : ''}: ${command}`;
+}
+
+function commandFor(
+  name: string,
+  { before, isExact, createdAgain }: NamespaceDeletion,
+  { sourceWords, isLatest }: DeletionContext,
+): string | undefined {
+  if (before === undefined) return undefined;
+  const revision = ['--rev', String(before)];
+  // `undelete` finds the last deletion by itself.
+  const words =
+    createdAgain === undefined
+      ? ['undelete', '--namespace', name, ...(isLatest && isExact ? [] : revision)]
+      : ['manifests', '--namespace', name, ...revision, '--to', 'manifests'];
+  return ['etcdkit', ...words, ...sourceWords].map(shellWord).join(' ');
+}

@@ -1,0 +1,84 @@
+import { isErrno, isSystemError } from '../../base/platform/errno.js';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { type WholeFile, withWholeFile } from '../../base/platform/files/whole-file.js';
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
+import {
+  Compare,
+  Compare_CompareResult as CompareResult,
+  Compare_CompareTarget as CompareTarget,
+  type DeleteRangeRequest,
+  type DeleteRangeResponse,
+} from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { ClusterSource } from '../../tools/sources/cluster-source.js';
+import { keyPages, type SourceRange } from '../../tools/sources/source.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { fileFailure } from '../file-failure.js';
+import { encodeRecord } from '../output/key-records.js';
+
+/**
+ * Maximum number of attempts to save and delete. An attempt fails if a key changes between the two
+ * steps.
+ */
+const MAX_ATTEMPTS = 5;
+
+export interface SavedDeletionOptions {
+  readonly client: Client;
+  readonly callOptions: () => CallOptions;
+  /** A file that does not exist yet. */
+  readonly path: string;
+}
+
+/**
+ * Saves the keys of a range to a file of JSON lines and then deletes them. If a key changes between
+ * the two steps, nothing is deleted and both steps are repeated. The file therefore always contains
+ * everything that was deleted.
+ * @throws CommandFailure, RpcError
+ */
+export async function deleteSaved(
+  request: DeleteRangeRequest,
+  { client, callOptions, path }: SavedDeletionOptions,
+): Promise<DeleteRangeResponse> {
+  try {
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+      const source = new ClusterSource({ client, callOptions, name: '' });
+      const revision = await withWholeFile(nodeFs, path, { isNew: attempt === 0 }, (file) =>
+        save(file, source, request),
+      );
+      const unchanged = Compare.create({
+        key: request.key,
+        rangeEnd: request.rangeEnd,
+        target: CompareTarget.MOD,
+        result: CompareResult.LESS,
+        targetUnion: { $case: 'modRevision', value: revision + 1 },
+      });
+      const deletion = { request: { $case: 'requestDeleteRange', value: request } } as const;
+      const { header, responses } = await client.kv.txn(
+        { compare: [unchanged], success: [deletion] },
+        callOptions(),
+      );
+      const response = responses[0]?.response;
+      if (response?.$case === 'responseDeleteRange') return { ...response.value, header };
+    }
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    if (!isErrno(error, 'EEXIST')) throw fileFailure(error.syscall ?? 'write', path, error);
+    throw new CommandFailure(ExitCode.Io, `${path} exists already`, { cause: error });
+  }
+  const message = 'nothing was deleted: the keys were changed each time after they had been saved';
+  throw new CommandFailure(ExitCode.Error, message);
+}
+
+/** Writes all keys of a range to `file`. Returns the revision at which the keys were read. */
+async function save(
+  file: WholeFile,
+  source: ClusterSource,
+  { key, rangeEnd }: SourceRange,
+): Promise<number> {
+  let read = 0;
+  for await (const { keyValues, revision } of keyPages(source, { range: { key, rangeEnd } })) {
+    await file.write(keyValues.map((each) => Buffer.from(`${encodeRecord(each)}\n`)));
+    read = revision;
+  }
+  return read;
+}

@@ -1,0 +1,145 @@
+import { createHash } from 'node:crypto';
+import type { Stats } from 'node:fs';
+import { readdir, readFile, realpath, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { toUtf8 } from '../../../base/decode-text.js';
+import { errorMessage } from '../../../base/errors.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { replaceFile } from '../../../base/platform/files/whole-file.js';
+import { shownText } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { type Certificate, parseCertificate } from '../../../protocol/tls/x509/certificate.js';
+import { pemBlocks, pemText } from '../../../protocol/tls/x509/pem.js';
+
+/** The largest file of certificates or keys. A system's whole list of authorities has a quarter. */
+const MAX_FILE_BYTES = 1024 * 1024;
+/** The most files and directories that are looked at in the directories of one command. */
+const MAX_ENTRIES = 10_000;
+
+const PEM_NAME = /\.(crt|cer|cert|pem|key)$/i;
+const CERTIFICATE_NAME = /\.(crt|cer|cert)$/i;
+const CERTIFICATE_START = /-----BEGIN CERTIFICATE-----/g;
+const CERTIFICATE_BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
+
+/** A file with certificates, keys or both. */
+export interface PemFile {
+  /** The path as the user knows it, safe to print. */
+  readonly name: string;
+  /** The path without symbolic links. */
+  readonly realPath: string;
+  readonly stats: Stats;
+  readonly bytes: Buffer;
+  /** The text in UTF-8. */
+  readonly pem: Buffer;
+  readonly certificates: readonly Certificate[];
+}
+
+/** @throws ToolError that names the file, if `work` fails */
+async function opening<Result>(path: string, work: Promise<Result>): Promise<Result> {
+  try {
+    return await work;
+  } catch (cause) {
+    throw new ToolError('failed', fileErrorText('open', shownText(path), cause), {
+      cause,
+    });
+  }
+}
+
+/** @throws ToolError if the file cannot be read or a certificate in it is damaged */
+export async function readPemFile(path: string): Promise<PemFile> {
+  const name = shownText(path);
+  const stats = await opening(path, stat(path));
+  const refusal = (problem: string): ToolError => new ToolError('failed', `${name}: ${problem}`);
+  if (!stats.isFile()) throw refusal('not a regular file');
+  if (stats.size > MAX_FILE_BYTES) throw refusal('larger than 1 MiB, so not a certificate or key');
+  const bytes = await opening(path, readFile(path));
+  const realPath = await opening(path, realpath(path));
+  try {
+    const pem = toUtf8(bytes);
+    const certificates = certificatesIn(pem);
+    if (certificates.length === 0 && CERTIFICATE_NAME.test(path)) {
+      throw new Error('no certificate in PEM format');
+    }
+    return { name, realPath, stats, bytes, pem, certificates };
+  } catch (error) {
+    throw refusal(errorMessage(error));
+  }
+}
+
+function certificatesIn(pem: Buffer): Certificate[] {
+  const text = pem.toString('latin1');
+  const blocks = pemBlocks(pem).filter(({ label }) => label === 'CERTIFICATE');
+  const counts = [CERTIFICATE_START, CERTIFICATE_BLOCK].map(
+    (each) => text.match(each)?.length ?? 0,
+  );
+  if (counts.some((count) => count !== blocks.length)) throw new Error('a certificate is damaged');
+  return blocks.map(({ bytes }) => parseCertificate(bytes));
+}
+
+/**
+ * Reads the named files, and those below the named directories whose names are usual for PEM. A
+ * file that several paths lead to is returned once.
+ * @throws ToolError
+ */
+export async function findPemFiles(paths: readonly string[]): Promise<PemFile[]> {
+  const found = new Map<string, PemFile>();
+  const seen = new Set<string>();
+  let entries = 0;
+  const add = async (path: string): Promise<PemFile> => {
+    const file = await readPemFile(path);
+    if (!found.has(file.realPath)) found.set(file.realPath, file);
+    return file;
+  };
+  const isDirectory = async (path: string): Promise<boolean> =>
+    (await opening(path, stat(path))).isDirectory();
+  const visit = async (directory: string): Promise<void> => {
+    const real = await opening(directory, realpath(directory));
+    if (seen.has(real)) return;
+    seen.add(real);
+    const names = await opening(directory, readdir(directory));
+    entries += names.length;
+    if (entries > MAX_ENTRIES) {
+      const message = `more than ${MAX_ENTRIES} files: name the directory of the certificates`;
+      throw new ToolError('failed', message);
+    }
+    for (const name of names.sort()) {
+      const path = join(directory, name);
+      if (await isDirectory(path)) await visit(path);
+      else if (PEM_NAME.test(name)) await add(path);
+    }
+  };
+  for (const path of paths) {
+    if (await isDirectory(path)) await visit(path);
+    else if (pemBlocks((await add(path)).pem).length === 0) {
+      const message = `${shownText(path)}: no certificate or key in PEM format`;
+      throw new ToolError('failed', message);
+    }
+  }
+  return [...found.values()];
+}
+
+/**
+ * Replaces the certificates of a file, one for one, and keeps the rest of its text, its owner and
+ * its mode. Readers, and whoever looks after a crash, find the whole old or the whole new file.
+ * The old contents stay beside it.
+ * @returns the path of the old contents
+ * @throws ErrnoException
+ */
+export async function replaceCertificates(
+  file: PemFile,
+  certificates: readonly Certificate[],
+): Promise<string> {
+  const { bytes, pem, realPath, stats } = file;
+  let at = 0;
+  const text = pem.toString('latin1').replace(CERTIFICATE_BLOCK, (block) => {
+    const next = certificates[at++];
+    return next === undefined ? block : pemText('CERTIFICATE', next.raw).trimEnd();
+  });
+  // The name follows from the contents, so a copy never replaces a different one.
+  const oldPath = `${realPath}.${createHash('sha256').update(bytes).digest('hex').slice(0, 12)}.old`;
+  const access = { uid: stats.uid, gid: stats.gid, mode: stats.mode & 0o777 };
+  await replaceFile(nodeFs, oldPath, bytes, { access, needsOwner: true });
+  await replaceFile(nodeFs, realPath, Buffer.from(text, 'latin1'), { access, needsOwner: true });
+  return oldPath;
+}

@@ -1,0 +1,124 @@
+import { quoteGo } from '../../../base/go-format.js';
+import { compare, operation } from '../../../client/transactions.js';
+import type { RequestOp, ResponseOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { decodeCheckpoint, encodeCheckpoint } from './checkpoint-format.js';
+import { MirrorError } from './errors.js';
+import { firstPosition, type Position } from './position.js';
+import type { Sides } from './sides.js';
+
+/** The last transaction of a mirror that was just killed may still arrive, so one is too few. */
+const CLAIM_ATTEMPTS = 3;
+
+/** Somebody else has written the checkpoint. */
+class CheckpointLostError extends MirrorError {
+  constructor(key: Buffer, isDeleted: boolean) {
+    super(
+      `the checkpoint ${quoteGo(key)} was ${isDeleted ? 'deleted' : 'changed'} while this mirror was using it`,
+      'another mirror has the same --checkpoint, or the destination was restored; run only one mirror for each checkpoint',
+    );
+  }
+}
+
+/**
+ * The position of a mirror. If it has a key, the position is written in the same transaction as the
+ * data, and only if the key still has the value that this mirror gave it. Neither a second mirror
+ * nor a request that was delayed can therefore write old values over new ones.
+ */
+export class Checkpoint {
+  readonly #sides: Sides;
+  readonly #run: string;
+  #writes = 0;
+  #position: Position;
+  /** The value of the key; undefined if there is none. */
+  #stored: Buffer | undefined;
+
+  /** @param clusterId the id of the source */
+  constructor(sides: Sides, clusterId: bigint) {
+    this.#sides = sides;
+    this.#run = sides.random.bytes(8).toString('hex');
+    this.#position = firstPosition(clusterId);
+  }
+
+  get position(): Position {
+    return this.#position;
+  }
+
+  /**
+   * Reads the stored position, if there is one.
+   * @throws MirrorError
+   */
+  async load(): Promise<void> {
+    const key = this.#sides.checkpointKey;
+    if (key === undefined) return;
+    this.#stored = await this.#read(key);
+    if (this.#stored) this.#position = decodeCheckpoint(this.#sides, key, this.#stored);
+  }
+
+  /**
+   * Takes the checkpoint over at its latest position. A mirror that has used it so far ends.
+   * @throws MirrorError if that mirror is faster
+   */
+  async claim(): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      await this.load();
+      try {
+        await this.commit([], this.#position);
+        return;
+      } catch (error) {
+        if (!(error instanceof CheckpointLostError) || attempt === CLAIM_ATTEMPTS) throw error;
+      }
+    }
+  }
+
+  /** @throws MirrorError if the checkpoint no longer belongs to this mirror */
+  async requireOwnership(): Promise<void> {
+    const key = this.#sides.checkpointKey;
+    if (key === undefined) return;
+    const value = await this.#read(key);
+    if (value && this.#stored?.equals(value)) return;
+    throw new CheckpointLostError(key, value === undefined);
+  }
+
+  /**
+   * Applies operations and moves the position, in one transaction. Returns the responses, unless
+   * they were lost on the way.
+   * @throws MirrorError
+   */
+  async commit(operations: RequestOp[], position: Position): Promise<ResponseOp[]> {
+    const responses = await this.#send(operations, position);
+    this.#position = position;
+    return responses;
+  }
+
+  async #send(operations: RequestOp[], position: Position): Promise<ResponseOp[]> {
+    const { destination, checkpointKey: key } = this.#sides;
+    if (key === undefined) {
+      if (operations.length === 0) return [];
+      const request = { success: operations };
+      return (await destination.call(({ kv }, options) => kv.txn(request, options))).responses;
+    }
+    const value = encodeCheckpoint(this.#sides, position, `${this.#run}-${this.#writes}`);
+    const stored = this.#stored;
+    const request = {
+      compare: [stored ? compare(key, 'value', '=', stored) : compare(key, 'version', '=', 0)],
+      success: [...operations, operation.put({ key, value })],
+      failure: [operation.range({ key })],
+    };
+    const { succeeded, responses } = await destination.call(({ kv }, options) =>
+      kv.txn(request, options),
+    );
+    if (!succeeded) {
+      const read = responses[0]?.response;
+      const found = read?.$case === 'responseRange' ? read.value.kvs[0]?.value : undefined;
+      // If it is the new value, an attempt without an answer has succeeded.
+      if (!found?.equals(value)) throw new CheckpointLostError(key, found === undefined);
+    }
+    this.#stored = value;
+    this.#writes++;
+    return succeeded ? responses : [];
+  }
+
+  async #read(key: Buffer): Promise<Buffer | undefined> {
+    return (await this.#sides.destination.range({ key })).kvs[0]?.value;
+  }
+}

@@ -1,0 +1,95 @@
+import { joinKeys, type KeyPair } from '../../../base/key-join.js';
+import type { Random } from '../../../base/platform/random/random.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { keyPages, type PageRequest } from '../../sources/source.js';
+import { isRefusal, MirrorError } from './errors.js';
+import type { KeyMap } from './key-map.js';
+import type { Side } from './side.js';
+
+/** TTL of the lease that tells two clusters apart. It is revoked at once, unless we are killed. */
+const PROBE_SECONDS = 60;
+
+/** The two clusters of a mirror, and what is copied between them. */
+export interface Sides {
+  readonly source: Side;
+  readonly destination: Side;
+  readonly keys: KeyMap;
+  /** The key in the destination that holds the checkpoint. It is not part of the copy. */
+  readonly checkpointKey: Buffer | undefined;
+  readonly withLeases: boolean;
+  readonly random: Random;
+}
+
+/**
+ * Yields the keys of both sides in order, under their names in the destination. `before` is the
+ * source's. Leases are compared only if they are carried.
+ * @param destinationRevision if undefined, each page is read as it is then, which no compaction can
+ *   interrupt
+ */
+export function mirroredPairs(
+  { source, destination, keys, checkpointKey, withLeases }: Sides,
+  revision: number,
+  destinationRevision?: number,
+): AsyncGenerator<KeyPair<KeyValue>> {
+  async function* originals(): AsyncGenerator<KeyValue> {
+    for await (const { keyValues } of keyPages(source, { range: keys.range, revision })) {
+      yield* keyValues.map((kv) => ({ ...kv, key: keys.destinationKey(kv.key) }));
+    }
+  }
+  async function* copies(): AsyncGenerator<KeyValue> {
+    const page = (request: PageRequest) =>
+      destination.page({ ...request, revision: destinationRevision });
+    for await (const { keyValues } of keyPages({ page }, { range: keys.destinationRange })) {
+      yield* keyValues.filter(({ key }) => checkpointKey?.equals(key) !== true);
+    }
+  }
+  return joinKeys(originals(), copies(), withLeases ? 'lease' : 'value');
+}
+
+/** @throws MirrorError if the mirror would feed on its own writes or renewals */
+export async function refuseLoop(sides: Sides): Promise<void> {
+  const { keys, checkpointKey, withLeases } = sides;
+  const readsOwnWrites = keys.overlaps || (checkpointKey && keys.isCopied(checkpointKey));
+  if (!(readsOwnWrites || withLeases) || !(await isOneCluster(sides))) return;
+  throw new MirrorError(
+    'the source and the destination are the same cluster',
+    readsOwnWrites
+      ? 'within one cluster, --dest-prefix and --checkpoint must be outside --prefix, and --prefix outside --dest-prefix'
+      : 'with --with-leases, the mirror would keep the leases of the source alive for ever',
+  );
+}
+
+/**
+ * Equal ids prove nothing: all clusters that were started with the same peer URLs have the same id.
+ * A new lease in one shows whether the other is the same, and needs no permission.
+ */
+async function isOneCluster({ source, destination, keys, random }: Sides): Promise<boolean> {
+  const { clusterId: one } = await source.header(keys.range.key);
+  const { clusterId: other } = await destination.header(keys.destinationRange.key);
+  // Proxies may leave the id out.
+  if (one !== other && one !== 0n && other !== 0n) return false;
+  const ID = (random.bytes(8).readBigUInt64BE() >> 1n) | 1n;
+  await grantLease(destination, ID, PROBE_SECONDS);
+  const isShared = (await source.leaseSeconds(ID)) !== undefined;
+  await revokeLease(destination, ID);
+  return isShared;
+}
+
+/** Returns the TTL that the lease has got, or undefined if it exists already. */
+export async function grantLease(side: Side, ID: bigint, TTL: number): Promise<number | undefined> {
+  try {
+    return (await side.call(({ lease }, options) => lease.grant({ ID, TTL }, options))).TTL;
+  } catch (error) {
+    if (isRefusal(error, 'LeaseExist')) return undefined;
+    throw error;
+  }
+}
+
+/** Revokes a lease, unless it has ended already. */
+export async function revokeLease(side: Side, id: bigint): Promise<void> {
+  try {
+    await side.call(({ lease }, options) => lease.revoke(id, options));
+  } catch (error) {
+    if (!isRefusal(error, 'LeaseNotFound')) throw error;
+  }
+}

@@ -1,0 +1,103 @@
+import { quoteGo } from '../../../base/go-format.js';
+import { pause } from '../../../base/platform/time/pause.js';
+import { searchChange } from '../../../client/feed/change-search.js';
+import { decodeCheckpoint } from './checkpoint-format.js';
+import { isRefusal, MirrorError } from './errors.js';
+import { mirroredPairs, type Sides } from './sides.js';
+
+/** Interval at which the checkpoint of a mirror is read while it catches up. */
+const POLL_MILLIS = 100;
+
+/** A revision of the source, and the revision of the destination that should be equal to it. */
+export interface ComparedRevisions {
+  readonly source: number;
+  readonly destination: number;
+}
+
+/** How a key of the destination differs from the source. */
+export type MismatchKind = 'missing' | 'extra' | 'value' | 'lease';
+
+export interface Verdict {
+  readonly counts: Readonly<Record<MismatchKind | 'equal', number>>;
+  /** Number of the source's keys that have a lease. */
+  readonly leased: number;
+}
+
+/**
+ * Compares keys, values and, if they are carried, the ids of leases.
+ * @param report gets each key that differs, under its name in the destination
+ * @throws MirrorError
+ */
+export async function verifyMirror(
+  sides: Sides,
+  revisions: ComparedRevisions,
+  report: (kind: MismatchKind, key: Buffer) => Promise<void>,
+): Promise<Verdict> {
+  const counts = { equal: 0, missing: 0, extra: 0, value: 0, lease: 0 };
+  let leased = 0;
+  const pairs = mirroredPairs(sides, revisions.source, revisions.destination);
+  for await (const pair of pairs) {
+    let kind: MismatchKind | undefined;
+    if (pair.kind === 'changed') kind = pair.differsIn === 'value' ? 'value' : 'lease';
+    else if (pair.kind !== 'equal') kind = pair.kind === 'added' ? 'extra' : 'missing';
+    counts[kind ?? 'equal']++;
+    if (pair.before?.lease) leased++;
+    if (kind !== undefined) await report(kind, pair.key);
+  }
+  return { counts, leased };
+}
+
+/**
+ * Chooses what to compare. The source's revision is never older than this call, so a mirror that has
+ * stopped does not pass. A mirror that is running is always a little behind: its checkpoint is
+ * awaited, and tells which revisions belong together.
+ * @throws MirrorError
+ */
+export async function comparableRevisions(sides: Sides): Promise<ComparedRevisions> {
+  const { source, destination, keys, checkpointKey: key } = sides;
+  const { clock, timeoutMillis } = source.options;
+  const { revision: start } = await source.header(keys.range.key);
+  if (key === undefined) {
+    const { revision } = await destination.header(keys.destinationRange.key);
+    return { source: start, destination: revision };
+  }
+  let seen = { modRevision: 0, millis: 0, isSearched: false };
+  for (;;) {
+    const { header, kvs } = await destination.range({ key });
+    const [stored] = kvs;
+    if (stored === undefined) throw new MirrorError(`there is no checkpoint ${quoteGo(key)}`);
+    const { revision, state } = decodeCheckpoint(sides, key, stored.value);
+    const chosen = { source: start, destination: header?.revision ?? 0 };
+    if (state === 'exact' && revision >= start) {
+      // A source that was restored may not have the revision.
+      const { revision: current } = await source.header(keys.range.key);
+      return { ...chosen, source: Math.min(revision, current) };
+    }
+    if (stored.modRevision !== seen.modRevision) {
+      seen = {
+        modRevision: stored.modRevision,
+        millis: clock.monotonicMillis(),
+        isSearched: false,
+      };
+    } else if (clock.monotonicMillis() - seen.millis >= timeoutMillis) {
+      return chosen;
+    } else if (state === 'exact' && !seen.isSearched) {
+      seen.isSearched = true;
+      if (await isUnchanged(sides, revision, start)) return chosen;
+    }
+    await pause(POLL_MILLIS, source.options);
+  }
+}
+
+/** Whether it is certain that the source has changed none of the keys between two revisions. */
+async function isUnchanged({ source, keys }: Sides, after: number, revision: number) {
+  try {
+    const found = await source.call(({ kv }, options) =>
+      searchChange({ kv, callOptions: () => options, range: keys.range, after, revision }),
+    );
+    return found === 'unchanged';
+  } catch (error) {
+    if (isRefusal(error, 'Compacted')) return false;
+    throw error;
+  }
+}

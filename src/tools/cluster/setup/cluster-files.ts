@@ -1,0 +1,111 @@
+import { type KeyObject, randomBytes } from 'node:crypto';
+import { resolve } from 'node:path';
+import type { Certificate } from '../../../protocol/tls/x509/certificate.js';
+import { pemText } from '../../../protocol/tls/x509/pem.js';
+import {
+  type AuthorityFiles,
+  type Holder,
+  type IssuingOptions,
+  issue,
+  newAuthority,
+  readAuthority,
+  type SigningAuthority,
+  shortTermWarning,
+} from '../certificates/authority.js';
+import { type NewFile, writeNewDirectory } from './new-directory.js';
+import { isLoopback, type PlannedMember } from './planned-members.js';
+import {
+  configurationFile,
+  environmentFile,
+  type Installation,
+  unitFile,
+} from './settings-files.js';
+
+/** With authentication enabled, the common name of a client is its user. */
+const ADMINISTRATOR: Holder = { commonName: 'root', names: [] };
+const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '::1'];
+
+export interface ClusterPlan extends IssuingOptions {
+  readonly members: readonly PlannedMember[];
+  readonly installation: Installation;
+  /** Where the files will be written. */
+  readonly directory: string;
+  /** Further names under which clients reach the members. */
+  readonly extraNames: readonly string[];
+  readonly authorityDays: number;
+  readonly nowMillis: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface WrittenCluster {
+  /** When the first certificate expires. */
+  readonly notAfterMillis: number;
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Writes all files of a cluster into a new directory, or none.
+ * @throws ToolError if a given authority or the directory cannot be used
+ */
+export async function writeClusterFiles(plan: ClusterPlan): Promise<WrittenCluster> {
+  const { members, installation, days, nowMillis } = plan;
+  const id = randomBytes(8).toString('hex');
+  const files: NewFile[] = [];
+  const add = (path: string, text: string): number => files.push({ path, text, isPrivate: false });
+  const addCertificates = (path: string, chain: readonly Certificate[]): number =>
+    add(`${path}.crt`, chain.map(({ raw }) => pemText('CERTIFICATE', raw)).join(''));
+  const addKey = (path: string, key: KeyObject): void => {
+    const text = key.export({ type: 'pkcs8', format: 'pem' }).toString();
+    files.push({ path: `${path}.key`, text, isPrivate: true });
+  };
+  let notAfterMillis = Infinity;
+  const addPair = (path: string, issuer: SigningAuthority, holder: Holder): void => {
+    const { certificate, key } = issue(issuer, holder, days, nowMillis);
+    notAfterMillis = Math.min(notAfterMillis, certificate.notAfterMillis);
+    addCertificates(path, [certificate, ...issuer.intermediates]);
+    addKey(path, key);
+  };
+  const authority = async (name: string, given?: AuthorityFiles): Promise<SigningAuthority> => {
+    if (given !== undefined) return readAuthority(given);
+    const made = newAuthority(`etcd ${name} ${id}`, plan.authorityDays, nowMillis);
+    addCertificates(`authority/${name}`, [made.certificate]);
+    addKey(`authority/${name}`, made.key);
+    return made;
+  };
+
+  const forClients = await authority('ca', plan.authority);
+  // Whoever has a certificate that peers accept can change any key, whatever the permissions.
+  const forPeers = await authority('peer-ca', plan.peerAuthority ?? plan.authority);
+  for (const member of members) {
+    const { name, host } = member;
+    const folder = `members/${name}`;
+    // A connection to any loopback address comes from 127.0.0.1 or ::1, and peers check that.
+    const names = [...new Set([host, ...(isLoopback(host) ? LOOPBACK_NAMES : [])])];
+    const serverNames = [...new Set([...names, ...plan.extraNames])];
+    add(`${folder}/etcd.yaml`, configurationFile(member, members, `etcd-${id}`, installation));
+    add(`${folder}/etcd.service`, unitFile(member, installation));
+    addCertificates(`${folder}/ca`, [forClients.certificate]);
+    addCertificates(`${folder}/peer-ca`, [forPeers.certificate]);
+    addPair(`${folder}/server`, forClients, { commonName: `server ${name}`, names: serverNames });
+    addPair(`${folder}/peer`, forPeers, { commonName: `peer ${name}`, names });
+  }
+  add('admin/etcdctl.env', environmentFile(members, resolve(plan.directory, 'admin')));
+  addCertificates('admin/ca', [forClients.certificate]);
+  addPair('admin/admin', forClients, ADMINISTRATOR);
+
+  const warnings = [forClients, forPeers].map(({ certificate }) =>
+    shortTermWarning(certificate, days, nowMillis),
+  );
+  if (forClients.certificate.publicKey.raw.equals(forPeers.certificate.publicKey.raw)) {
+    warnings.push(
+      'one authority signs for clients and for peers, so a client could pose as a member; --peer-authority-cert names a second one',
+    );
+  }
+  if (members.length % 2 === 0) {
+    warnings.push(`${members.length} members survive no more failures than ${members.length - 1}`);
+  }
+  const distinct = new Set(warnings.filter((warning) => warning !== undefined));
+  plan.signal?.throwIfAborted();
+  await writeNewDirectory(plan.directory, files);
+  return { notAfterMillis, warnings: [...distinct] };
+}

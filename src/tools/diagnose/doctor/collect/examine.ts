@@ -1,0 +1,101 @@
+import { nodeClock } from '../../../../base/platform/time/node-clock.js';
+import type { Client } from '../../../../client/client.js';
+import { isUnanswered } from '../../../../client/unanswered.js';
+import { RpcError } from '../../../../protocol/proto/errors.js';
+import { ClusterSource } from '../../../sources/cluster-source.js';
+import { nameOf } from '../advice.js';
+import type { DirectoryFacts, Facts } from '../facts.js';
+import { isDown } from '../member-state.js';
+import { diagnose } from '../rules/diagnose.js';
+import { mayHideHistory } from '../rules/space.js';
+import { examineCluster } from './examine-cluster.js';
+import type { ClusterAccess } from './examined-server.js';
+import { largestRanges } from './largest-ranges.js';
+import { Omissions } from './omissions.js';
+import { terminatingNamespaces } from './terminating-namespaces.js';
+
+export interface ExamineOptions {
+  /** Empty if only directories are examined. */
+  readonly endpoints: readonly string[];
+  readonly directories: readonly DirectoryFacts[];
+  readonly connectionFlags: readonly string[];
+  readonly access: ClusterAccess;
+}
+
+/** Verdicts for which the largest key ranges are collected, to explain or to confirm them. */
+const ABOUT_RANGES: ReadonlySet<string> = new Set([
+  'quota-full',
+  'quota-near',
+  'not-compacted',
+  'large-reads',
+]);
+
+/** Collects the facts about a cluster and combines them with the facts about data directories. */
+export async function examine(options: ExamineOptions): Promise<Facts> {
+  const { endpoints, directories, connectionFlags, access } = options;
+  const former = directories.find(({ members }) => members.length > 1)?.members ?? [];
+  const omissions = new Omissions();
+  const { examined, ...cluster } = await examineCluster(endpoints, access, former, omissions);
+  const { client, status } = examined.find((server) => server.client !== undefined) ?? {};
+  const hasKeys = client !== undefined && status?.follow?.phase !== 'copying';
+  const terminating = hasKeys ? await readNamespaces(client, access, omissions) : undefined;
+  const facts: Facts = {
+    ...(terminating?.length && { terminating }),
+    atMillis: nodeClock.wallMillis(),
+    connectionFlags,
+    ranges: undefined,
+    directories,
+    ...cluster,
+    omissions: omissions.all,
+    failures: omissions.failures,
+  };
+  omitUnreachable(facts, omissions);
+  const isWanted = mayHideHistory(facts) || diagnose(facts).some(({ id }) => ABOUT_RANGES.has(id));
+  if (client === undefined || status === undefined || !isWanted) return facts;
+  try {
+    const found = await largestRanges({
+      client,
+      callOptions: access.callOptions,
+      limitMillis: access.connectMillis,
+      usedBytes: status.usedBytes || status.databaseBytes,
+    });
+    if (found.currentKeys === undefined) {
+      omissions.add('largest ranges: only the first prefixes; `etcdkit data du` adds up all keys');
+    }
+    return { ...facts, ...found };
+  } catch (error) {
+    omissions.addError('largest ranges', error);
+    return facts;
+  }
+}
+
+async function readNamespaces(
+  client: Client,
+  { callOptions }: ClusterAccess,
+  omissions: Omissions,
+): Promise<Facts['terminating']> {
+  try {
+    const source = new ClusterSource({ client, name: '', callOptions, serializable: true });
+    return await terminatingNamespaces(source);
+  } catch (error) {
+    // Most members that refuse to show these keys, to this user or to all, have no Kubernetes.
+    const isRefusal = error instanceof RpcError && !isUnanswered(error);
+    if (!isRefusal) omissions.addError('Kubernetes namespaces', error);
+    return undefined;
+  }
+}
+
+/**
+ * Names the members that run but do not answer here. That is a failure only if the user has named
+ * the endpoint: advertised URLs often cannot be reached from outside.
+ */
+function omitUnreachable(facts: Facts, omissions: Omissions): void {
+  for (const member of facts.members) {
+    const servers = facts.servers.filter(({ memberId }) => memberId === member.id);
+    const [server] = servers;
+    if (server === undefined || isDown(facts, member)) continue;
+    if (servers.some(({ status }) => status !== undefined)) continue;
+    const problem = server.failure?.problem ?? 'no answer';
+    omissions.add(`${nameOf(member)} at ${server.endpoint}: ${problem}`, server.isNamed);
+  }
+}

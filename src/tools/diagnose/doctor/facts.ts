@@ -1,0 +1,242 @@
+import type { CertificateFacts } from '../../../protocol/tls/certificate-facts.js';
+import type { MetricsWindow } from './metrics.js';
+
+/** A member of the cluster. Ids are in hexadecimal, as in etcdctl's arguments and output. */
+export interface MemberFacts {
+  readonly id: string;
+  /** Empty until the member has started. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** Empty until the member has started. */
+  readonly clientUrls: readonly string[];
+  readonly isLearner: boolean;
+}
+
+export type AlarmKind = 'NOSPACE' | 'CORRUPT';
+
+/** What a member says about itself. */
+export interface ServerStatus {
+  readonly memberId: string;
+  readonly clusterId: string;
+  /** Empty if the member knows no leader. */
+  readonly leaderId: string;
+  readonly version: string;
+  readonly revision: number;
+  readonly committedIndex: number;
+  readonly appliedIndex: number;
+  readonly databaseBytes: number;
+  readonly usedBytes: number;
+  /** 0 if the server does not report its quota, as before etcd 3.6. */
+  readonly quotaBytes?: number | undefined;
+  readonly alarms: readonly { readonly memberId: string; readonly kind: AlarmKind }[];
+  /** Only for a member that runs with `--follow`. */
+  readonly follow?: FollowFacts | undefined;
+}
+
+/** How far a member has come with the cluster that it follows. */
+interface FollowFacts {
+  /** copying, following or promoted */
+  readonly phase: string;
+  /** The endpoints of that cluster. */
+  readonly source: string;
+  readonly lagRevisions: number;
+  readonly lagMillis: number;
+  readonly lateWrites: number;
+  /** Paths of the snapshots that the member has made of replaced copies. */
+  readonly savedCopies?: readonly string[];
+  readonly problems: readonly string[];
+}
+
+/** Why a server does not answer. */
+export interface ServerFailure {
+  /**
+   * The protocol layer at which the connection failed, or `call` if the server refused the request.
+   */
+  readonly layer: string;
+  readonly problem: string;
+  readonly hint: string | undefined;
+}
+
+/** Bounds of the offset between a server's clock and this machine's clock, in milliseconds. */
+export interface ClockOffset {
+  readonly min: number;
+  readonly max: number;
+}
+
+/** The traffic of one client during the time in which the server's metrics were sampled. */
+export interface ClientTraffic {
+  /** Address of the client. */
+  readonly address: string;
+  /** Set if the client runs on this machine and the current user may see its process. */
+  readonly process: { readonly name: string; readonly id: number } | undefined;
+  readonly sentBytes: number;
+  readonly receivedBytes: number;
+}
+
+/** The connections that have a user, or else a certificate, or else a host in common. */
+export interface ClientGroup {
+  readonly by: 'user' | 'certificate' | 'address';
+  readonly name: string;
+  /** The address of the busiest connection. */
+  readonly address: string;
+  readonly connections: number;
+  /** The fraction of the member's time that they took. */
+  readonly timeShare: number;
+  readonly requestsPerSecond: number;
+  readonly bytesPerSecond: number;
+  readonly watchers: number;
+  readonly heldBytes: number;
+}
+
+/** What is known about one server. */
+export interface ServerFacts {
+  readonly endpoint: string;
+  /** True if the user gave the endpoint; false if it comes from the member list. */
+  readonly isNamed: boolean;
+  /** Undefined if the server does not answer and no member has this address. */
+  readonly memberId: string | undefined;
+  readonly failure: ServerFailure | undefined;
+  /** Whether it refuses calls because it repairs its database. */
+  readonly isRepairing?: boolean;
+  readonly status: ServerStatus | undefined;
+  readonly metrics: MetricsWindow | undefined;
+  readonly clock: ClockOffset | undefined;
+  /** The certificate of a TLS server. */
+  readonly certificate: CertificateFacts | undefined;
+  /** The busiest clients. Undefined if the server is on another machine. */
+  readonly clients: readonly ClientTraffic[] | undefined;
+  /** The largest clients by the server's own list. Undefined if it has none, as etcd. */
+  readonly clientGroups?: readonly ClientGroup[] | undefined;
+  /** The rules that refused requests while the server was observed, and how many. */
+  readonly refusingRules?: readonly { readonly name: string; readonly refused: number }[];
+  readonly limits?: LimitsFacts | undefined;
+}
+
+/** A server's limits file. */
+interface LimitsFacts {
+  readonly file: string;
+  /** Why the file is invalid; empty if it is valid. */
+  readonly error: string;
+  /** The rules in force, including those that only count. */
+  readonly ruleNames?: readonly string[];
+}
+
+/** A URL at which members reach each other over TLS. */
+export interface PeerFacts {
+  readonly endpoint: string;
+  readonly certificate: CertificateFacts;
+}
+
+/** The hash of a member's keys at the revision that all members were asked for. */
+export interface HashFacts {
+  readonly memberId: string;
+  readonly hash: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+}
+
+/** Keys with a common prefix. */
+export interface RangeFacts {
+  /** The prefix, formatted as the CLI prints keys; undefined if key names are omitted. */
+  readonly prefix: string | undefined;
+  readonly keys: number;
+  /** Size of the keys and values; an estimate unless all keys were read. */
+  readonly bytes: number;
+  /** Number of keys that were read. */
+  readonly sampledKeys?: number | undefined;
+}
+
+/** All keys that exist now, without their history. */
+export type CurrentKeys = Omit<RangeFacts, 'prefix'>;
+
+/** The data directory of a stopped member. */
+export interface DirectoryFacts {
+  readonly path: string;
+  /** The program that last used the directory. */
+  readonly program: 'etcd' | 'etcdkit';
+  /** Whether a server is using the directory. */
+  readonly isInUse: boolean;
+  /** Empty if the log cannot be read. */
+  readonly memberId: string;
+  readonly clusterId: string;
+  /**
+   * The member that owns the directory, as it was before any removal; undefined if the log does not
+   * mention this member.
+   */
+  readonly self: MemberFacts | undefined;
+  /** The members of the cluster at the time when this member stopped. */
+  readonly members: readonly MemberFacts[];
+  readonly isRemoved: boolean;
+  readonly alarms: readonly AlarmKind[];
+  /** Damage to the log or the database that prevents the member from starting. */
+  readonly damage: readonly string[];
+  /** Whether the member runs etcdkit, and would repair the damage from another member. */
+  readonly isRepairable?: boolean;
+  /** Whether it holds the files that a member set aside when it recovered its log. */
+  readonly isKeptCopy?: boolean;
+  /** Whether the log is among the damaged parts. */
+  readonly isLogDamaged?: boolean;
+  /** Damage to history that a start does not read. */
+  readonly oldDamage?: readonly string[];
+  /** Faults of files that are spare, or that a start makes again. */
+  readonly notes?: readonly string[];
+  /** The member's `--wal-dir`, if it was named. */
+  readonly walDirectory?: string | undefined;
+  /** Whether there is no directory for the log, as if the member ran with `--wal-dir`. */
+  readonly lacksWalDirectory?: boolean;
+  /** The last entry of which the log or the database knows. */
+  readonly lastIndex?: number;
+  /** Free space on the directory's disk; undefined if the system does not report it. */
+  readonly freeBytes: number | undefined;
+}
+
+/** A Kubernetes object with finalizers. */
+export interface HeldObject {
+  readonly resource: string;
+  readonly name: string;
+  readonly finalizers: readonly string[];
+}
+
+/** A Kubernetes namespace that is being deleted. */
+export interface TerminatingNamespace {
+  readonly name: string;
+  /** Its `deletionTimestamp`. */
+  readonly since: string;
+  /** Those of its `spec`. */
+  readonly finalizers: readonly string[];
+  /** The messages of its conditions that are true. */
+  readonly conditions: readonly string[];
+  /** Number of objects in it, without events. */
+  readonly objects: number;
+  /** May include the namespace itself. */
+  readonly held: readonly HeldObject[];
+}
+
+/** The complete input of the rules. It can be serialized as JSON. */
+export interface Facts {
+  /** When the facts were collected, in milliseconds since the Unix epoch. */
+  readonly atMillis: number;
+  /** Flags for commands that connect to the cluster, such as `--cacert=ca.crt`. */
+  readonly connectionFlags: readonly string[];
+  readonly servers: readonly ServerFacts[];
+  /** The member list from a server, or else from a data directory. Empty if neither has a list. */
+  readonly members: readonly MemberFacts[];
+  /**
+   * The peer URLs whose certificates could be read; undefined if reading them was not attempted.
+   */
+  readonly peers?: readonly PeerFacts[] | undefined;
+  /** Undefined if the hashes were not compared. */
+  readonly hashes: readonly HashFacts[] | undefined;
+  /**
+   * The largest key ranges, in descending order. Undefined if there was no reason to look for them.
+   */
+  readonly ranges: readonly RangeFacts[] | undefined;
+  /** Undefined unless the search for ranges has seen all prefixes. */
+  readonly currentKeys?: CurrentKeys | undefined;
+  readonly terminating?: readonly TerminatingNamespace[] | undefined;
+  readonly directories: readonly DirectoryFacts[];
+  /** What could not be examined, and why. */
+  readonly omissions: readonly string[];
+  /** The omissions whose cause is a missing answer or a missing permission. */
+  readonly failures?: readonly string[] | undefined;
+}

@@ -1,0 +1,121 @@
+import { humanizeBytes, isPrintable, quoteGo } from '../../../base/go-format.js';
+import { type Colours, NO_COLOURS } from '../../../base/platform/colours.js';
+import { answering, nameOf, OTHER_FLAGS, startCommand } from './advice.js';
+import type { DirectoryFacts, Facts } from './facts.js';
+import { isReplaced } from './member-state.js';
+import type { Step, Verdict } from './verdict.js';
+
+/** A line of the report, with a colour if it should stand out. */
+type Line =
+  | string
+  | { readonly text: string; readonly colour: 'red' | 'green' | 'yellow' | 'cyan' };
+
+/** Formats the result for a terminal. */
+export function reportText(
+  facts: Facts,
+  verdicts: readonly Verdict[],
+  colours: Colours = NO_COLOURS,
+): string {
+  const lines: Line[] = [
+    ...verdicts.flatMap((verdict, at) => [...verdictLines(verdict, at + 1), '']),
+    ...(verdicts.length === 0
+      ? [
+          ...healthyLines(facts),
+          ...facts.directories.flatMap((directory) => soundLines(facts, directory)),
+        ]
+      : []),
+    ...facts.directories
+      .flatMap(({ notes = [] }) => notes)
+      .map((text): Line => ({ text: `Note: ${text}.`, colour: 'yellow' })),
+    ...facts.omissions
+      .filter((text) => !verdicts.some(({ evidence }) => evidence.includes(text)))
+      .map((text): Line => ({ text: `Not examined: ${text}`, colour: 'yellow' })),
+  ];
+  const shown = lines.map((line) =>
+    typeof line === 'string' ? safe(line) : colours[line.colour](safe(line.text)),
+  );
+  return `${shown.join('\n').trimEnd()}\n`;
+}
+
+/** Quotes an unprintable line: member names and keys may contain control characters. */
+function safe(line: string): string {
+  return isPrintable(line) ? line : quoteGo(line);
+}
+
+function verdictLines({ title, evidence, next }: Verdict, number: number): readonly Line[] {
+  return [
+    { text: `${number}. ${title}`, colour: 'red' },
+    ...evidence.map((text) => `   - ${text}`),
+    ...next.flatMap(stepLines),
+  ];
+}
+
+function stepLines({ text, command, rule }: Step): readonly Line[] {
+  const pasted = command ?? rule;
+  return pasted === undefined
+    ? [`   ${text}.`]
+    : [`   ${text}:`, { text: `     ${pasted}`, colour: 'cyan' }];
+}
+
+function healthyLines(facts: Facts): readonly Line[] {
+  const servers = answering(facts);
+  if (servers.length === 0) return [];
+  const versions = new Set(servers.map(({ status }) => status?.version));
+  const sizes = servers.map(({ status }) => status?.databaseBytes ?? 0);
+  const asked = servers.length === 1 ? '1 member' : `${servers.length} members`;
+  const database = humanizeBytes(Math.max(...sizes));
+  return [
+    {
+      text: `No problem found: ${asked}, version ${[...versions].join(' and ')}, database ${database}.`,
+      colour: 'green',
+    },
+  ];
+}
+
+function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
+  const { path, isInUse, self, members } = directory;
+  if (directory.isKeptCopy) return [];
+  if (isInUse) return [`A server is using ${path}: let the doctor ask it at its endpoint.`];
+  if (self === undefined) return [{ text: `No problem found in ${path}.`, colour: 'green' }];
+  if (isReplaced(facts, directory)) {
+    return [
+      `${path} is no longer needed: ${nameOf(self)} has joined the cluster again without it.`,
+    ];
+  }
+  const others = members.filter(({ id }) => id !== self.id).map(({ name }) => name);
+  const needed = Math.floor(members.length / 2);
+  const waits =
+    needed === 0
+      ? ''
+      : ` It serves when ${needed} of ${others.join(', ')} also ${needed === 1 ? 'runs' : 'run'}.`;
+  return [
+    {
+      text: `No problem found in ${path}. Start the member ${OTHER_FLAGS}.${waits}`,
+      colour: 'green',
+    },
+    { text: `  ${startCommand(directory, self)}`, colour: 'cyan' },
+  ];
+}
+
+/** Formats the result as a JSON object. */
+export function reportJson(facts: Facts, verdicts: readonly Verdict[]): string {
+  const { omissions, directories } = facts;
+  const found = directories.flatMap(({ notes = [] }) => notes);
+  const notes = found.length === 0 ? undefined : found;
+  return `${JSON.stringify({ healthy: verdicts.length === 0, verdicts, omissions, notes })}\n`;
+}
+
+/**
+ * Returns a JSON document with everything that was collected, for somebody who cannot reach the
+ * cluster. It never contains the values of keys.
+ * @param withKeyNames whether the document may contain key names
+ */
+export function bundleJson(
+  facts: Facts,
+  withKeyNames: boolean,
+  diagnose: (facts: Facts) => readonly Verdict[],
+): string {
+  const ranges = facts.ranges?.map((range) => ({ ...range, prefix: undefined }));
+  const shown = withKeyNames ? facts : { ...facts, ranges, terminating: undefined };
+  return `${JSON.stringify({ doctor: 1, verdicts: diagnose(shown), facts: shown }, undefined, 1)}\n`;
+}

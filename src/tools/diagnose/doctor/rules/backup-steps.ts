@@ -1,0 +1,76 @@
+import { addressOf } from '../../../../client/endpoint.js';
+import { answering, commandLine, nameOf } from '../advice.js';
+import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from '../facts.js';
+import type { Step } from '../verdict.js';
+
+/** Who could give a damaged member the state. Learners count, because they send it too. */
+export interface Sources {
+  /** `none` if every member is known to be damaged; `intact` if one is known not to be. */
+  readonly state: 'intact' | 'unknown' | 'none';
+  /** Empty if they are not known. */
+  readonly members: readonly MemberFacts[];
+}
+
+/** Follows advice that needs another member, unless one is known to be intact. */
+export const LAST_RESORT: Step = {
+  text: 'If no other member is intact, none of this helps: run the doctor on the data directories of all members, to salvage one or restore a backup',
+};
+
+export const ALL_DAMAGED = 'every member of the cluster is damaged, so none can supply the state';
+
+/** @param clusterId undefined if no data directory of the cluster was read */
+export function sourcesIn(facts: Facts, clusterId: string | undefined): Sources {
+  const directories = facts.directories.filter((each) => each.clusterId === clusterId);
+  // Members that stopped at different times may know different members.
+  const listed = [...facts.members, ...directories.flatMap(({ members }) => members)];
+  const members = listed.filter(({ id }, at) => listed.findIndex((each) => each.id === id) === at);
+  const isSound = ({ damage, isRemoved, isInUse }: DirectoryFacts): boolean =>
+    damage.length === 0 && !isRemoved && !isInUse;
+  if (answering(facts).length > 0 || directories.some(isSound)) return { state: 'intact', members };
+  const isDamaged = (member: MemberFacts): boolean =>
+    directories.some(({ memberId, damage }) => memberId === member.id && damage.length > 0) ||
+    facts.servers.some((server) => server.isRepairing === true && isServerOf(server, member));
+  return { state: members.length > 0 && members.every(isDamaged) ? 'none' : 'unknown', members };
+}
+
+/** A member in repair does not tell its id, so it may be known only by its address. */
+export function isServerOf({ memberId, endpoint }: ServerFacts, member: MemberFacts): boolean {
+  if (memberId !== undefined) return memberId === member.id;
+  return member.clientUrls.some((url) => addressOf(url) === addressOf(endpoint));
+}
+
+/** Returns the command that restores a backup for `own`, as one of `members`. */
+export function restoreCommand(
+  path: string,
+  own: MemberFacts | undefined,
+  members: readonly MemberFacts[],
+): string {
+  const words = ['etcdkit', 'snapshot', 'restore', 'BACKUP.db', `--data-dir=${path}`];
+  if (own === undefined || own.peerUrls.length === 0) return commandLine(words);
+  const initial = members.flatMap((member) =>
+    member.peerUrls.map((url) => `${nameOf(member)}=${url}`),
+  );
+  return commandLine([
+    ...words,
+    `--name=${nameOf(own)}`,
+    `--initial-cluster=${initial.join()}`,
+    `--initial-advertise-peer-urls=${own.peerUrls.join()}`,
+  ]);
+}
+
+/** Returns one member's part in restoring a whole cluster into the new directory `path`. */
+export function restoreClusterStep(
+  path: string,
+  own: MemberFacts,
+  members: readonly MemberFacts[],
+): Step {
+  // A restore makes a voter of every member that it names.
+  if (own.isLearner) {
+    return { text: `Restore a backup on the voters, and add ${nameOf(own)} again as a learner` };
+  }
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  return {
+    text: `Stop all members, restore the same backup into a new directory for each, and start them with those. For ${nameOf(own)}`,
+    command: restoreCommand(path, own, voters),
+  };
+}

@@ -1,0 +1,175 @@
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { LMDB_PAGE_BYTES } from '../../../storage/backend/lmdb-page.js';
+import { isRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { SnapshotChecksumError } from '../../../storage/snap/snapshot-checksum.js';
+import { type CheckedDatabase, checkDatabase } from './check-database.js';
+import {
+  type Database,
+  type DatabaseBucket,
+  isDatabaseDamage,
+  openDatabase,
+  readDatabase,
+} from './database.js';
+import { decodeRow } from './decode-row.js';
+import { DatabaseRowError } from './row-error.js';
+import { scanLeaves } from './scan-keys.js';
+
+/** The location of the first damage. */
+export interface DamageSite {
+  /** Offset in the file; undefined if the damage has no single location. */
+  readonly offset: number | undefined;
+  readonly page: number | undefined;
+  /**
+   * The damaged row, with its key in hexadecimal; undefined if the damage is not confined to a row.
+   */
+  readonly row: { readonly bucket: string; readonly key: string } | undefined;
+  readonly reason: string;
+}
+
+/** The readable part of a bucket. */
+export interface ReadableBucket {
+  readonly name: string;
+  /** Whether all rows can be read and decoded. */
+  readonly isWhole: boolean;
+  /** Number of rows before the first damaged one. */
+  readonly rows: number;
+  /** Main revision of the last readable row; only set for the bucket `key`. */
+  readonly upToRevision: number | undefined;
+}
+
+/** The readable parts of a damaged file. */
+export interface Salvage {
+  /** The buckets that can be found, sorted by name. */
+  readonly buckets: readonly ReadableBucket[];
+  /**
+   * Number of rows of the bucket `key` found on any leaf, including leaves that are no longer part
+   * of the tree. `scan-keys` prints these rows.
+   */
+  readonly scannedKeyRows: number;
+  /** Highest main revision among the scanned rows. */
+  readonly scannedRevision: number;
+}
+
+export type Verdict =
+  | { readonly isSound: true; readonly kind: Database['kind']; readonly checked: CheckedDatabase }
+  | { readonly isSound: false; readonly damage: DamageSite; readonly salvage: Salvage };
+
+export type VerifyProgress = (read: number, total: number) => void;
+
+/**
+ * Checks every page and row and, for a snapshot, the hash at its end. If the file is damaged,
+ * determines what is still readable.
+ * @throws DatabaseNotFoundError, DatabaseChangedError, ErrnoException
+ */
+export async function verifyFile(
+  fs: Fs,
+  path: string,
+  onProgress?: VerifyProgress,
+): Promise<Verdict> {
+  let pageBytes = LMDB_PAGE_BYTES;
+  try {
+    return await readDatabase(fs, path, async (database) => {
+      pageBytes = database.pageBytes;
+      const checked = await checkDatabase(database, { onProgress });
+      return { isSound: true, kind: database.kind, checked };
+    });
+  } catch (error) {
+    const damage = damageOf(error, pageBytes);
+    if (damage === undefined) throw error;
+    return { isSound: false, damage, salvage: await readableParts(fs, path) };
+  }
+}
+
+/**
+ * Checks a database like {@link verifyFile}. Returns a phrase such as `is damaged: ...`, or undefined
+ * if the database is sound.
+ */
+export async function damagePhrase(
+  fs: Fs,
+  path: string,
+  onProgress?: VerifyProgress,
+): Promise<string | undefined> {
+  return damageText(await verifyFile(fs, path, onProgress));
+}
+
+/** Like {@link damagePhrase}, for a verdict. */
+export function damageText(verdict: Verdict): string | undefined {
+  if (verdict.isSound) return undefined;
+  const { offset, reason } = verdict.damage;
+  return `is damaged${offset === undefined ? '' : ` at offset ${offset}`}: ${reason}`;
+}
+
+function damageOf(error: unknown, pageBytes: number): DamageSite | undefined {
+  if (isDatabaseDamage(error)) {
+    const { offset, reason } = error;
+    return { offset, page: Math.floor(offset / pageBytes), row: undefined, reason };
+  }
+  if (error instanceof DatabaseRowError) {
+    const { place, bucket, rowKey, reason } = error;
+    const row = { bucket, key: rowKey };
+    return { offset: place?.offset, page: place?.page, row, reason };
+  }
+  if (error instanceof SnapshotChecksumError) {
+    return { offset: undefined, page: undefined, row: undefined, reason: error.reason };
+  }
+  return undefined;
+}
+
+/** Determines what can be read in a damaged file. */
+export async function readableParts(fs: Fs, path: string): Promise<Salvage> {
+  const scanned = await scan(fs, path);
+  const buckets: ReadableBucket[] = [];
+  await untilDamage(async () => {
+    const database = await openDatabase(fs, path);
+    try {
+      for await (const bucket of database.buckets()) buckets.push(await readable(database, bucket));
+    } finally {
+      await database.close();
+    }
+  });
+  return { buckets, ...scanned };
+}
+
+async function readable(database: Database, bucket: DatabaseBucket): Promise<ReadableBucket> {
+  let rows = 0;
+  let upToRevision: number | undefined;
+  const isWhole = await untilDamage(async () => {
+    for await (const batch of bucket.rows()) {
+      for (const row of batch) {
+        decodeRow(database.path, bucket.name, row);
+        rows++;
+        if (bucket.name === 'key') upToRevision = mainRevisionOf(row[0]);
+      }
+    }
+  });
+  return { name: bucket.name, isWhole, rows, upToRevision };
+}
+
+async function scan(
+  fs: Fs,
+  path: string,
+): Promise<Pick<Salvage, 'scannedKeyRows' | 'scannedRevision'>> {
+  let scannedKeyRows = 0;
+  let scannedRevision = 0;
+  await untilDamage(async () => {
+    for await (const leaf of scanLeaves(fs, path)) {
+      for (const [key] of 'rows' in leaf ? leaf.rows : []) {
+        if (!isRevisionKey(key)) continue;
+        scannedKeyRows++;
+        scannedRevision = Math.max(scannedRevision, mainRevisionOf(key));
+      }
+    }
+  });
+  return { scannedKeyRows, scannedRevision };
+}
+
+/** Runs `work`. Returns false if `work` encountered damage. */
+async function untilDamage(work: () => Promise<void>): Promise<boolean> {
+  try {
+    await work();
+    return true;
+  } catch (error) {
+    if (damageOf(error, LMDB_PAGE_BYTES) === undefined) throw error;
+    return false;
+  }
+}

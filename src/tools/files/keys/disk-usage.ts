@@ -1,0 +1,259 @@
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { RegistryKeys } from '../../decoding/registry-keys.js';
+import type { SelectionScan } from '../../decoding/selection-scan.js';
+import { type Database, type Row, readDatabase } from '../database/database.js';
+import { pageProgress } from '../database/file-hash.js';
+import { openKeyspace } from '../database/keyspace.js';
+import { classifyRows, RowClass } from './row-classes.js';
+
+/** Pages 0 and 1 hold metadata. */
+const META_PAGES = 2;
+/** Maximum number of prefixes. If there are more, all prefixes are shortened by one level. */
+const MAX_PREFIXES = 100_000;
+
+/** Number of rows in the bucket `key`, and the total length of their keys and values. */
+interface Amount {
+  readonly rows: number;
+  readonly bytes: number;
+}
+
+/** Disk usage of the keys with a prefix, or of a Kubernetes resource. */
+export interface PrefixUsage {
+  /**
+   * The key prefix, in Latin-1. With {@link DiskUsageOptions.by}, this is the name of the
+   * Kubernetes resource or namespace instead, or an empty string for keys that belong to none.
+   */
+  readonly prefix: string;
+  /** Current values: one row per key. */
+  readonly live: Amount;
+  /** Old values that a later put replaced. */
+  readonly superseded: Amount;
+  /** The last values of deleted keys, and the tombstones. */
+  readonly deleted: Amount;
+}
+
+export interface DiskUsage {
+  /** Sorted by size, largest first. */
+  readonly prefixes: readonly PrefixUsage[];
+  readonly total: Omit<PrefixUsage, 'prefix'>;
+  /** Number of levels in the prefixes; smaller than requested if there were too many prefixes. */
+  readonly depth: number;
+  readonly revision: number;
+  /** -1 if the database was never compacted. */
+  readonly compactRevision: number;
+  /** Total size of all pages. */
+  readonly fileBytes: number;
+  /** Size of the pages in use, which is roughly the file size after a defragmentation. */
+  readonly usedBytes: number;
+  /** Estimated size after a compaction to the current revision and a defragmentation. */
+  readonly compactedBytes: number;
+}
+
+export interface DiskUsageOptions {
+  /** Count only keys with this prefix, in Latin-1. */
+  readonly prefix?: string;
+  /** Number of key parts that form a prefix. A leading separator does not count. */
+  readonly depth: number;
+  /** The string between key parts, in Latin-1. Must not be empty. */
+  readonly separator: string;
+  /** Group the keys by Kubernetes resource or namespace instead of by prefix. */
+  readonly by?: 'kind' | 'namespace' | undefined;
+  /** Count only the Kubernetes objects that this scan selects. It is shown all rows first. */
+  readonly scan?: SelectionScan | undefined;
+  readonly onProgress?: ((read: number, total: number) => void) | undefined;
+}
+
+/**
+ * Computes the disk usage of a database's keys by prefix. Memory use is limited to
+ * {@link MAX_PREFIXES} prefixes plus the memory of `classifyRows`.
+ * @throws DatabaseRowError, and any error from `readDatabase`
+ */
+export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Promise<DiskUsage> {
+  return readDatabase(fs, path, async (database) => {
+    const { bucket, userKeyOf, currentRevision, compactRevision } = await openKeyspace(database);
+    const { by, scan } = options;
+    const registry = by !== undefined && scan === undefined ? new RegistryKeys() : undefined;
+    let groups = new PrefixGroups(options, registry);
+    let keyPages = 0;
+    let compactable = 0;
+    let all = 0;
+    if (bucket !== undefined) {
+      const visit = pageProgress(database, options.onProgress);
+      const readRows = async function* () {
+        for await (const rows of bucket.rows({ visit, reuses: true })) {
+          if (registry !== undefined) {
+            for (const row of rows) registry.learn(userKeyOf(row).toString('latin1'));
+          }
+          if (scan !== undefined) {
+            for (const row of rows) scan.see(userKeyOf(row), () => KeyValue.decode(row[1]).value);
+          }
+          yield rows;
+        }
+      };
+      const classes = await classifyRows(readRows, userKeyOf, currentRevision);
+      const selector = scan?.result().selector;
+      if (by !== undefined && selector !== undefined) {
+        const prefix = Buffer.from(selector.prefix).toString('latin1');
+        groups = new PrefixGroups(options, new RegistryKeys(prefix));
+      }
+      let ordinal = 0;
+      const count = (_page: number, pages: number) => {
+        keyPages += pages;
+      };
+      for await (const rows of bucket.rows({ visit: count, reuses: true })) {
+        for (const row of rows) {
+          const rowClass = classes.of(ordinal++);
+          const bytes = row[0].length + row[1].length;
+          all += bytes;
+          if (!staysAfterCompaction(row, rowClass, currentRevision)) compactable += bytes;
+          const key = userKeyOf(row);
+          if (selector?.matches(key) !== false) groups.add(key.toString('latin1'), rowClass, bytes);
+        }
+      }
+    }
+    const usedBytes = (await usedPages(database, keyPages)) * database.pageBytes;
+    const keyBytes = keyPages * database.pageBytes;
+    return {
+      ...groups.result(),
+      revision: currentRevision,
+      compactRevision,
+      fileBytes: database.bytes,
+      usedBytes,
+      // Assumes that rows are spread evenly over the pages.
+      compactedBytes: Math.round(usedBytes - (all === 0 ? 0 : (keyBytes * compactable) / all)),
+    };
+  });
+}
+
+/**
+ * Returns whether a compaction keeps a row. A compaction keeps a tombstone at exactly the compacted
+ * revision, for watchers that start at that revision.
+ */
+function staysAfterCompaction([key]: Row, rowClass: RowClass, revision: number): boolean {
+  if (rowClass === RowClass.live) return true;
+  return rowClass === RowClass.deleted && mainRevisionOf(key) === revision;
+}
+
+/** Counts the pages in use. `keyPages` is the known page count of the bucket `key`. */
+async function usedPages(database: Database, keyPages: number): Promise<number> {
+  let pages = META_PAGES + keyPages;
+  const visit = (_page: number, count: number) => {
+    pages += count;
+  };
+  for await (const bucket of database.buckets({ visit })) {
+    if (bucket.name === 'key') continue;
+    for await (const _rows of bucket.rows({ visit }));
+  }
+  return pages;
+}
+
+interface MutableAmount {
+  rows: number;
+  bytes: number;
+}
+
+interface MutableUsage {
+  live: MutableAmount;
+  superseded: MutableAmount;
+  deleted: MutableAmount;
+}
+
+const KINDS = ['live', 'superseded', 'deleted'] as const;
+
+class PrefixGroups {
+  readonly #prefix: string;
+  readonly #separator: string;
+  #depth: number;
+  readonly #registry: RegistryKeys | undefined;
+  readonly #isByNamespace: boolean;
+  #groups = new Map<string, MutableUsage>();
+
+  /** @param registry is given to group the keys by resource or namespace */
+  constructor({ prefix = '', separator, depth, by }: DiskUsageOptions, registry?: RegistryKeys) {
+    this.#isByNamespace = by === 'namespace';
+    this.#registry = registry;
+    this.#prefix = prefix;
+    this.#separator = separator;
+    this.#depth = depth;
+  }
+
+  add(key: string, rowClass: RowClass, bytes: number): void {
+    if (!key.startsWith(this.#prefix)) return;
+    const amount = this.#group(this.#nameOf(key))[kindOf(rowClass)];
+    amount.rows++;
+    amount.bytes += bytes;
+    if (this.#registry !== undefined) return;
+    while (this.#groups.size > MAX_PREFIXES && this.#depth > 0) this.#shorten();
+  }
+
+  result(): Pick<DiskUsage, 'prefixes' | 'total' | 'depth'> {
+    const total = emptyUsage();
+    const prefixes = [...this.#groups].map(([prefix, usage]) => ({ prefix, ...usage }));
+    for (const usage of prefixes) merge(total, usage);
+    const bytes = (usage: MutableUsage) =>
+      usage.live.bytes + usage.superseded.bytes + usage.deleted.bytes;
+    prefixes.sort((a, b) => bytes(b) - bytes(a) || (a.prefix < b.prefix ? -1 : 1));
+    return { prefixes, total, depth: this.#depth };
+  }
+
+  #nameOf(key: string): string {
+    if (this.#registry === undefined) return prefixOf(key, this.#separator, this.#depth);
+    const name = this.#isByNamespace
+      ? this.#registry.namespaceOf(key)
+      : (this.#registry.resourceOf(key) ?? '');
+    return this.#groups.size < MAX_PREFIXES || this.#groups.has(name) ? name : '';
+  }
+
+  #group(prefix: string): MutableUsage {
+    let group = this.#groups.get(prefix);
+    if (group === undefined) {
+      group = emptyUsage();
+      this.#groups.set(prefix, group);
+    }
+    return group;
+  }
+
+  #shorten(): void {
+    const before = this.#groups;
+    this.#depth--;
+    this.#groups = new Map();
+    for (const [prefix, usage] of before) {
+      merge(this.#group(prefixOf(prefix, this.#separator, this.#depth)), usage);
+    }
+  }
+}
+
+/**
+ * Returns the first `depth` parts of a key, including the separator after them. For example, the
+ * prefix of `/a/b/c` is `/a/` at depth 1, and `/a/b/` at depths 2 and 3. A key without a separator
+ * has an empty prefix.
+ */
+export function prefixOf(key: string, separator: string, depth: number): string {
+  let end = key.startsWith(separator) ? separator.length : 0;
+  if (depth === 0) return '';
+  for (let part = 0; part < depth; part++) {
+    const next = key.indexOf(separator, end);
+    if (next < 0) break;
+    end = next + separator.length;
+  }
+  return key.slice(0, end);
+}
+
+function kindOf(rowClass: RowClass): (typeof KINDS)[number] {
+  if (rowClass === RowClass.live) return 'live';
+  return rowClass === RowClass.superseded ? 'superseded' : 'deleted';
+}
+
+function emptyUsage(): MutableUsage {
+  const empty = () => ({ rows: 0, bytes: 0 });
+  return { live: empty(), superseded: empty(), deleted: empty() };
+}
+
+function merge(into: MutableUsage, from: MutableUsage): void {
+  for (const kind of KINDS) {
+    into[kind].rows += from[kind].rows;
+    into[kind].bytes += from[kind].bytes;
+  }
+}

@@ -1,0 +1,22 @@
+import { isSystemError } from '../../../base/platform/errno.js';
+import { SnapError } from '../../../storage/snap/snap-error.js';
+import { SnapshotChecksumError } from '../../../storage/snap/snapshot-checksum.js';
+import { WalError } from '../../../storage/wal/wal-error.js';
+import { NoLogError } from '../../logs/find-log.js';
+import { DatabaseNotFoundError, isDatabaseDamage } from '../database/database.js';
+import { DatabaseRowError } from '../database/row-error.js';
+
+/** Whether an error says that the files of a member are missing, damaged or cannot be read. */
+export function isMemberFileError(error: unknown): boolean {
+  return (
+    error instanceof NoLogError ||
+    error instanceof DatabaseNotFoundError ||
+    error instanceof DatabaseRowError ||
+    error instanceof SnapshotChecksumError ||
+    error instanceof SnapError ||
+    error instanceof WalError ||
+    error instanceof SyntaxError ||
+    isDatabaseDamage(error) ||
+    isSystemError(error)
+  );
+}

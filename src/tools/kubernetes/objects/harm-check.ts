@@ -1,0 +1,207 @@
+import { shellWord } from '../../../base/shell-word.js';
+import { shownText } from '../../../base/shown-key.js';
+import { DEFINITIONS_DIRECTORY } from '../../decoding/definitions.js';
+import { addTo } from './object-set.js';
+import { EVERYTHING, reachOf } from './past-objects.js';
+import type { Registry } from './registry.js';
+import {
+  ACCOUNTS,
+  CLAIMS,
+  containersOf,
+  isSameObject,
+  type StoredObject,
+  shownObject,
+  summaryOf,
+  VOLUMES,
+} from './stored-object.js';
+
+/** Why an object must not be written, or what a user should know if it is. */
+export interface Verdict {
+  readonly refusal?: string;
+  readonly warning?: string;
+}
+
+/** What the check must know about a plan. */
+export interface PlannedState {
+  readonly past: Registry;
+  readonly now: Registry;
+  /** Returns what the cluster has at a path. */
+  readonly currentAt: (path: string) => Promise<StoredObject | undefined>;
+  /** Returns the object that the plan writes to a path. */
+  readonly plannedAt: (path: string) => StoredObject | undefined;
+}
+
+type Dependent = Pick<
+  StoredObject,
+  'path' | 'directory' | 'resource' | 'namespace' | 'name' | 'uid' | 'owners'
+>;
+
+/** Finds what a write would do to the objects that are in the cluster. */
+export class HarmCheck {
+  readonly #state: PlannedState;
+  /** For each namespace, or '' for all, the cluster's objects by the UIDs of their owners. */
+  readonly #dependents = new Map<string, Map<string, Dependent[]>>();
+
+  constructor(state: PlannedState) {
+    this.#state = state;
+  }
+
+  /** @param displaced the UIDs of all objects that the plan replaces with others */
+  async judge(object: StoredObject, displaced: ReadonlySet<string>): Promise<Verdict[]> {
+    const verdicts = [await this.#judgeVersion(object), await this.#judgeDefinition(object)];
+    const current = await this.#state.currentAt(object.path);
+    if (current === undefined) return verdicts;
+    if (object.directory === VOLUMES) verdicts.push(await this.#judgeVolume(object, current));
+    if (isSameObject(object, current)) return verdicts;
+    if (object.directory === CLAIMS) verdicts.push(await this.#judgeRelease(current));
+    if (object.directory === ACCOUNTS) {
+      verdicts.push({ warning: 'the tokens of the present one become invalid; restart its pods' });
+    }
+    const orphans = await this.#orphansOf(current, displaced);
+    for (const { path } of orphans.filter(({ directory }) => directory === CLAIMS)) {
+      const claim = await this.#state.currentAt(path);
+      if (claim !== undefined) verdicts.push(await this.#judgeRelease(claim));
+    }
+    if (orphans.length === 0) return verdicts;
+    const warning = `Kubernetes deletes what the present one owns: ${summaryOf(orphans)}`;
+    return [...verdicts, { warning }];
+  }
+
+  /** A custom resource that its definition does not cover breaks every list of its kind. */
+  async #judgeVersion(object: StoredObject): Promise<Verdict> {
+    const { past, plannedAt, currentAt } = this.#state;
+    const path = containersOf(object).find((one) => one.startsWith(DEFINITIONS_DIRECTORY));
+    if (path === undefined) return {};
+    const planned = plannedAt(path);
+    const definition = planned ?? (await currentAt(path));
+    if (definition?.definition === undefined) return {};
+    const { versions, storedVersions } = definition.definition;
+    const failure = `every list of ${shownText(object.resource)}`;
+    const misfit = misfitOf(object, definition);
+    if (misfit !== undefined) {
+      const remedy = 'change the definition first, or adapt the file from "etcdkit manifests"';
+      return { refusal: `it ${misfit}, and would break ${failure}; ${remedy}` };
+    }
+    if (planned !== undefined) return {};
+    if (definition.hiddenBy !== undefined) {
+      const fact = 'its definition is not decrypted';
+      return { warning: `${fact}; if that lacks its version, ${failure} fails` };
+    }
+    if (object.hiddenBy !== undefined) {
+      const earlier = (await past.get(path, object.revision))?.definition?.versions ?? [];
+      const dropped = shownText(earlier.filter((one) => !versions.includes(one)).join(' or '));
+      if (earlier.every((one) => versions.includes(one))) return {};
+      const fact = `it may be stored as ${dropped}, which its definition lacks`;
+      return { refusal: `${fact}; --encryption-provider-config shows its version` };
+    }
+    if (storedVersions.length === 0 || storedVersions.includes(object.version)) return {};
+    const fact = `it is stored as ${shownText(object.version)}, which is not among the storedVersions of its definition`;
+    return { warning: `${fact}; update the object before that version is removed` };
+  }
+
+  /** The same holds if an old definition meets newer objects. */
+  async #judgeDefinition(definition: StoredObject): Promise<Verdict> {
+    if (definition.definition === undefined) return {};
+    const [plural, ...group] = definition.name.split('.');
+    for await (const object of this.#state.now.list(`${group.join('.')}/${plural}`)) {
+      const misfit = misfitOf(object, definition);
+      if (misfit === undefined || this.#state.plannedAt(object.path) !== undefined) continue;
+      return {
+        refusal: `${shownObject(object)} ${misfit}, and would break every list of its kind`,
+      };
+    }
+    return {};
+  }
+
+  /** Kubernetes releases the volume of a claim that is gone, and then applies its policy. */
+  async #judgeRelease(claim: StoredObject): Promise<Verdict> {
+    const path = claim.references.find((one) => one.startsWith(`${VOLUMES}/`));
+    if (claim.hiddenBy !== undefined) {
+      const fact = `${shownObject(claim)} is not decrypted, and replacing it may erase its volume`;
+      return { refusal: `${fact}; add --encryption-provider-config` };
+    }
+    const volume = path === undefined ? undefined : await this.#state.currentAt(path);
+    if (volume === undefined) return {};
+    const isUnknown = volume.hiddenBy !== undefined;
+    if (!isUnknown && (volume.holder !== claim.path || volume.holderUid !== claim.uid)) return {};
+    const planned = this.#state.plannedAt(volume.path);
+    // The same volume gets its earlier claim back.
+    if (planned !== undefined && isSameObject(planned, volume)) return {};
+    const what = `${shownObject(volume)}, which the present ${shownObject(claim)} uses`;
+    if (volume.isReclaimed || isUnknown) {
+      return { refusal: `Kubernetes would erase ${what}; ${retainAdvice(volume)}` };
+    }
+    return { warning: `this releases ${what}; its data is retained` };
+  }
+
+  async #judgeVolume(volume: StoredObject, current: StoredObject): Promise<Verdict> {
+    const { currentAt, plannedAt } = this.#state;
+    const isSame = isSameObject(volume, current);
+    const claim = current.holder === undefined ? undefined : await currentAt(current.holder);
+    if (claim !== undefined && claim.uid === current.holderUid) {
+      const keepsClaim = isSame && volume.holderUid === claim.uid;
+      const successor = plannedAt(claim.path);
+      if (!keepsClaim && (successor === undefined || isSameObject(successor, claim))) {
+        return { refusal: `${shownObject(claim)} uses the present one, and would lose it` };
+      }
+    }
+    if (!isSame) return { warning: 'Kubernetes forgets the disk of the present one' };
+    if (!volume.isReclaimed || current.isReclaimed) return {};
+    return { warning: 'its reclaim policy is no longer Retain afterwards' };
+  }
+
+  /** Returns what the garbage collector deletes once an object has lost its UID. */
+  async #orphansOf(owner: StoredObject, displaced: ReadonlySet<string>): Promise<Dependent[]> {
+    const dependents = await this.#dependentsIn(reachOf(owner));
+    const orphans = new Map<string, Dependent>();
+    const queue = [owner.uid];
+    for (const uid of queue) {
+      for (const dependent of dependents.get(uid) ?? []) {
+        const isKept =
+          this.#state.plannedAt(dependent.path) !== undefined ||
+          dependent.owners.some((one) => !displaced.has(one.uid) && !orphans.has(one.uid));
+        if (isKept || orphans.has(dependent.uid)) continue;
+        orphans.set(dependent.uid, dependent);
+        queue.push(dependent.uid);
+      }
+    }
+    return [...orphans.values()];
+  }
+
+  async #dependentsIn(reach: string): Promise<Map<string, Dependent[]>> {
+    const known = this.#dependents.get(reach);
+    if (known !== undefined) return known;
+    const { now } = this.#state;
+    const { current } = await now.source.revisions();
+    const found = new Map<string, Dependent[]>();
+    const selection = { ...EVERYTHING, namespaces: reach === '' ? [] : [reach] };
+    for await (const object of now.select(selection, current)) {
+      const { path, directory, resource, namespace, name, uid, owners } = object;
+      const dependent = { path, directory, resource, namespace, name, uid, owners };
+      for (const owner of owners) addTo(found, owner.uid, dependent);
+    }
+    this.#dependents.set(reach, found);
+    return found;
+  }
+}
+
+/** Says how to keep the data of a volume when its claim goes. */
+export function retainAdvice({ name }: StoredObject): string {
+  const patch = `'{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`;
+  return `to keep its data, first run: kubectl patch pv ${shellWord(shownText(name))} -p ${patch}`;
+}
+
+/** Returns what a definition does not allow in an object, as the rest of a sentence. */
+function misfitOf(object: StoredObject, { definition }: StoredObject): string | undefined {
+  if (definition === undefined) return undefined;
+  const { kind, scope, versions } = definition;
+  if (scope !== undefined && (scope === 'Namespaced') !== (object.namespace !== '')) {
+    return `does not fit the scope ${shownText(scope)} of the definition`;
+  }
+  if (object.hiddenBy !== undefined || object.fault !== undefined) return undefined;
+  if (versions.length > 0 && !versions.includes(object.version)) {
+    return `is stored as ${shownText(object.version)}, which the definition lacks`;
+  }
+  if (kind === undefined || kind === object.kind) return undefined;
+  return `has the kind ${shownText(object.kind)}, which the definition lacks`;
+}

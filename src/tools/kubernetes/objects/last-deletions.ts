@@ -1,0 +1,105 @@
+import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { shownText } from '../../../base/shown-key.js';
+import { isEtcdError } from '../../../protocol/proto/errors.js';
+import { matchesContent } from '../../decoding/content-match.js';
+import type { Selection } from '../../decoding/object-selector.js';
+import { selectKeys } from '../../sources/selected-objects.js';
+import { prefixRange, type SourceRange } from '../../sources/source.js';
+import type { Registry } from './registry.js';
+import { NAMESPACES, type StoredObject, shownObject } from './stored-object.js';
+
+/** A source does not have the state from before a deletion. An older backup may have it. */
+export class StateNotFoundError extends Error {
+  override readonly name = 'StateNotFoundError';
+}
+
+/**
+ * Returns a namespace as it was before its last deletion began.
+ * @throws StateNotFoundError
+ */
+export async function deletedNamespace(past: Registry, name: string): Promise<StoredObject> {
+  const path = `${NAMESPACES}/${name}`;
+  const { current } = await past.source.revisions();
+  const present = await past.get(path, current);
+  const range = { key: past.keyOf(path), rangeEnd: EMPTY_BYTES };
+  const [last] = present?.isTerminating ? [present] : await lastVersions(past, range, () => true);
+  if (last === undefined) throw await noDeletion(past, `the namespace ${shownText(name)}`);
+  if (last.hiddenBy !== undefined) {
+    const reason = `${shownObject(last)} is encrypted, which hides when its deletion began`;
+    throw new StateNotFoundError(reason);
+  }
+  return requireBeforeDeletion(past, last);
+}
+
+/**
+ * Returns the objects of a selection that were deleted, each in its last version.
+ * @throws StateNotFoundError
+ */
+export async function deletedObjects(
+  past: Registry,
+  selection: Selection,
+): Promise<StoredObject[]> {
+  const { source, prefix, options } = past;
+  const { current } = await source.revisions();
+  const here = { ...selection, registryPrefix: prefix };
+  const { selector } = await selectKeys([{ source, revision: current }], here, options);
+  const range = prefixRange(past.keyOf(''));
+  const deleted = await lastVersions(past, range, (key) => selector.matches(key));
+  const objects = deleted.filter(({ keyValue }) => matchesContent(selection, keyValue, options));
+  for await (const object of past.select(selection, current)) {
+    if (object.isTerminating) objects.push(object);
+  }
+  if (objects.length > 0) return objects;
+  throw await noDeletion(past, `a ${selectionText(selection)}`);
+}
+
+/** Returns `selected object named web of the kind deploy in the namespace shop`. */
+export function selectionText({ namespaces, kinds, names, content }: Selection): string {
+  const part = (words: string, list: readonly string[]): string =>
+    list.length === 0 ? '' : ` ${words} ${shownText(list.join())}`;
+  const labels = content?.labelText ? [content.labelText] : [];
+  const values = `${part('with the labels', labels)}${part('of the release', content?.releases ?? [])}`;
+  return `selected object${values}${part('named', names)}${part('of the kind', kinds)}${part('in the namespace', namespaces)}`;
+}
+
+/** @throws StateNotFoundError */
+export async function requireBeforeDeletion(
+  past: Registry,
+  object: StoredObject,
+): Promise<StoredObject> {
+  const earlier = await past.beforeDeletion(object);
+  if (earlier !== undefined) return earlier;
+  throw new StateNotFoundError(
+    `the deletion of ${shownObject(object)} began before the oldest revision of ${past.source.name}`,
+  );
+}
+
+/** Returns the values that the last deletion of each key removed. */
+export async function lastVersions(
+  past: Registry,
+  range: SourceRange,
+  matches: (key: Buffer) => boolean,
+): Promise<StoredObject[]> {
+  const deletions = new Map<string, number>();
+  for await (const changes of past.source.changes({ range })) {
+    for (const { isDelete, keyValue } of changes) {
+      if (!isDelete || !matches(keyValue.key)) continue;
+      deletions.set(keyValue.key.toString().slice(past.prefix.length), keyValue.modRevision);
+    }
+  }
+  const objects: StoredObject[] = [];
+  for (const [path, revision] of deletions) {
+    // A compaction keeps a deletion at its own revision, but not the value before it.
+    const object = await past.get(path, revision - 1).catch((error: unknown) => {
+      if (!isEtcdError(error, 'Compacted')) throw error;
+    });
+    if (object !== undefined) objects.push(object);
+  }
+  return objects;
+}
+
+async function noDeletion({ source }: Registry, what: string): Promise<StateNotFoundError> {
+  const { compacted } = await source.revisions();
+  const since = compacted === 0 ? '' : ` since its compaction at revision ${compacted}`;
+  return new StateNotFoundError(`${source.name} has seen no deletion of ${what}${since}`);
+}

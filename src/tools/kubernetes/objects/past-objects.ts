@@ -1,0 +1,268 @@
+import type { Selection } from '../../decoding/object-selector.js';
+import { SelectionMatches } from '../../decoding/selection-matches.js';
+import {
+  deletedNamespace,
+  deletedObjects,
+  requireBeforeDeletion,
+  StateNotFoundError,
+  selectionText,
+} from './last-deletions.js';
+import { addTo, ObjectSet, RestoreTooLargeError } from './object-set.js';
+import type { Registry } from './registry.js';
+import {
+  containersOf,
+  hasLivedOn,
+  isContainer,
+  NAMESPACES,
+  type StoredObject,
+} from './stored-object.js';
+
+/** Maximum number of past states that are searched for what was deleted with an object. */
+const MAX_STATES = 500;
+
+export const EVERYTHING: Selection = {
+  namespaces: [],
+  kinds: [],
+  names: [],
+  registryPrefix: undefined,
+};
+
+/**
+ * The objects that a restore is about, each from before the deletion that took it. An object is
+ * still terminating here only if its deletion is a separate one, or began before the history.
+ */
+export interface PastObjects {
+  readonly objects: ObjectSet;
+  /** The paths of the terminating objects that were wanted, but have no earlier version. */
+  readonly tooLate: ReadonlySet<string>;
+  /** Number of deleted objects that the selected ones may own, but that cannot be decrypted. */
+  readonly hiddenCount: number;
+}
+
+export interface ObjectSearch {
+  readonly past: Registry;
+  readonly now: Registry;
+  readonly selection: Selection;
+  /** Default: the latest state of a backup if it has the objects, or else before their deletion. */
+  readonly revision: number | undefined;
+  /** Whether to look for the deletion even if the latest state of a backup has the objects. */
+  readonly skipsLatest?: boolean;
+}
+
+/**
+ * Finds the selected objects, and those that were deleted with them.
+ * @throws StateNotFoundError, RestoreTooLargeError
+ */
+export async function selectedPastObjects(search: ObjectSearch): Promise<PastObjects> {
+  const { past, now, selection } = search;
+  const finder = new Finder(past, now, selection, () => true);
+  const isBackup = past.source !== now.source;
+  const latest =
+    isBackup && !search.skipsLatest ? (await past.source.revisions()).current : undefined;
+  const revision = search.revision ?? latest;
+  const { namespaces, kinds, names, content } = selection;
+  if (names.length === 0 && namespaces.length > 0 && content === undefined) {
+    for (const name of namespaces) {
+      const path = `${NAMESPACES}/${name}`;
+      const found = revision === undefined ? undefined : await past.get(path, revision);
+      const chosen = found
+        ? (await requireBeforeDeletion(past, found)).revision
+        : (search.revision ?? (await deletedNamespace(past, name)).revision);
+      const count = await finder.select({ namespaces: [name] }, chosen);
+      if (count === 0) throw nothingAt(past, chosen, { ...selection, namespaces: [name] });
+    }
+  } else {
+    if (revision !== undefined) await finder.select({}, revision);
+    const matches = new SelectionMatches(selection);
+    for (const object of finder.objects.all()) matches.see(object);
+    // Each round either matches more of the selection, or throws.
+    for (let part = matches.unmatched(); part !== undefined; part = matches.unmatched()) {
+      if (revision !== undefined && (search.revision !== undefined || names.length === 0)) {
+        throw nothingAt(past, revision, part);
+      }
+      for (const object of await deletedObjects(past, part)) {
+        finder.objects.add(object);
+        matches.see(object);
+      }
+    }
+  }
+  return finder.finish(kinds.length + names.length > 0 || content !== undefined);
+}
+
+/**
+ * Takes the deleted objects of a range of keys back to before their deletion began.
+ * @param addsDependents whether to add what was deleted with them
+ * @throws RestoreTooLargeError
+ */
+export function pastObjectsOfRange(
+  { past, now }: Pick<ObjectSearch, 'past' | 'now'>,
+  objects: ObjectSet,
+  isInRange: (key: Buffer) => boolean,
+  addsDependents = false,
+): Promise<PastObjects> {
+  return new Finder(past, now, EVERYTHING, isInRange, objects).finish(addsDependents);
+}
+
+function nothingAt({ source }: Registry, revision: number, part: Selection): Error {
+  return new StateNotFoundError(
+    `${source.name} has no ${selectionText(part)} at revision ${revision}`,
+  );
+}
+
+class Finder {
+  readonly objects: ObjectSet;
+  readonly #past: Registry;
+  readonly #now: Registry;
+  readonly #selection: Selection;
+  readonly #isInRange: (key: Buffer) => boolean;
+  readonly #tooLate = new Set<string>();
+  readonly #hidden = new Set<string>();
+  #states = 0;
+
+  constructor(
+    past: Registry,
+    now: Registry,
+    selection: Selection,
+    isInRange: (key: Buffer) => boolean,
+    objects = new ObjectSet(),
+  ) {
+    this.#past = past;
+    this.#now = now;
+    this.#selection = selection;
+    this.#isInRange = isInRange;
+    this.objects = objects;
+  }
+
+  /** Adds a part of the selection at a revision, and returns the number of its objects. */
+  async select(part: Partial<Selection>, revision: number): Promise<number> {
+    let count = 0;
+    for await (const object of this.#past.select({ ...this.#selection, ...part }, revision)) {
+      if (!this.#isInRange(object.keyValue.key)) continue;
+      this.objects.add(object);
+      count++;
+    }
+    return count;
+  }
+
+  /** @param addsDependents whether the objects lack what was deleted with them */
+  async finish(addsDependents: boolean): Promise<PastObjects> {
+    await this.#rewindContainers();
+    const deleted = await this.#deleted();
+    const owners: StoredObject[] = [];
+    for (const object of deleted.values()) {
+      const earlier = await this.#rewound(object, deleted);
+      if (earlier.isTerminating) continue;
+      this.objects.add(earlier);
+      const hasLostDependents = object.isTerminating && object.awaitsDependents;
+      if (addsDependents || hasLostDependents) owners.push(earlier);
+    }
+    await this.#addDependents(owners);
+    const hidden = [...this.#hidden].filter((path) => this.objects.get(path) === undefined);
+    const hiddenCount = hidden.length - (await this.#now.getAll(hidden)).size;
+    return { objects: this.objects, tooLate: this.#tooLate, hiddenCount };
+  }
+
+  /** Returns the objects that have been deleted since, even if they exist again. */
+  async #deleted(): Promise<Map<string, StoredObject>> {
+    const all = this.objects.all();
+    const present = await this.#now.getAll(all.map(({ path }) => path));
+    const deleted = all.filter((object) => !hasLivedOn(object, present.get(object.path)));
+    return new Map(deleted.map((object) => [object.path, object]));
+  }
+
+  /** Selects again in each namespace or definition whose deletion had already begun. */
+  async #rewindContainers(): Promise<void> {
+    const contents = new Map<string, StoredObject[]>();
+    for (const object of (await this.#deleted()).values()) {
+      for (const path of isContainer(object) ? [object.path] : containersOf(object)) {
+        addTo(contents, `${object.revision} ${path}`, object);
+      }
+    }
+    const done = new Set<string>();
+    for (const [id, objects] of contents) {
+      const path = id.slice(id.indexOf(' ') + 1);
+      const container = await this.#past.get(path, objects[0]?.revision);
+      if (!container?.isTerminating) continue;
+      const earlier = await this.#past.beforeDeletion(container);
+      if (earlier === undefined) {
+        for (const object of objects) this.#tooLate.add(object.path);
+        continue;
+      }
+      if (done.has(`${earlier.revision} ${path}`)) continue;
+      done.add(`${earlier.revision} ${path}`);
+      this.#countState();
+      const isNamespace = earlier.directory === NAMESPACES;
+      const selection = { ...this.#selection, ...(isNamespace && { namespaces: [earlier.name] }) };
+      for await (const object of this.#past.select(selection, earlier.revision)) {
+        const isInside = object.path === path || containersOf(object).includes(path);
+        if (isInside && this.#isInRange(object.keyValue.key)) this.objects.add(object);
+      }
+    }
+  }
+
+  /** Returns the version to restore. That is still terminating if there is none. */
+  async #rewound(
+    object: StoredObject,
+    deleted: ReadonlyMap<string, StoredObject>,
+  ): Promise<StoredObject> {
+    if (!object.isTerminating) return object;
+    // What was being deleted before its namespace was is not part of the accident.
+    const isSeparate = containersOf(object).some(
+      (path) => deleted.get(path)?.isTerminating === false,
+    );
+    if (isSeparate) return object;
+    const earlier = await this.#past.beforeDeletion(object);
+    if (earlier === undefined) this.#tooLate.add(object.path);
+    return earlier ?? object;
+  }
+
+  async #addDependents(owners: readonly StoredObject[]): Promise<void> {
+    const groups = new Map<string, StoredObject[]>();
+    for (const owner of owners) addTo(groups, `${owner.revision} ${reachOf(owner)}`, owner);
+    // The earliest state comes last, and replaces the versions of later ones.
+    const revisionOf = (group: readonly StoredObject[]) => group[0]?.revision ?? 0;
+    for (const group of [...groups.values()].sort((a, b) => revisionOf(b) - revisionOf(a))) {
+      this.#countState();
+      const found = await this.#past.getAll(await this.#dependents(group), revisionOf(group));
+      for (const object of found.values()) {
+        const isKnown = object.isTerminating && this.objects.get(object.path) !== undefined;
+        if (!isKnown && this.#isInRange(object.keyValue.key)) this.objects.add(object);
+      }
+    }
+  }
+
+  /** Returns the paths of all that some objects of one state and one reach own or contain. */
+  async #dependents(owners: readonly StoredObject[]): Promise<string[]> {
+    const [first] = owners;
+    if (first === undefined) return [];
+    const reach = reachOf(first);
+    const selection = { ...EVERYTHING, namespaces: reach === '' ? [] : [reach] };
+    /** By the UID of an owner or the path of a container. */
+    const children = new Map<string, Pick<StoredObject, 'path' | 'uid'>[]>();
+    for await (const object of this.#past.select(selection, first.revision)) {
+      const { path, uid } = object;
+      if (object.hiddenBy !== undefined) this.#hidden.add(path);
+      const parents = [...object.owners.map((owner) => owner.uid), ...containersOf(object)];
+      for (const parent of parents) addTo(children, parent, { path, uid });
+    }
+    const paths = new Set<string>();
+    const queue: Pick<StoredObject, 'path' | 'uid'>[] = [...owners];
+    for (const { path, uid } of queue) {
+      for (const child of [path, uid].flatMap((parent) => children.get(parent) ?? [])) {
+        if (!paths.has(child.path)) queue.push(child);
+        paths.add(child.path);
+      }
+    }
+    return [...paths];
+  }
+
+  #countState(): void {
+    if (++this.#states <= MAX_STATES) return;
+    throw new RestoreTooLargeError(`one restore undoes at most ${MAX_STATES} separate deletions`);
+  }
+}
+
+/** Returns the namespace in which the dependents of an object are, or '' if they can be anywhere. */
+export function reachOf({ directory, namespace, name }: StoredObject): string {
+  return directory === NAMESPACES ? name : namespace;
+}

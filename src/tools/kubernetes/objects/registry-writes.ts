@@ -1,0 +1,125 @@
+import { isUtf8 } from 'node:buffer';
+import type { GuardedWrite } from '../../../client/bulk-write.js';
+import { isEtcdError } from '../../../protocol/proto/errors.js';
+import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
+import { parseObjectKey } from '../../decoding/object-key.js';
+import { type KeySource, keyPages, prefixRange, type SourceRange } from '../../sources/source.js';
+import type { SourceState } from '../../sources/source-diff.js';
+import { BITMAPS } from './allocation-bitmap.js';
+import { addTo, ObjectSet } from './object-set.js';
+import { Registry } from './registry.js';
+import { ACCOUNTS, isSameObject, NAMESPACES, type StoredObject } from './stored-object.js';
+
+/** Maximum number of prefixes that are remembered as being no registry. */
+const MAX_REJECTED_PREFIXES = 10_000;
+
+export interface RegistryWritesSettings {
+  readonly past: SourceState;
+  /** A prefix counts as a registry if this state has namespaces below it. */
+  readonly witness: SourceState;
+  readonly options: DecodeOptions;
+  /** Whether keys with a lease, such as events, are restored like those of other programs. */
+  readonly keepsLeased: boolean;
+}
+
+/** Takes the Kubernetes objects out of the writes that restore a range of keys. */
+export class RegistryWrites {
+  /** The objects that were taken, for each registry of the past state. */
+  readonly taken = new Map<Registry, ObjectSet>();
+  readonly #settings: RegistryWritesSettings;
+  readonly #rejected = new Set<string>();
+
+  constructor(settings: RegistryWritesSettings) {
+    this.#settings = settings;
+  }
+
+  /**
+   * Returns the other writes, except those that would replace a bitmap of allocations.
+   * @throws RestoreTooLargeError
+   */
+  async others(writes: readonly GuardedWrite[]): Promise<GuardedWrite[]> {
+    const others: GuardedWrite[] = [];
+    const paths = new Map<Registry, string[]>();
+    for (const write of writes) {
+      const key = this.#isKubernetes(write) ? write.key.toString() : undefined;
+      const registry = key === undefined ? undefined : await this.#registryOf(key);
+      if (key !== undefined && registry !== undefined) {
+        addTo(paths, registry, key.slice(registry.prefix.length));
+      } else if (write.notAfter === 0 || !BITMAPS.some((path) => key?.endsWith(`/${path}`))) {
+        others.push(write);
+      }
+    }
+    for (const [registry, some] of paths) {
+      const objects = await registry.getAll(some, this.#settings.past.revision);
+      for (const object of objects.values()) this.taken.get(registry)?.add(object);
+    }
+    return others;
+  }
+
+  /**
+   * Also takes the objects of a range that the cluster has, if they may need others.
+   * @throws RestoreTooLargeError
+   */
+  async takePresent(range: SourceRange, cluster: KeySource): Promise<void> {
+    const { source, revision } = this.#settings.past;
+    for await (const { keyValues } of keyPages(source, { range, revision })) {
+      const needy = new Map<Registry, StoredObject[]>();
+      for (const keyValue of keyValues) {
+        const { key, value, lease } = keyValue;
+        if (lease !== 0n || !isUtf8(key) || decodeValue(key, value) === undefined) continue;
+        const registry = await this.#registryOf(key.toString());
+        const object = registry?.objectOf(keyValue, revision);
+        if (!registry || !object || this.taken.get(registry)?.get(object.path)) continue;
+        if (object.references.length > 0 || object.directory === ACCOUNTS)
+          addTo(needy, registry, object);
+      }
+      for (const [registry, objects] of needy) {
+        const now = new Registry(cluster, registry.prefix, registry.options);
+        const present = await now.getAll(objects.map(({ path }) => path));
+        for (const object of objects) {
+          const current = present.get(object.path);
+          if (current === undefined || current.isTerminating) continue;
+          if (isSameObject(object, current)) this.taken.get(registry)?.add(object);
+        }
+      }
+    }
+  }
+
+  #isKubernetes({ key, content }: GuardedWrite): boolean {
+    if (content === undefined || (content.lease !== 0n && this.#settings.keepsLeased)) return false;
+    return decodeValue(key, content.value) !== undefined && isUtf8(key);
+  }
+
+  async #registryOf(key: string): Promise<Registry | undefined> {
+    const { past, options } = this.#settings;
+    const known = [...this.taken.keys()].find(({ prefix }) => parseObjectKey(key, prefix));
+    if (known !== undefined) return known;
+    for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) {
+      const prefix = key.slice(0, end + 1);
+      if (this.#rejected.has(prefix) || parseObjectKey(key, prefix) === undefined) continue;
+      if (await this.#hasNamespaces(prefix)) {
+        const registry = new Registry(past.source, prefix, options);
+        this.taken.set(registry, new ObjectSet());
+        return registry;
+      }
+      if (this.#rejected.size >= MAX_REJECTED_PREFIXES) this.#rejected.clear();
+      this.#rejected.add(prefix);
+    }
+    return undefined;
+  }
+
+  async #hasNamespaces(prefix: string): Promise<boolean> {
+    const { past, witness } = this.#settings;
+    const { source, revision } = witness;
+    const range = prefixRange(Buffer.from(`${prefix}${NAMESPACES}/`));
+    past.source.liftScope?.();
+    try {
+      const page = await source.page({ range, revision, limit: 1, keysOnly: true });
+      return page.keyValues.length > 0;
+    } catch (error) {
+      // A user who may only read some keys restores them as they are.
+      if (isEtcdError(error, 'PermissionDenied')) return false;
+      throw error;
+    }
+  }
+}

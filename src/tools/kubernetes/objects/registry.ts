@@ -1,0 +1,123 @@
+import { isEtcdError } from '../../../protocol/proto/errors.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../../decoding/decode-value.js';
+import { DEFINITIONS_DIRECTORY, definedResource } from '../../decoding/definitions.js';
+import { parseObjectKey } from '../../decoding/object-key.js';
+import type { Selection } from '../../decoding/object-selector.js';
+import { BUILT_IN_RESOURCES, pluralOf, type Resource } from '../../decoding/resources.js';
+import { selectedObjects, selectKeys } from '../../sources/selected-objects.js';
+import { type KeySource, keyAt, keyPages, prefixRange } from '../../sources/source.js';
+import { type OwnerReference, pathOf, type StoredObject, storedObject } from './stored-object.js';
+
+/** Number of keys that are read at the same time. */
+const CONCURRENT_READS = 32;
+/** Maximum number of changes of a terminating object that are followed back. */
+const MAX_TERMINATING_VERSIONS = 10_000;
+
+/** The objects of one API server in a source, at any revision that the source has. */
+export class Registry {
+  readonly source: KeySource;
+  /** Ends with a slash. */
+  readonly prefix: string;
+  readonly options: DecodeOptions;
+  /** The custom resources by revision and group. */
+  readonly #definitions = new Map<string, Promise<Resource[]>>();
+
+  constructor(source: KeySource, prefix: string, options: DecodeOptions) {
+    this.source = source;
+    this.prefix = prefix;
+    this.options = options;
+  }
+
+  keyOf(path: string): Buffer {
+    return Buffer.from(this.prefix + path);
+  }
+
+  /** Returns undefined if the key is not that of an object. */
+  objectOf(keyValue: KeyValue, revision: number): StoredObject | undefined {
+    const id = parseObjectKey(keyValue.key.toString(), this.prefix);
+    return id && storedObject(id, keyValue, revision, this.options);
+  }
+
+  /** @param revision default: the current one */
+  async get(path: string, revision?: number): Promise<StoredObject | undefined> {
+    const keyValue = await keyAt(this.source, this.keyOf(path), revision);
+    return keyValue && this.objectOf(keyValue, revision ?? keyValue.modRevision);
+  }
+
+  /** Returns the objects that exist, by path. */
+  async getAll(paths: readonly string[], revision?: number): Promise<Map<string, StoredObject>> {
+    const found = new Map<string, StoredObject>();
+    for (let at = 0; at < paths.length; at += CONCURRENT_READS) {
+      const reads = paths.slice(at, at + CONCURRENT_READS).map((path) => this.get(path, revision));
+      for (const object of await Promise.all(reads)) if (object) found.set(object.path, object);
+    }
+    return found;
+  }
+
+  /** @param at default: the current revision */
+  async *list(directory: string, at?: number): AsyncGenerator<StoredObject> {
+    const range = prefixRange(this.keyOf(`${directory}/`));
+    for await (const { keyValues, revision } of keyPages(this.source, { range, revision: at })) {
+      yield* keyValues.flatMap((keyValue) => this.objectOf(keyValue, revision) ?? []);
+    }
+  }
+
+  async *select(selection: Selection, revision: number): AsyncGenerator<StoredObject> {
+    const state = { source: this.source, revision };
+    const here = { ...selection, registryPrefix: this.prefix };
+    const keys = await selectKeys([state], here, this.options);
+    for await (const { keyValue, ...id } of selectedObjects(state, keys)) {
+      yield storedObject(id, keyValue, revision, this.options);
+    }
+  }
+
+  /**
+   * Returns an object as it was in the last state before it got its `deletionTimestamp`, or
+   * undefined if the source does not have that state.
+   */
+  async beforeDeletion(object: StoredObject): Promise<StoredObject | undefined> {
+    let version: StoredObject | undefined = object;
+    try {
+      for (let left = MAX_TERMINATING_VERSIONS; version?.isTerminating; left--) {
+        if (left === 0 || version.keyValue.version === 1) return undefined;
+        version = await this.get(object.path, version.keyValue.modRevision - 1);
+      }
+    } catch (error) {
+      if (isEtcdError(error, 'Compacted')) return undefined;
+      throw error;
+    }
+    return version;
+  }
+
+  /** Returns where an owner of an object in a namespace may be stored: there, or cluster-wide. */
+  async ownerPaths(owner: OwnerReference, namespace: string, revision?: number): Promise<string[]> {
+    const { group, kind, name } = owner;
+    const isIt = (resource: Resource) => resource.group === group && resource.kind === kind;
+    const resource =
+      BUILT_IN_RESOURCES.find(isIt) ?? (await this.#definitionsOf(group, revision)).find(isIt);
+    const directory = resource?.directory ?? `${group}/${pluralOf(kind.toLowerCase())}`;
+    return [...new Set([pathOf(directory, namespace, name), pathOf(directory, '', name)])];
+  }
+
+  #definitionsOf(group: string, revision: number | undefined): Promise<Resource[]> {
+    const id = `${revision} ${group}`;
+    const resources = this.#definitions.get(id) ?? this.#readDefinitions(group, revision);
+    this.#definitions.set(id, resources);
+    return resources;
+  }
+
+  async #readDefinitions(group: string, revision: number | undefined): Promise<Resource[]> {
+    const resources: Resource[] = [];
+    const range = prefixRange(this.keyOf(`${DEFINITIONS_DIRECTORY}/`));
+    for await (const page of keyPages(this.source, { range, revision, keysOnly: true })) {
+      for (const { key } of page.keyValues) {
+        if (!key.toString().endsWith(`.${group}`)) continue;
+        const stored = await keyAt(this.source, key, page.revision);
+        const resource = stored && definedResource(key, stored.value, this.options);
+        if (resource !== undefined) resources.push(resource);
+      }
+    }
+    return resources;
+  }
+}

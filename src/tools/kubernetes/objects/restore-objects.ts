@@ -1,0 +1,277 @@
+import { boundsOf, isWithin } from '../../../base/range-bounds.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { DecodeOptions } from '../../decoding/decode-value.js';
+import type { Selection } from '../../decoding/object-selector.js';
+import { requireKnownKinds } from '../../decoding/selection-matches.js';
+import { selectKeys } from '../../sources/selected-objects.js';
+import type { KeySource, SourceRange } from '../../sources/source.js';
+import { deletedObjects, StateNotFoundError } from './last-deletions.js';
+import type { RestoreResult } from './object-writer.js';
+import { type PastObjects, pastObjectsOfRange, selectedPastObjects } from './past-objects.js';
+import { Registry } from './registry.js';
+import type { RegistryWrites } from './registry-writes.js';
+import { type PlanOptions, planRestore, type RestorePlan } from './restore-plan.js';
+import {
+  hasChanged,
+  isRemade,
+  isSameObject,
+  NAMESPACES,
+  PODS,
+  pathOf,
+  SLICES,
+  type StoredObject,
+  summaryOf,
+} from './stored-object.js';
+
+/** Objects that controllers delete all the time. */
+const SHORT_LIVED_DIRECTORIES = new Set([PODS, SLICES, 'jobs']);
+
+export interface ObjectRestoreOptions
+  extends Pick<PlanOptions, 'nowMillis' | 'overwrites' | 'addsDependencies'> {
+  /** The cluster that gets the objects. */
+  readonly cluster: KeySource;
+}
+
+export interface SelectedRestore {
+  readonly selection: Selection;
+  /** May be the cluster itself. */
+  readonly source: KeySource;
+  /** The revision that the user chose. */
+  readonly revision: number | undefined;
+  /** Where to look if `source` is from after the deletion, newest first. */
+  readonly olderSources: AsyncIterable<KeySource> | readonly KeySource[];
+  /** Throws if what was read from a source may be wrong. */
+  readonly requireSound: (source: KeySource) => Promise<void>;
+}
+
+export interface SourcedPlan {
+  /** The name of the source. */
+  readonly source: string;
+  readonly plan: RestorePlan;
+  /** Number of deleted objects that the selected ones may own, but that cannot be decrypted. */
+  readonly hiddenCount: number;
+}
+
+/**
+ * Plans the restore of a selection, from the newest source that is from before its deletion.
+ * @throws ToolError
+ */
+export function planSelection(
+  request: SelectedRestore,
+  options: ObjectRestoreOptions,
+  decoding: DecodeOptions,
+): Promise<SourcedPlan> {
+  return new SourceSearch(request, options, decoding).plan();
+}
+
+/**
+ * Plans the restore of the objects that were taken out of the writes for a range of keys. Each
+ * registry is planned when its plan is asked for.
+ * @throws ToolError
+ */
+export async function* planRange(
+  writes: RegistryWrites,
+  range: SourceRange,
+  options: ObjectRestoreOptions,
+): AsyncGenerator<SourcedPlan> {
+  const bounds = boundsOf(range);
+  const isInRange = (key: Buffer): boolean => isWithin(key.toString('latin1'), bounds);
+  if (options.addsDependencies) await writes.takePresent(range, options.cluster);
+  for (const [past, objects] of writes.taken) {
+    const now = new Registry(options.cluster, past.prefix, past.options);
+    const found = await pastObjectsOfRange({ past, now }, objects, isInRange);
+    const plan = await planRestore(found, {
+      ...options,
+      past,
+      now,
+      skipsReplaced: false,
+    });
+    yield { source: past.source.name, plan, hiddenCount: 0 };
+  }
+}
+
+/** Returns the dependencies that are missing after the restore. */
+export function unmetDependencies({ dependencies, writes }: RestorePlan): StoredObject[] {
+  return dependencies.map(({ object }) => object).filter((object) => !writes.has(object));
+}
+
+/** @param result undefined: whether the plan would be complete */
+export function isComplete(plan: RestorePlan, result?: RestoreResult): boolean {
+  const lacks = [plan.refused, plan.impaired, unmetDependencies(plan), result?.failed ?? []];
+  return lacks.every(({ length }) => length === 0);
+}
+
+/** The selected objects in one source. */
+interface PastState {
+  readonly past: Registry;
+  readonly now: Registry;
+  readonly found: PastObjects;
+}
+
+class SourceSearch {
+  readonly #request: SelectedRestore;
+  readonly #options: ObjectRestoreOptions;
+  readonly #decoding: DecodeOptions;
+
+  constructor(request: SelectedRestore, options: ObjectRestoreOptions, decoding: DecodeOptions) {
+    this.#request = request;
+    this.#options = options;
+    this.#decoding = decoding;
+  }
+
+  async plan(): Promise<SourcedPlan> {
+    const { source, revision, olderSources } = this.#request;
+    const latest = await this.#find(source);
+    if (latest instanceof StateNotFoundError) {
+      for await (const older of olderSources) {
+        const state = await this.#find(older);
+        if (!(state instanceof StateNotFoundError)) return await this.#planOf(state);
+      }
+      throw this.#notFound(latest);
+    }
+    const planned = await this.#planOf(latest);
+    const isChosen = revision !== undefined || source === this.#options.cluster;
+    if (isChosen || planned.plan.dependencies.length > 0) return planned;
+    return (await differs(latest)) ? planned : this.#planBefore(latest, planned);
+  }
+
+  /**
+   * A backup that has nothing to offer may be from after the objects were deleted and made anew.
+   * Other objects that only an older backup has may have been deleted on purpose, so they are
+   * reported but not restored.
+   */
+  async #planBefore(latest: PastState, planned: SourcedPlan): Promise<SourcedPlan> {
+    const { source, olderSources, selection } = this.#request;
+    const identities = await this.#identities(latest);
+    const isPredecessor = async (state: PastState): Promise<boolean> =>
+      [...(await this.#identities(state))].some(
+        ([path, uid]) => (identities.get(path) ?? uid) !== uid,
+      );
+    let offer: string | undefined;
+    for await (const backup of concatenated(source, olderSources)) {
+      // A backup may stand for older ones, whose states are in its history.
+      for (const skipsLatest of backup === source ? [true] : [false, true]) {
+        const state = await this.#find(backup, skipsLatest);
+        if (state instanceof StateNotFoundError) continue;
+        if (await isPredecessor(state)) return await this.#planOf(state);
+        offer ??= await offerOf(state.found.objects.all(), state.now);
+      }
+      if (offer !== undefined || selection.names.length > 0) continue;
+      const past = new Registry(backup, latest.past.prefix, this.#decoding);
+      const deleted = await deletedObjects(past, selection).catch((error: unknown) => {
+        if (error instanceof StateNotFoundError) return [];
+        throw error;
+      });
+      offer = await offerOf(deleted, latest.now);
+    }
+    if (offer === undefined || planned.plan.writes.size > 0) return planned;
+    throw new ToolError('failed', `nothing that is selected was deleted after ${source.name}`, {
+      hint: `${offer}; --time and the name of an older backup also choose a state`,
+    });
+  }
+
+  /** Returns the UIDs of the named objects, or else of the namespaces, by their paths. */
+  async #identities({ past, found }: PastState): Promise<Map<string, string>> {
+    const { names, namespaces } = this.#request.selection;
+    const all = found.objects.all();
+    const objects = all.filter(({ name }) => names.includes(name));
+    for (const name of names.length === 0 ? namespaces : []) {
+      const path = pathOf(NAMESPACES, '', name);
+      const inside = all.find((object) => object.path === path || object.namespace === name);
+      const namespace = inside && (await past.get(path, inside.revision));
+      if (namespace !== undefined) objects.push(namespace);
+    }
+    // A value that is not decrypted has no UID.
+    return new Map(
+      objects.map(({ path, uid, keyValue }) => [path, uid || `${keyValue.createRevision}`]),
+    );
+  }
+
+  async #find(source: KeySource, skipsLatest = false): Promise<PastState | StateNotFoundError> {
+    const { selection, revision, requireSound } = this.#request;
+    const keys = await selectKeys([{ source, revision }], selection, this.#decoding);
+    const past = new Registry(source, keys.selector.prefix, this.#decoding);
+    const now = new Registry(this.#options.cluster, past.prefix, this.#decoding);
+    let found: PastObjects;
+    try {
+      found = await selectedPastObjects({ past, now, selection, revision, skipsLatest });
+    } catch (error) {
+      if (!(error instanceof StateNotFoundError)) throw error;
+      if (!skipsLatest) await requireSound(source);
+      if (revision !== undefined) requireKnownKinds(keys);
+      return error;
+    }
+    // A kind may have lost its definition with the deletion, so ask the states that were chosen.
+    if (keys.unknownKinds.length > 0) {
+      const revisions = new Set(found.objects.all().map((object) => object.revision));
+      const states = [...revisions].map((chosen) => ({ source, revision: chosen }));
+      requireKnownKinds(await selectKeys(states, selection, this.#decoding));
+    }
+    return { past, now, found };
+  }
+
+  async #planOf({ past, now, found }: PastState): Promise<SourcedPlan> {
+    const { selection, requireSound } = this.#request;
+    const { kinds, names } = selection;
+    const skipsReplaced = kinds.length + names.length === 0;
+    const plan = await planRestore(found, { ...this.#options, past, now, skipsReplaced, names });
+    await requireSound(past.source);
+    return { source: past.source.name, plan, hiddenCount: found.hiddenCount };
+  }
+
+  #notFound(cause: StateNotFoundError): ToolError {
+    const { source, revision, selection } = this.#request;
+    const lines = [
+      source === this.#options.cluster
+        ? '--rev takes a revision at which the objects existed, and --from a backup that has them'
+        : 'name an older backup; "etcdkit history --from" with the same selection shows when the objects existed',
+    ];
+    if (revision === undefined && selection.names.length === 0) {
+      lines.push('--name selects an object that was deleted without its namespace');
+    }
+    return new ToolError('failed', cause.message, { cause, hint: lines.join('\n') });
+  }
+}
+
+async function* concatenated<T>(
+  first: T,
+  rest: AsyncIterable<T> | readonly T[],
+): AsyncGenerator<T> {
+  yield first;
+  yield* rest;
+}
+
+/** Whether only a user would delete the object. */
+function isLasting(object: StoredObject): boolean {
+  const isShortLived = object.owners.length > 0 && SHORT_LIVED_DIRECTORIES.has(object.directory);
+  return !isShortLived && !isRemade(object);
+}
+
+/** Whether users have changed or deleted an object of a state since, even if it is back. */
+async function differs({ now, found }: PastState): Promise<boolean> {
+  const objects = found.objects
+    .all()
+    .filter((object) => isLasting(object) && !object.isTerminating);
+  const present = await now.getAll(objects.map(({ path }) => path));
+  return objects.some((object) => {
+    const current = present.get(object.path);
+    if (current === undefined || current.isTerminating) return true;
+    if (current.keyValue.createRevision !== object.keyValue.createRevision) return true;
+    // Only a restore from an older state gives a key another UID without deleting it.
+    const isComparable = object.owners.length === 0 && isSameObject(object, current);
+    return isComparable && hasChanged(object, current, now.options);
+  });
+}
+
+/** Names those of some past objects that the cluster lacks, if there are any. */
+async function offerOf(
+  objects: readonly StoredObject[],
+  now: Registry,
+): Promise<string | undefined> {
+  const lasting = objects.filter(isLasting);
+  const present = await now.getAll(lasting.map(({ path }) => path));
+  const gone = lasting.filter(({ path }) => !present.has(path));
+  const [first] = gone.toSorted((a, b) => a.revision - b.revision);
+  if (first === undefined) return undefined;
+  return `deleted earlier: ${summaryOf(gone)}; --rev ${first.revision} is from before that`;
+}

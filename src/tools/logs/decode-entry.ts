@@ -1,0 +1,154 @@
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { EntryFields } from '../../protocol/proto/hot/entry.js';
+import {
+  bytesOf,
+  type DecodedMessage,
+  decodeMessage,
+  type FieldSchema,
+  type FieldValue,
+  type MessageSchema,
+  messageOf,
+} from '../../protocol/proto/text/message-schema.js';
+import {
+  CONF_CHANGE,
+  DELETE_RANGE,
+  INTERNAL_RAFT_REQUEST,
+  PUT,
+  V2_REQUEST,
+} from '../../protocol/proto/text/request-schemas.js';
+import { isRevisionKey, isTombstoneKey, mainRevisionOf } from '../../storage/mvcc/revision-key.js';
+
+const FIELDS: readonly FieldSchema[] = [
+  { name: 'revision', number: 1, type: 'int64', rule: 'single' },
+  { name: 'put', number: 2, type: () => PUT, rule: 'oneof' },
+  { name: 'delete_range', number: 3, type: () => DELETE_RANGE, rule: 'oneof' },
+];
+const CHANGE: MessageSchema = {
+  fields: FIELDS,
+  byNumber: new Map(FIELDS.map((field) => [field.number, field])),
+};
+
+/** The decoded content of a log entry. */
+export type EntryContent =
+  | { readonly kind: 'request'; readonly request: DecodedMessage }
+  /** A request to the v2 store, without a surrounding InternalRaftRequest. */
+  | { readonly kind: 'v2'; readonly request: DecodedMessage }
+  | { readonly kind: 'unknown' }
+  /** `change` is undefined if it cannot be decoded. */
+  | { readonly kind: 'conf'; readonly change: DecodedMessage | undefined }
+  /** A change of several members at once. etcd never proposes one. */
+  | { readonly kind: 'conf2' };
+
+/** Decodes the data of an entry. Returns `unknown` if the data has no known format. */
+export function decodeEntryContent({ type, data }: EntryFields): EntryContent {
+  if (type === 1) return { kind: 'conf', change: tryDecode(CONF_CHANGE, data) };
+  if (type === 2) return { kind: 'conf2' };
+  const request = tryDecode(INTERNAL_RAFT_REQUEST, data);
+  if (request !== undefined) return { kind: 'request', request };
+  const stored = tryDecode(V2_REQUEST, data);
+  return stored === undefined ? { kind: 'unknown' } : { kind: 'v2', request: stored };
+}
+
+function tryDecode(schema: MessageSchema, bytes: Uint8Array): DecodedMessage | undefined {
+  try {
+    return withCopiedChanges(decodeMessage(schema, bytes));
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
+}
+
+/** Maps the request type names of {@link EntryFilter} to fields of InternalRaftRequest. */
+const REQUEST_FIELDS: ReadonlyMap<string, string> = new Map([
+  ['IRRRange', 'range'],
+  ['IRRPut', 'put'],
+  ['IRRDeleteRange', 'delete_range'],
+  ['IRRTxn', 'txn'],
+  ['IRRCompaction', 'compaction'],
+  ['IRRLeaseGrant', 'lease_grant'],
+  ['IRRLeaseRevoke', 'lease_revoke'],
+  ['IRRLeaseCheckpoint', 'lease_checkpoint'],
+]);
+
+/** The names that {@link entryFilter} accepts, in the same order as in etcd-dump-logs. */
+export const ENTRY_TYPES: readonly string[] = [
+  'ConfigChange',
+  'Normal',
+  'Request',
+  'InternalRaftRequest',
+  ...REQUEST_FIELDS.keys(),
+];
+
+export type EntryFilter = (content: EntryContent) => boolean;
+
+/**
+ * Returns a filter for entries of any of the given types. Names that are not in {@link ENTRY_TYPES}
+ * match nothing.
+ */
+export function entryFilter(types: readonly string[]): EntryFilter {
+  return (content) => types.some((type) => isOfType(content, type));
+}
+
+function isOfType(content: EntryContent, type: string): boolean {
+  const { kind } = content;
+  switch (type) {
+    case 'ConfigChange':
+      return kind === 'conf';
+    case 'Normal':
+      return kind === 'request' || kind === 'v2' || kind === 'unknown';
+    case 'Request':
+      return kind === 'v2';
+    case 'InternalRaftRequest':
+      return kind === 'request';
+    default: {
+      const field = REQUEST_FIELDS.get(type);
+      if (field === undefined || kind !== 'request') return false;
+      return messageOf(content.request, field) !== undefined;
+    }
+  }
+}
+
+/**
+ * Shows the rows that a following cluster has copied as puts and deletions, so that the tools find
+ * their keys and hide their Secrets. Any other request is returned unchanged.
+ * @throws DecodeError
+ */
+function withCopiedChanges(request: DecodedMessage): DecodedMessage {
+  const follow = messageOf(request, 'follow');
+  if (follow === undefined) return request;
+  const changed = (name: string, value: DecodedMessage): DecodedMessage =>
+    withField(request, 'follow', [withField(follow, name, [value])]);
+  // A piece of a large request cannot be decoded by itself, and may hold any value.
+  const part = messageOf(follow, 'part');
+  if (part !== undefined) return changed('part', withField(part, 'piece', []));
+  const copied = messageOf(follow, 'rows');
+  if (copied === undefined) return request;
+  const rows = (copied.values.get('rows') ?? []) as readonly DecodedMessage[];
+  return changed('rows', withField(copied, 'rows', rows.map(changeOf)));
+}
+
+function changeOf(row: DecodedMessage): DecodedMessage {
+  const rowKey = bytesOf(row, 'key');
+  if (!isRevisionKey(rowKey)) return row;
+  const { key, value, lease } = KeyValue.decode(bytesOf(row, 'value'));
+  const revision = BigInt(mainRevisionOf(rowKey));
+  return isTombstoneKey(rowKey)
+    ? message(CHANGE, { revision, delete_range: message(DELETE_RANGE, { key }) })
+    : message(CHANGE, { revision, put: message(PUT, { key, value, lease }) });
+}
+
+function message(schema: MessageSchema, fields: Record<string, FieldValue>): DecodedMessage {
+  const values = new Map(Object.entries(fields).map(([name, value]) => [name, [value]]));
+  return { schema, values, unknown: [] };
+}
+
+function withField(
+  { schema, values, unknown }: DecodedMessage,
+  name: string,
+  replaced: readonly FieldValue[],
+): DecodedMessage {
+  const copy = new Map(values).set(name, replaced);
+  if (replaced.length === 0) copy.delete(name);
+  return { schema, values: copy, unknown };
+}

@@ -1,0 +1,127 @@
+import { basename, dirname, join, resolve } from 'node:path';
+import type { Fs } from '../../base/platform/files/fs.js';
+import { RecordType } from '../../storage/wal/record-types.js';
+import { parseSegmentName } from '../../storage/wal/segment-name.js';
+import { SegmentWindow } from '../../storage/wal/segment-window.js';
+import { snapDirectoryOf, walDirectoryOf } from './log-directory.js';
+
+/** The ending of the copy that a member keeps before it repairs a segment. */
+const BROKEN = /\.broken$/;
+
+export interface LogFile {
+  readonly name: string;
+  readonly path: string;
+  /** The numbers in the name of a segment; undefined if the file has another name. */
+  readonly sequence: number | undefined;
+  readonly index: number | undefined;
+}
+
+/** The files of one log. */
+export interface LogFiles {
+  readonly directory: string;
+  /** In the order in which they were written. Never empty. */
+  readonly files: readonly LogFile[];
+  /** The member's data directory, if the files are in it. */
+  readonly dataDirectory: string | undefined;
+  /** False if single files were named, so that the log may go on in other files. */
+  readonly isWhole: boolean;
+  /** Paths of the `.broken` files in the directory. They are read only if they are named. */
+  readonly brokenCopies: readonly string[];
+}
+
+/** There is no log at the path. */
+export class NoLogError extends Error {
+  override readonly name = 'NoLogError';
+  /** Whether the path is a file, and not a directory without segments. */
+  readonly isFile: boolean;
+
+  constructor(message: string, isFile = false) {
+    super(message);
+    this.isFile = isFile;
+  }
+}
+
+/**
+ * Finds the files of a log.
+ * @param location a data directory, its `member` directory, a WAL directory, or files of one log
+ * @throws NoLogError, ErrnoException
+ */
+export async function findLog(fs: Fs, location: string | readonly string[]): Promise<LogFiles> {
+  const paths = typeof location === 'string' ? [location] : [...new Set(location)];
+  const [first = ''] = paths;
+  if (paths.length === 1 && (await fs.stat(first))?.isDirectory !== false) {
+    return inDirectory(fs, first);
+  }
+  const files: LogFile[] = [];
+  for (const path of paths) {
+    await requireSegment(fs, path);
+    files.push(fileAt(path));
+  }
+  if (files.every(({ sequence }) => sequence !== undefined)) {
+    files.sort((a, b) => (a.sequence ?? 0) - (b.sequence ?? 0));
+  }
+  const directory = dirname(first);
+  const dataDirectory = await dataDirectoryOf(fs, directory);
+  return { directory, files, dataDirectory, isWhole: false, brokenCopies: [] };
+}
+
+/** Whether a path is a file of a log, by its name or by its first record. */
+export async function isLogFile(fs: Fs, path: string): Promise<boolean> {
+  const stat = await fs.stat(path);
+  if (stat?.isDirectory !== false) return false;
+  if (/\.wal(\.broken)?$/.test(path)) return true;
+  // Opening a pipe would wait for its writer.
+  if (stat.size === 0) return false;
+  const file = await fs.open(path, { read: true });
+  try {
+    const frame = await SegmentWindow.forHead(file, stat.size).read(0);
+    return frame.kind === 'record' && frame.type === RecordType.Crc;
+  } finally {
+    await file.close();
+  }
+}
+
+async function requireSegment(fs: Fs, path: string): Promise<void> {
+  if (await isLogFile(fs, path)) return;
+  const stat = await fs.stat(path);
+  if (stat === undefined) throw new NoLogError(`"${path}" does not exist`);
+  if (stat.isDirectory) throw new NoLogError(`"${path}" is a directory: name it alone`);
+  throw new NoLogError(`"${path}" is not a file of a write-ahead log`, true);
+}
+
+async function inDirectory(fs: Fs, path: string): Promise<LogFiles> {
+  let brokenCopies: string[] = [];
+  for (const directory of [walDirectoryOf(path), join(path, 'wal'), path]) {
+    if (directory !== path && (await fs.stat(directory))?.isDirectory !== true) continue;
+    const names = await fs.readDirectory(directory);
+    const copies = names.filter((name) => BROKEN.test(name)).map((name) => join(directory, name));
+    const files = names
+      .filter((name) => parseSegmentName(name) !== undefined)
+      .map((name) => fileAt(join(directory, name)));
+    if (files.length > 0) {
+      const dataDirectory = await dataDirectoryOf(fs, directory);
+      return { directory, files, dataDirectory, isWhole: true, brokenCopies: copies };
+    }
+    brokenCopies = [...brokenCopies, ...copies];
+  }
+  const [copy] = brokenCopies;
+  const other =
+    copy !== undefined
+      ? `, but "${copy}" can be named`
+      : (await fs.stat(snapDirectoryOf(path))) === undefined
+        ? ''
+        : '; if the member runs with --wal-dir, name that directory';
+  throw new NoLogError(`there is no write-ahead log in "${path}"${other}`);
+}
+
+export function fileAt(path: string): LogFile {
+  const name = basename(path);
+  const segment = parseSegmentName(name.replace(BROKEN, ''));
+  return { name, path, sequence: segment?.sequence, index: segment?.index };
+}
+
+async function dataDirectoryOf(fs: Fs, walDirectory: string): Promise<string | undefined> {
+  const dataDirectory = join(walDirectory, '..', '..');
+  if (resolve(walDirectoryOf(dataDirectory)) !== resolve(walDirectory)) return undefined;
+  return (await fs.stat(snapDirectoryOf(dataDirectory))) === undefined ? undefined : dataDirectory;
+}

@@ -1,0 +1,327 @@
+import { crc32c } from '../../base/crc32c.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import type { FileHandle } from '../../base/platform/files/fs.js';
+import type { RecordFields } from '../../protocol/proto/hot/record.js';
+import { LENGTH_FIELD_BYTES } from '../../storage/wal/frame.js';
+import type { SegmentFiles } from '../../storage/wal/record-reader.js';
+import { RecordType } from '../../storage/wal/record-types.js';
+import { type Frame, type RecordFrame, SegmentWindow } from '../../storage/wal/segment-window.js';
+import type { LogFile } from './find-log.js';
+
+/** Progress is reported after this many bytes. */
+export const PROGRESS_BYTES = 4 * 1024 * 1024;
+
+export type RawKind = 'metadata' | 'entry' | 'state' | 'crc' | 'snapshot';
+
+/** The types of records that etcd writes. */
+export const RECORD_KINDS: ReadonlyMap<number, RawKind> = new Map([
+  [RecordType.Metadata, 'metadata'],
+  [RecordType.Entry, 'entry'],
+  [RecordType.State, 'state'],
+  [RecordType.Crc, 'crc'],
+  [RecordType.Snapshot, 'snapshot'],
+]);
+
+export interface ScannedRecord extends RecordFields {
+  readonly file: LogFile;
+  /** Offsets of the record's frame and of the next one. */
+  readonly offset: number;
+  readonly end: number;
+  /**
+   * False if the checksum is wrong or cannot be compared. It continues the checksum of the record
+   * before, so the first record behind damage is never verified.
+   */
+  readonly isVerified: boolean;
+  /** Set if the stored checksum is wrong. */
+  readonly computedCrc: number | undefined;
+}
+
+/** A part of a log that cannot be read or trusted. */
+export interface LogDamage {
+  readonly kind:
+    | 'checksum'
+    | 'garbage'
+    | 'zeros'
+    | 'cut'
+    | 'empty'
+    | 'missing-file'
+    | 'broken-chain'
+    | 'foreign'
+    | 'unreadable';
+  readonly file: string;
+  /** The damaged bytes; `end` is where reading went on. */
+  readonly offset: number;
+  readonly end: number;
+  readonly reason: string;
+}
+
+interface SegmentFacts {
+  readonly name: string;
+  readonly path: string;
+  readonly bytes: number;
+  /** Offset of the end of the last record. */
+  readonly usedBytes: number;
+  readonly records: number;
+}
+
+export interface ScanVisitor {
+  /** The data is valid only during the call. Reading waits for a promise. */
+  record(record: ScannedRecord): void | Promise<void>;
+  damage(damage: LogDamage): void;
+  /** Called with the bytes that were read and the size of all files. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
+}
+
+export interface ScanEnd {
+  readonly segments: readonly SegmentFacts[];
+  /** Set if the last file ends within a record, as after a crash. */
+  readonly torn: LogDamage | undefined;
+}
+
+const REASONS = {
+  cut: 'unexpected EOF',
+  zeros: 'zeros in place of records',
+  garbage: 'bytes that are no record',
+} as const;
+
+interface Head {
+  readonly size: number;
+  /** Names the member and its cluster; undefined if it cannot be read. */
+  readonly metadata: string | undefined;
+  readonly error?: NodeJS.ErrnoException;
+}
+
+/**
+ * Reads the records of a log's files in order, and goes on behind damage. A member may be writing
+ * the files meanwhile. Files of another member than most are left out.
+ * @throws ErrnoException if no file can be opened, and any error of the visitor
+ */
+export async function scanRecords(
+  fs: SegmentFiles,
+  files: readonly LogFile[],
+  visitor: ScanVisitor,
+): Promise<ScanEnd> {
+  const heads: Head[] = [];
+  for (const file of files) heads.push(await headOf(fs, file));
+  if (heads.every(({ error }) => error !== undefined)) throw heads[0]?.error;
+  const own = commonest(heads.map(({ metadata }) => metadata));
+  const total = heads.reduce((sum, { size }) => sum + size, 0);
+  const segments: SegmentFacts[] = [];
+  let torn: LogDamage | undefined;
+  let crc: number | undefined;
+  let before: LogFile | undefined;
+  let done = 0;
+  for (const [at, file] of files.entries()) {
+    const { size, metadata, error } = heads[at] as Head;
+    // A running member has purged its oldest file since the directory was listed.
+    if (error?.code === 'ENOENT' && before === undefined) continue;
+    const report = (kind: LogDamage['kind'], end: number, reason: string): void => {
+      visitor.damage({ kind, file: file.name, offset: 0, end, reason });
+    };
+    if (metadata !== undefined && metadata !== own) {
+      report('foreign', size, 'the file belongs to the log of another member');
+      continue;
+    }
+    if ((file.sequence ?? 0) > (before?.sequence ?? Number.POSITIVE_INFINITY) + 1) {
+      report('missing-file', 0, `a file between ${before?.name} and this one is missing`);
+      crc = undefined;
+    }
+    // A `.broken` copy repeats the records of its segment.
+    if (file.sequence !== undefined && file.sequence === before?.sequence) crc = undefined;
+    before = file;
+    if (error !== undefined) {
+      report('unreadable', 0, fileErrorText('open', file.path, error));
+      crc = undefined;
+      continue;
+    }
+    const handle = await fs.open(file.path, { read: true });
+    try {
+      const onProgress = (offset: number) => visitor.onProgress?.(done + offset, total);
+      const isLast = at === files.length - 1;
+      const window = new SegmentWindow(handle, await handle.size());
+      const scan = new SegmentScan(window, file, isLast, crc, visitor);
+      segments.push(await scan.run(onProgress));
+      ({ crc, torn } = scan);
+      onProgress(size);
+      done += size;
+    } finally {
+      await handle.close();
+    }
+  }
+  return { segments, torn };
+}
+
+async function headOf(fs: SegmentFiles, { path }: LogFile): Promise<Head> {
+  let file: FileHandle | undefined;
+  try {
+    file = await fs.open(path, { read: true });
+    const size = await file.size();
+    const window = SegmentWindow.forHead(file, size);
+    const first = await window.read(0);
+    if (first.kind !== 'record') return { size, metadata: undefined };
+    const second = await window.read(first.end);
+    const isSound = follows(second, first.crc) && second.type === RecordType.Metadata;
+    return { size, metadata: isSound ? second.data.toString('hex') : undefined };
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    return { size: 0, metadata: undefined, error };
+  } finally {
+    await file?.close();
+  }
+}
+
+/** Returns the value that occurs most often; of several such values the one that occurs last. */
+function commonest(values: readonly (string | undefined)[]): string | undefined {
+  const counts = new Map<string, number>();
+  let most = 0;
+  let found: string | undefined;
+  for (const value of values) {
+    if (value === undefined) continue;
+    const count = (counts.get(value) ?? 0) + 1;
+    counts.set(value, count);
+    if (count >= most) [most, found] = [count, value];
+  }
+  return found;
+}
+
+function follows(frame: Frame, crc: number): frame is RecordFrame {
+  return frame.kind === 'record' && frame.crc === crc32c(frame.data, crc);
+}
+
+/** Reads one file. */
+class SegmentScan {
+  readonly #window: SegmentWindow;
+  readonly #file: LogFile;
+  readonly #isLast: boolean;
+  readonly #visitor: ScanVisitor;
+  #records = 0;
+  #usedBytes = 0;
+  /** The checksum of all records so far; undefined behind damage. */
+  crc: number | undefined;
+  torn: LogDamage | undefined;
+
+  constructor(
+    window: SegmentWindow,
+    file: LogFile,
+    isLast: boolean,
+    crc: number | undefined,
+    visitor: ScanVisitor,
+  ) {
+    this.#window = window;
+    this.#file = file;
+    this.#isLast = isLast;
+    this.#visitor = visitor;
+    this.crc = crc;
+  }
+
+  async run(onProgress: (offset: number) => void): Promise<SegmentFacts> {
+    const window = this.#window;
+    let reported = 0;
+    for (let offset: number | undefined = 0; offset !== undefined; ) {
+      const frame: Frame = window.peek(offset) ?? (await window.read(offset));
+      if (!this.#isExpected(frame, offset)) {
+        offset = await this.#passDamage(frame, offset);
+        continue;
+      }
+      const isFirst = offset === 0 && frame.type === RecordType.Crc;
+      if (isFirst && this.crc !== undefined && frame.crc !== this.crc) {
+        const reason = 'walpb: crc mismatch: the file does not continue the one before it';
+        this.#report('broken-chain', 0, 0, reason);
+      }
+      const waiting = this.#take(frame, offset, isFirst || this.crc !== undefined);
+      if (waiting !== undefined) await waiting;
+      offset = frame.end;
+      if (offset - reported < PROGRESS_BYTES) continue;
+      reported = offset;
+      onProgress(offset);
+    }
+    const { unreadable, size } = window;
+    if (unreadable !== undefined) {
+      this.#report('unreadable', unreadable.offset, unreadable.end, 'input/output error');
+    }
+    const { name, path } = this.#file;
+    return { name, path, bytes: size, usedBytes: this.#usedBytes, records: this.#records };
+  }
+
+  /** Whether a frame has a record with the right checksum, as far as that is known. */
+  #isExpected(frame: Frame, offset: number): frame is RecordFrame {
+    if (frame.kind !== 'record') return false;
+    if (this.crc === undefined || (offset === 0 && frame.type === RecordType.Crc)) return true;
+    return frame.crc === crc32c(frame.data, this.crc);
+  }
+
+  #take(
+    { type, crc, data, end }: RecordFrame,
+    offset: number,
+    isVerified: boolean,
+    computedCrc?: number,
+  ): void | Promise<void> {
+    this.crc = crc;
+    this.#records += 1;
+    this.#usedBytes = end;
+    const file = this.#file;
+    return this.#visitor.record({ type, crc, data, file, offset, end, isVerified, computedCrc });
+  }
+
+  /** Reports what is at `offset`. Returns where to go on, or undefined at the end of the file. */
+  async #passDamage(seen: Frame, offset: number): Promise<number | undefined> {
+    const window = this.#window;
+    const behind = await window.search(
+      seen.kind === 'record' ? seen.end : offset + LENGTH_FIELD_BYTES,
+    );
+    if ((seen.kind === 'end' || seen.kind === 'unused') && behind.isZero) {
+      if (offset > 0) return undefined;
+      this.#report('empty', 0, window.size, 'the file has no records');
+      this.crc = undefined;
+      return undefined;
+    }
+    // A running member may have been writing the record. It is complete if later ones were found.
+    window.forget();
+    const frame = await window.read(offset);
+    if (this.#isExpected(frame, offset)) return offset;
+    return this.#passLasting(frame, offset, behind.offset);
+  }
+
+  async #passLasting(
+    frame: Frame,
+    offset: number,
+    next: number | undefined,
+  ): Promise<number | undefined> {
+    const window = this.#window;
+    if (frame.kind === 'record' && !window.hasZeroSector(offset, frame)) {
+      return this.#passWrongChecksum(frame, offset);
+    }
+    const kind = frame.kind === 'cut' || frame.kind === 'garbage' ? frame.kind : 'zeros';
+    const end = next ?? window.size;
+    if (this.#isLast && next === undefined && kind !== 'garbage' && offset > 0) {
+      this.torn = { kind, file: this.#file.name, offset, end, reason: REASONS[kind] };
+      return undefined;
+    }
+    this.#report(kind, offset, end, REASONS[kind]);
+    // The checksum is at the start of a record, and may have survived.
+    const survives =
+      frame.kind === 'record' && next === frame.end && follows(await window.read(next), frame.crc);
+    this.crc = survives ? frame.crc : undefined;
+    return next;
+  }
+
+  /** Either the data or the stored checksum is wrong. The next record tells which. */
+  async #passWrongChecksum(frame: RecordFrame, offset: number): Promise<number> {
+    const window = this.#window;
+    const computed = crc32c(frame.data, this.crc);
+    const record = { ...frame, data: Buffer.from(frame.data) };
+    const next = await window.read(frame.end);
+    const isDataSound = follows(next, computed);
+    const goesOn = next.kind !== 'record' || follows(next, frame.crc);
+    const values = `expected: ${frame.crc.toString(16)} computed: ${computed.toString(16)}`;
+    this.#report('checksum', offset, frame.end, `walpb: crc mismatch: ${values}`);
+    await this.#take(record, offset, isDataSound, computed);
+    this.crc = isDataSound ? computed : goesOn ? frame.crc : undefined;
+    return frame.end;
+  }
+
+  #report(kind: LogDamage['kind'], offset: number, end: number, reason: string): void {
+    this.#visitor.damage({ kind, file: this.#file.name, offset, end, reason });
+  }
+}

@@ -1,0 +1,73 @@
+import {
+  bytesOf,
+  type DecodedMessage,
+  messageOf,
+} from '../../protocol/proto/text/message-schema.js';
+
+const PUTS = new Set(['put', 'request_put']);
+const DELETES = new Set(['delete_range', 'request_delete_range']);
+/** The fields that list the operations of a transaction, or the changes that a follower copied. */
+const OPERATIONS = new Set(['success', 'failure', 'rows']);
+const FIRST_BYTE = Buffer.of(0);
+
+/** The keys that one operation writes. */
+export interface WrittenKeys {
+  readonly isDelete: boolean;
+  readonly key: Buffer;
+  /** Exclusive end of the written range; undefined if the range has no upper bound. */
+  readonly end: Buffer | undefined;
+  /** The new value; empty for a deletion. */
+  readonly value: Buffer;
+}
+
+/**
+ * Yields the writes of a request. For a transaction these are the writes of both branches, although
+ * only one branch is executed.
+ */
+export function* writtenKeys(request: DecodedMessage): Generator<WrittenKeys> {
+  for (const [name, values] of request.values) {
+    for (const value of values) {
+      if (typeof value !== 'object' || Buffer.isBuffer(value)) continue;
+      if (PUTS.has(name) || DELETES.has(name)) yield writeOf(value, DELETES.has(name));
+      else yield* writtenKeys(value);
+    }
+  }
+}
+
+/** Returns a request without the branch of its transaction that was not taken, if that is known. */
+export function withBranch(
+  request: DecodedMessage,
+  succeeded: boolean | undefined,
+): DecodedMessage {
+  const txn = messageOf(request, 'txn');
+  if (txn === undefined || succeeded === undefined) return request;
+  const values = new Map(txn.values);
+  values.delete(succeeded ? 'failure' : 'success');
+  return { ...request, values: new Map(request.values).set('txn', [{ ...txn, values }]) };
+}
+
+/** Returns a request with only those operations that make a wanted write. Comparisons stay. */
+export function withWrites(
+  message: DecodedMessage,
+  isWanted: (write: WrittenKeys) => boolean,
+): DecodedMessage {
+  const fields = [...message.values].map(([name, values]) => {
+    const kept = values.flatMap((value): typeof values => {
+      if (typeof value !== 'object' || Buffer.isBuffer(value)) return [value];
+      const isLeftOut = OPERATIONS.has(name) && ![...writtenKeys(value)].some(isWanted);
+      const isList = name === 'rows' && value.values.has('rows');
+      return isLeftOut && !isList ? [] : [withWrites(value, isWanted)];
+    });
+    return [name, kept] as const;
+  });
+  return { ...message, values: new Map(fields.filter(([, kept]) => kept.length > 0)) };
+}
+
+function writeOf(message: DecodedMessage, isDelete: boolean): WrittenKeys {
+  const key = bytesOf(message, 'key');
+  const rangeEnd = isDelete ? bytesOf(message, 'range_end') : Buffer.alloc(0);
+  const value = isDelete ? Buffer.alloc(0) : bytesOf(message, 'value');
+  const shared = { isDelete, key, value };
+  if (rangeEnd.length === 0) return { ...shared, end: Buffer.concat([key, FIRST_BYTE]) };
+  return { ...shared, end: rangeEnd.equals(FIRST_BYTE) ? undefined : rangeEnd };
+}

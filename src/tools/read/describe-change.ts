@@ -1,0 +1,109 @@
+import { plainText } from '../../base/shown-key.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
+import {
+  routineOfChange,
+  routineOfKey,
+  userContent,
+  writerOf,
+} from '../decoding/routine-changes.js';
+import type { OriginalChange } from '../sources/change-origins.js';
+import type { TimeBounds, Timeline } from '../sources/time/timeline.js';
+import { changedFields, type FieldDifference, fieldText, structureOf } from './changed-fields.js';
+
+/** Maximum number of fields that are listed for one change. */
+const MAX_FIELDS = 50;
+/** Managed fields that are this much older than their revision were restored with it, in ms. */
+const RESTORED_MILLIS = 5000;
+
+interface ChangedField {
+  /** Empty for the whole value. */
+  readonly path: string;
+  /** Not escaped. Undefined if that side lacks the field. */
+  readonly before: string | undefined;
+  readonly after: string | undefined;
+}
+
+/** What a change did, when, and by whom. */
+export interface ChangeSummary {
+  readonly revision: number;
+  readonly key: Buffer;
+  readonly action: 'created' | 'changed' | 'deleted';
+  readonly time: TimeBounds;
+  /** The user of etcd, which only a log tells. */
+  readonly user: string | undefined;
+  /** The field manager that Kubernetes has noted. Clients choose that name themselves. */
+  readonly manager: string | undefined;
+  /** Empty for a creation or deletion, and if the earlier value is compacted. */
+  readonly fields: readonly ChangedField[];
+  /** The number of changed fields that are not listed. */
+  readonly moreFields: number;
+  /** Set for heartbeats and bookkeeping: a plural by which they are counted. */
+  readonly routine: string | undefined;
+}
+
+export interface DescribeOptions {
+  readonly timeline?: Timeline | undefined;
+  readonly decoding?: DecodeOptions | undefined;
+}
+
+export function describeChange(change: OriginalChange, options: DescribeOptions): ChangeSummary {
+  const { timeline, decoding = {} } = options;
+  const { isDelete, keyValue, previous, origin } = change;
+  const { key, modRevision: revision, version, value } = keyValue;
+  const time = timeline?.boundsOf(revision) ?? { notBefore: undefined, notAfter: undefined };
+  const before = previous && decodeValue(key, previous.value, decoding);
+  const after = isDelete
+    ? undefined
+    : decodeValue(key, value, { ...decoding, earlier: previous?.value });
+  const isUpdate = !isDelete && previous !== undefined;
+  const isKnown = isUpdate || version === 1;
+  const writer = after && isKnown ? writerOf(before?.object, after.object) : undefined;
+  let routine: string | undefined;
+  let differences: FieldDifference[] = [];
+  if (before || after) {
+    const isOpen = ![before, after].some((side) => side?.storage === 'encrypted' || side?.damage);
+    routine =
+      routineOfKey(key) ?? (isOpen ? routineOfChange(before?.object, after?.object) : undefined);
+    if (before && after) {
+      differences = [...changedFields(userContent(before.object), userContent(after.object))];
+      if (differences.length === 0)
+        differences = [...changedFields(before.object.status, after.object.status, 'status')];
+    }
+  } else {
+    routine = routineOfKey(key);
+    if (isUpdate) differences = valueDifferences(previous, keyValue);
+    if (isUpdate && differences.length === 0) routine ??= 'puts of the same value';
+  }
+  const isRestored = (writer?.millis ?? 0) < (time.notBefore ?? 0) - RESTORED_MILLIS;
+  return {
+    revision,
+    key,
+    action: isDelete ? 'deleted' : version === 1 ? 'created' : 'changed',
+    time,
+    user: origin?.user || undefined,
+    manager: isRestored ? undefined : writer?.manager,
+    fields: differences.slice(0, MAX_FIELDS).map((field) => ({
+      ...field,
+      before: fieldText(field.before),
+      after: fieldText(field.after),
+    })),
+    moreFields: Math.max(0, differences.length - MAX_FIELDS),
+    routine,
+  };
+}
+
+function valueDifferences(before: KeyValue, after: KeyValue): FieldDifference[] {
+  const [old, current] = [before, after].map(({ lease }) =>
+    lease === 0n ? undefined : BigInt.asUintN(64, lease).toString(16),
+  );
+  const leases = old === current ? [] : [{ path: '(lease)', before: old, after: current }];
+  if (before.value.equals(after.value)) return leases;
+  const texts = [plainText(before.value), plainText(after.value)];
+  const [left, right] = texts.map((text) => (text === undefined ? text : structureOf(text)));
+  const fields = left === undefined || right === undefined ? [] : [...changedFields(left, right)];
+  if (fields.length > 0) return [...fields, ...leases];
+  const shown = (text: string | undefined, { value }: KeyValue) =>
+    text ?? `<${value.length} bytes>`;
+  return [{ path: '', before: shown(texts[0], before), after: shown(texts[1], after) }, ...leases];
+}

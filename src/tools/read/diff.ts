@@ -1,0 +1,70 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import type { Equality } from '../../base/key-join.js';
+import type { OperationOptions } from '../../base/operation.js';
+import { matchesContent } from '../decoding/content-match.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import type { Selection } from '../decoding/object-selector.js';
+import {
+  nothingSelected,
+  requireKnownKinds,
+  SelectionMatches,
+} from '../decoding/selection-matches.js';
+import { findMatches, selectKeys } from '../sources/selected-objects.js';
+import { prefixRange } from '../sources/source.js';
+import {
+  type ContentDifference,
+  type SourceState,
+  sourceDifferences,
+} from '../sources/source-diff.js';
+
+/** The progress counts differences. Its total is not known, and therefore 0. */
+export interface DiffOptions extends OperationOptions {
+  /** Default: all keys. */
+  readonly prefix?: Buffer | undefined;
+  /** Further limits the keys to these Kubernetes objects. */
+  readonly selection?: Selection | undefined;
+  /** Whether keys differ if only their revisions or versions do. Default: false. */
+  readonly comparesRevisions?: boolean | undefined;
+  readonly decoding?: DecodeOptions | undefined;
+}
+
+/**
+ * Yields the keys whose value or lease differs between two states, in batches.
+ * @throws ToolError if a part of the selection matches nothing in both states
+ */
+export async function* diffStates(
+  before: SourceState,
+  after: SourceState,
+  options: DiffOptions = {},
+): AsyncGenerator<ContentDifference[]> {
+  const { prefix = EMPTY_BYTES, selection, decoding = {}, signal, onProgress } = options;
+  const equality: Equality = options.comparesRevisions ? 'revisions' : 'lease';
+  const keys = selection && (await selectKeys([before, after], selection, decoding));
+  if (selection && keys) {
+    requireKnownKinds(keys);
+    const matches = new SelectionMatches(selection);
+    for (const state of [before, after]) await findMatches(state, keys, matches);
+    const unmatched = matches.unmatched();
+    const { prefix: registry } = keys.selector;
+    if (unmatched)
+      throw nothingSelected({ selection: unmatched, prefix: registry }, 'in either state');
+  }
+  const isWanted = ({ key, ...sides }: ContentDifference): boolean =>
+    keys?.selector.matches(key) !== false &&
+    key.subarray(0, prefix.length).equals(prefix) &&
+    (!selection ||
+      [sides.before, sides.after].some((side) => matchesContent(selection, side, decoding)));
+  const progress = { step: 'comparing', done: 0, total: 0, isLast: false };
+  try {
+    for (const range of keys?.ranges ?? [prefixRange(prefix)]) {
+      for await (const batch of sourceDifferences(before, after, range, equality, signal)) {
+        const wanted = batch.filter(isWanted);
+        progress.done += wanted.length;
+        onProgress?.({ ...progress });
+        yield wanted;
+      }
+    }
+  } finally {
+    onProgress?.({ ...progress, isLast: true });
+  }
+}

@@ -1,0 +1,148 @@
+import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { type OperationOptions, runStep } from '../../base/operation.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { type DecodedValue, type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
+import { textAt, valueAt } from '../decoding/object-fields.js';
+import { narrowPages } from '../sources/narrow-pages.js';
+import { type KeySource, prefixRange } from '../sources/source.js';
+
+/** A contender's key is the name, a slash and its own lease in hexadecimal. */
+const CONTENDER = /\/-?[0-9a-f]{1,16}$/;
+/** The Lease objects of Kubernetes, except for the heartbeats of nodes. */
+const LEASE_OBJECT = /\/leases\/(?!kube-node-lease\/)[^/]+\/[^/]+$/;
+const MAX_NAMES = 10_000;
+/** Number of contenders of one name that are returned. */
+const MAX_CONTENDERS = 1_000;
+const MAX_VALUE_BYTES = 1_000;
+
+export interface Contender {
+  readonly key: Buffer;
+  /** What a candidate proclaims, or the identity in a Kubernetes Lease. A long one is cut. */
+  readonly value: Buffer;
+  readonly lease: bigint;
+  readonly createRevision: number;
+  /** Whether the key does not belong to this name, although the waiters wait for it. */
+  readonly isForeign: boolean;
+}
+
+/** A lock or an election; their keys look alike. */
+export interface Contest {
+  readonly name: Buffer;
+  /** The holder, then the waiters in their order. */
+  readonly contenders: readonly Contender[];
+  /** Number of further waiters. */
+  readonly more: number;
+  /** Only for a Lease object of Kubernetes. */
+  readonly renewal?: { readonly time: string; readonly seconds: number } | undefined;
+}
+
+/** The progress counts keys. */
+export interface ContestOptions extends OperationOptions {
+  readonly prefix: Buffer;
+  readonly revision?: number | undefined;
+  readonly decoding?: DecodeOptions | undefined;
+}
+
+interface FoundContests {
+  readonly contests: readonly Contest[];
+  /** Number of Lease objects whose holder is not known, because they were not decrypted. */
+  readonly encrypted: number;
+}
+
+/**
+ * Finds the locks and elections whose keys begin with a prefix, sorted by name.
+ * @throws ToolError if there are too many, and the errors of the source
+ */
+export function findContests(source: KeySource, options: ContestOptions): Promise<FoundContests> {
+  return runStep('searching', options, async (report) => {
+    const names = new Set<KeyText>();
+    const contests: Contest[] = [];
+    let [{ revision }, done, encrypted] = [options, 0, 0];
+    const range = prefixRange(options.prefix);
+    for await (const page of narrowPages(source, { range, revision, keysOnly: true })) {
+      revision = page.revision;
+      for await (const keyValue of candidatesIn(source, page.keyValues, revision)) {
+        const key = keyText(keyValue.key);
+        const name = key.slice(0, key.lastIndexOf('/'));
+        if (isContender(keyValue, name)) names.add(name);
+        else if (LEASE_OBJECT.test(key)) {
+          const decoded = decodeValue(keyValue.key, keyValue.value, options.decoding);
+          if (decoded?.storage === 'encrypted') encrypted++;
+          else if (decoded !== undefined) contests.push(...leaseObject(keyValue, decoded));
+        }
+      }
+      if (names.size + contests.length > MAX_NAMES) {
+        const message = `there are more than ${MAX_NAMES} locks and elections`;
+        throw new ToolError('failed', message, { hint: 'give a prefix of their names' });
+      }
+      done += page.keyValues.length;
+      report(done, page.total);
+    }
+    for (const name of names) contests.push(await contestOf(source, name, revision));
+    return { contests: contests.sort((a, b) => a.name.compare(b.name)), encrypted };
+  });
+}
+
+/** etcd 3.7 leaves out the lease with the value, so the keys that look right are read again. */
+async function* candidatesIn(
+  source: KeySource,
+  keyValues: readonly KeyValue[],
+  revision: number,
+): AsyncGenerator<KeyValue> {
+  const candidates = keyValues.filter(({ key }) => {
+    const text = keyText(key);
+    return CONTENDER.test(text) || LEASE_OBJECT.test(text);
+  });
+  const [first, last] = [candidates[0], candidates.at(-1)];
+  if (first === undefined || last === undefined) return;
+  const range = { key: first.key, rangeEnd: Buffer.concat([last.key, Buffer.of(0)]) };
+  for await (const page of narrowPages(source, { range, revision })) yield* page.keyValues;
+}
+
+function isContender({ key, lease }: KeyValue, name: KeyText): boolean {
+  return lease !== 0n && keyText(key) === `${name}/${lease.toString(16)}`;
+}
+
+/** etcd's recipes wait for every older key below the name, whatever it is. */
+async function contestOf(source: KeySource, name: KeyText, revision?: number): Promise<Contest> {
+  let [oldest, count] = [[] as Contender[], 0];
+  const range = prefixRange(keyBytes(`${name}/`));
+  for await (const { keyValues } of narrowPages(source, { range, revision })) {
+    count += keyValues.length;
+    const contenders = keyValues.map((keyValue) => ({
+      key: Buffer.from(keyValue.key),
+      value: isContender(keyValue, name)
+        ? Buffer.from(keyValue.value.subarray(0, MAX_VALUE_BYTES))
+        : EMPTY_BYTES,
+      lease: keyValue.lease,
+      createRevision: keyValue.createRevision,
+      isForeign: !isContender(keyValue, name),
+    }));
+    oldest = [...oldest, ...contenders]
+      .sort((a, b) => a.createRevision - b.createRevision)
+      .slice(0, MAX_CONTENDERS);
+  }
+  return { name: keyBytes(name), contenders: oldest, more: count - oldest.length };
+}
+
+function leaseObject(
+  { key, lease, createRevision }: KeyValue,
+  { kind, object }: DecodedValue,
+): Contest[] {
+  const holder = textAt(object, 'spec', 'holderIdentity');
+  if (kind !== 'Lease' || !holder) return [];
+  const name = Buffer.from(key);
+  const renewal = {
+    time: textAt(object, 'spec', 'renewTime') ?? '',
+    seconds: Number(valueAt(object, 'spec', 'leaseDurationSeconds') ?? 0),
+  };
+  const contender = {
+    key: name,
+    value: Buffer.from(holder),
+    lease,
+    createRevision,
+    isForeign: false,
+  };
+  return [{ name, contenders: [contender], more: 0, renewal }];
+}

@@ -1,0 +1,127 @@
+import { matchesContent } from '../decoding/content-match.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import { DEFINITIONS_DIRECTORY, definedResource } from '../decoding/definitions.js';
+import { type NamespaceDeletion, NamespaceLife } from '../decoding/namespace-life.js';
+import {
+  hasCustomKinds,
+  NAMESPACES_DIRECTORY,
+  type ObjectSelector,
+  type Selection,
+} from '../decoding/object-selector.js';
+import {
+  nothingSelected,
+  requireKnownKinds,
+  SelectionMatches,
+} from '../decoding/selection-matches.js';
+import { type KeyChange, keyHistory } from '../sources/key-history.js';
+import { findMatches, selectKeys } from '../sources/selected-objects.js';
+import {
+  type KeySource,
+  keyAt,
+  prefixRange,
+  type SourceChange,
+  type SourceRevisions,
+} from '../sources/source.js';
+
+/** Reads the changes of selected Kubernetes objects from sources that follow each other. */
+export class ObjectHistory {
+  readonly #selection: Selection;
+  readonly #keyPrefix: Buffer;
+  readonly #decoding: DecodeOptions;
+  readonly #lives: ReadonlyMap<string, NamespaceLife>;
+  readonly #directories = new Set<string>();
+  readonly #matches: SelectionMatches;
+  #selector: ObjectSelector | undefined;
+  #unknownKinds: readonly string[];
+
+  /** @param keyPrefix further limits the keys */
+  constructor(selection: Selection, keyPrefix: Buffer, decoding: DecodeOptions) {
+    this.#selection = selection;
+    this.#keyPrefix = keyPrefix;
+    this.#decoding = decoding;
+    this.#matches = new SelectionMatches(selection);
+    this.#unknownKinds = selection.kinds;
+    this.#lives = new Map(selection.namespaces.map((name) => [name, new NamespaceLife(decoding)]));
+  }
+
+  /** @param from must be above the compacted revision */
+  async *changes(
+    source: KeySource,
+    { from, to }: { readonly from: number; readonly to: number | undefined },
+    revisions: SourceRevisions,
+  ): AsyncGenerator<KeyChange[]> {
+    const { current, compacted } = revisions;
+    const last = Math.min(to ?? current, current);
+    const start = { source, revision: Math.max(1, compacted, Math.min(from - 1, last)) };
+    const states = [start, { source, revision: Math.max(start.revision, last) }];
+    const keys = await selectKeys(states, this.#selection, this.#decoding, this.#selector?.defined);
+    const { selector } = keys;
+    this.#selector = selector;
+    this.#unknownKinds = this.#unknownKinds.filter((kind) => keys.unknownKinds.includes(kind));
+    const namespaces = `${selector.prefix}${NAMESPACES_DIRECTORY}/`;
+    for (const [name, life] of start.revision > last ? [] : this.#lives) {
+      life.see(await keyAt(source, Buffer.from(namespaces + name), start.revision), start.revision);
+    }
+    const hasDefinitions = hasCustomKinds(this.#selection);
+    const definitions = `${selector.prefix}${DEFINITIONS_DIRECTORY}/`;
+    const isWanted = ({ isDelete, keyValue }: SourceChange): boolean => {
+      const { key, value, modRevision } = keyValue;
+      const text = key.toString();
+      if (text.startsWith(namespaces)) {
+        const life = this.#lives.get(text.slice(namespaces.length));
+        life?.unchangedUpTo(modRevision - 1);
+        life?.see(isDelete ? undefined : keyValue, modRevision);
+      } else if (hasDefinitions && text.startsWith(definitions)) {
+        const resource = definedResource(key, value, this.#decoding);
+        if (resource !== undefined) selector.define(resource);
+      }
+      const object = selector.select(key);
+      if (object === undefined) return false;
+      if (this.#selection.content === undefined) this.#matches.see(object);
+      if (hasDefinitions) this.#directories.add(object.directory);
+      return key.subarray(0, this.#keyPrefix.length).equals(this.#keyPrefix);
+    };
+    const [only, other] = selector.directories ?? [];
+    const isOne = only !== undefined && other === undefined && this.#lives.size === 0;
+    const range = prefixRange(Buffer.from(isOne ? `${selector.prefix}${only}/` : selector.prefix));
+    const hasContent = ({ keyValue, previous }: KeyChange): boolean => {
+      const matches = (side: typeof previous) =>
+        matchesContent(this.#selection, side, this.#decoding);
+      const object = (matches(previous) || matches(keyValue)) && selector.select(keyValue.key);
+      if (object) this.#matches.see(object);
+      return !!object;
+    };
+    for await (const changes of keyHistory(
+      source,
+      { range, from, to: last },
+      revisions,
+      isWanted,
+    )) {
+      yield this.#selection.content === undefined ? changes : changes.filter(hasContent);
+    }
+    for (const life of this.#lives.values()) life.unchangedUpTo(last);
+    await findMatches(start, keys, this.#matches);
+  }
+
+  /** The selected namespaces that were deleted in the revisions so far. */
+  get deletions(): [name: string, NamespaceDeletion][] {
+    return [...this.#lives].flatMap(([name, { deletion }]) => (deletion ? [[name, deletion]] : []));
+  }
+
+  /** @throws ToolError if a kind is unknown, or a part of the selection has matched nothing */
+  requireMatch(source: string, compacted = 0): void {
+    const selector = this.#selector;
+    if (selector === undefined) return;
+    const unseen = selector.unknownKinds(this.#directories);
+    requireKnownKinds({ unknownKinds: this.#unknownKinds.filter((kind) => unseen.includes(kind)) });
+    const selection = this.#matches.unmatched();
+    if (selection === undefined) return;
+    const hint = `what was deleted before revision ${compacted} is compacted; --from reads backups`;
+    const where = `in these revisions of ${source}`;
+    throw nothingSelected(
+      { selection, prefix: selector.prefix },
+      where,
+      compacted > 0 ? hint : undefined,
+    );
+  }
+}

@@ -1,0 +1,187 @@
+import { setImmediate } from 'node:timers/promises';
+import type { OperationOptions } from '../../base/operation.js';
+import { isPlainList, isPlainObject, type PlainValue, plainJson } from '../../base/plain-value.js';
+import { plainText, shownKey } from '../../base/shown-key.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
+import { narrowPages } from '../sources/narrow-pages.js';
+import { ALL_KEYS, type KeySource, type SourceRange } from '../sources/source.js';
+import { compilePattern, matchAll, type PatternOptions } from './bounded-pattern.js';
+
+const MAX_LINES = 20;
+/** A longer line is cut to this many characters around the match. */
+const LINE_CHARACTERS = 200;
+
+/** The progress counts keys and versions. Its total is 0 if it is not known. */
+export interface SearchOptions extends PatternOptions, OperationOptions {
+  /** Default: both. */
+  readonly within?: 'keys' | 'values' | 'both' | undefined;
+  /** Default: all keys. */
+  readonly range?: SourceRange | undefined;
+  /** Default: the current revision. */
+  readonly revision?: number | undefined;
+  /** Searches all versions that are left, written from the revision `from` up to `revision`. */
+  readonly history?: { readonly from?: number | undefined } | undefined;
+  readonly decoding?: DecodeOptions | undefined;
+  /** Limits the search to some keys or versions. */
+  readonly isWanted?: ((keyValue: KeyValue) => boolean) | undefined;
+  /** Is told about each value whose contents could not be searched. */
+  readonly onUnsearched?: ((reason: 'secret' | 'encrypted') => void) | undefined;
+}
+
+interface MatchedLine {
+  /** Counts from 1. */
+  readonly number: number;
+  /** Not escaped. A field of a Kubernetes object reads `spec.replicas: 3`. */
+  readonly text: string;
+}
+
+export interface SearchMatch {
+  /** Has the stored value, in which a Secret is not hidden. It may be empty `within` keys. */
+  readonly keyValue: KeyValue;
+  readonly inKey: boolean;
+  readonly lines: readonly MatchedLine[];
+  /** The number of further lines that match. */
+  readonly moreLines: number;
+}
+
+type Batch = { readonly keyValues: readonly KeyValue[]; readonly total: number };
+
+/**
+ * Yields the keys that match a pattern, in batches: in the order of the keys, and changes in the
+ * order of their revisions.
+ * @throws ToolError for a pattern that is invalid or too slow, and the errors of the source
+ */
+export async function* searchKeys(
+  source: KeySource,
+  options: SearchOptions,
+): AsyncGenerator<SearchMatch[]> {
+  const { within = 'both', isWanted, signal, onProgress } = options;
+  const pattern = compilePattern(options);
+  const progress = { step: 'searching', done: 0, total: 0, isLast: false };
+  const matchOf = ([keyValue, text]: readonly [KeyValue, string | undefined]):
+    | SearchMatch
+    | undefined => {
+    pattern.lastIndex = 0;
+    const inKey = within !== 'values' && pattern.test(keyValue.key.toString());
+    const found = text === undefined ? undefined : matchedLines(pattern, text);
+    if (!inKey && found === undefined) return undefined;
+    return { keyValue, inKey, lines: [], moreLines: 0, ...found };
+  };
+  signal?.throwIfAborted();
+  try {
+    for await (const { keyValues, total } of readAhead(versionsOf(source, options))) {
+      signal?.throwIfAborted();
+      const texts = (isWanted ? keyValues.filter(isWanted) : keyValues).map(
+        (each) => [each, within === 'keys' ? undefined : textOf(each, options)] as const,
+      );
+      const matches = matchAll(texts, matchOf, ([{ key }]) => shownKey(key));
+      Object.assign(progress, { done: progress.done + keyValues.length, total });
+      onProgress?.({ ...progress });
+      const found = matches.filter((match) => match !== undefined);
+      if (found.length > 0) yield found;
+    }
+  } finally {
+    onProgress?.({ ...progress, isLast: true });
+  }
+}
+
+/** Asks for the next batch before it yields one, so that a server works during the matching. */
+async function* readAhead(batches: AsyncGenerator<Batch>): AsyncGenerator<Batch> {
+  try {
+    for (let next = batches.next(); ; ) {
+      const { done, value } = await next;
+      if (done) return;
+      next = batches.next();
+      // The next round awaits it. If there is none, the batch is not needed.
+      next.catch(() => {});
+      // Let the request leave before the matching takes the thread.
+      await setImmediate();
+      yield value;
+    }
+  } finally {
+    await batches.return(undefined);
+  }
+}
+
+async function* versionsOf(source: KeySource, options: SearchOptions): AsyncGenerator<Batch> {
+  const { range = ALL_KEYS, revision, history, within } = options;
+  const keysOnly = within === 'keys' && options.isWanted === undefined;
+  if (history === undefined) return yield* narrowPages(source, { range, revision, keysOnly });
+  const { current, compacted } = await source.revisions();
+  const [from, to] = [history.from ?? 0, Math.min(revision ?? current, current)];
+  if (compacted > 0 && from <= compacted) {
+    // A compaction keeps the version that each key had at that revision.
+    for await (const page of narrowPages(source, { range, revision: compacted, keysOnly })) {
+      const keyValues = page.keyValues.filter(
+        ({ modRevision }) => modRevision >= from && modRevision <= to,
+      );
+      yield { keyValues, total: 0 };
+    }
+  }
+  for await (const changes of source.changes({ range, from: Math.max(from, compacted + 1), to })) {
+    const keyValues = changes.flatMap(({ isDelete, keyValue }) => (isDelete ? [] : keyValue));
+    yield { keyValues, total: 0 };
+  }
+}
+
+/** Returns the text in which a value is searched. */
+function textOf({ key, value }: KeyValue, options: SearchOptions): string | undefined {
+  const { decoding = {}, onUnsearched } = options;
+  const decoded = decodeValue(key, value, decoding);
+  if (decoded === undefined) return value.toString();
+  if (decoded.storage === 'encrypted') return void onUnsearched?.('encrypted');
+  const isSecret = decoded.kind === 'Secret';
+  if (isSecret && !decoding.showSecrets) onUnsearched?.('secret');
+  const lines: string[] = [];
+  for (const [name, member] of Object.entries(decoded.object)) {
+    const isBase64 = name === 'binaryData' || (name === 'data' && isSecret && decoding.showSecrets);
+    addFields(lines, name, member, isBase64 === true);
+  }
+  return lines.join('\n');
+}
+
+/** YAML would fold a long text, so that a phrase in it could not be found. */
+function addFields(lines: string[], path: string, value: PlainValue, isBase64: boolean): void {
+  if (typeof value === 'string') {
+    const text = (isBase64 && plainText(Buffer.from(value, 'base64'))) || value;
+    for (const line of text.replace(/\n$/, '').split('\n')) lines.push(`${path}: ${line}`);
+  } else if (isPlainList(value) && value.length > 0) {
+    for (const [at, item] of value.entries()) addFields(lines, `${path}[${at}]`, item, isBase64);
+  } else if (isPlainObject(value) && Object.keys(value).length > 0) {
+    for (const [name, member] of Object.entries(value)) {
+      // It only repeats the names of all other fields.
+      if (name !== 'fieldsV1') addFields(lines, `${path}.${name}`, member, isBase64);
+    }
+  } else lines.push(`${path}: ${plainJson(value)}`);
+}
+
+function matchedLines(
+  pattern: RegExp,
+  text: string,
+): Pick<SearchMatch, 'lines' | 'moreLines'> | undefined {
+  pattern.lastIndex = 0;
+  let match = pattern.exec(text);
+  if (match === null) return undefined;
+  const lines: MatchedLine[] = [];
+  let [number, start, moreLines] = [1, 0, 0];
+  while (match !== null) {
+    let end = text.indexOf('\n', start);
+    for (; end >= 0 && end < match.index; end = text.indexOf('\n', start), number++)
+      start = end + 1;
+    if (end < 0) end = text.length;
+    if (lines.length < MAX_LINES) {
+      lines.push({ number, text: excerpt(text.slice(start, end), match.index - start) });
+    } else moreLines++;
+    pattern.lastIndex = end + 1;
+    match = end + 1 < text.length ? pattern.exec(text) : null;
+  }
+  return { lines, moreLines };
+}
+
+function excerpt(line: string, index: number): string {
+  if (line.length <= LINE_CHARACTERS) return line;
+  const start = Math.max(0, Math.min(index - LINE_CHARACTERS / 4, line.length - LINE_CHARACTERS));
+  const end = start + LINE_CHARACTERS;
+  return `${start > 0 ? '…' : ''}${line.slice(start, end)}${end < line.length ? '…' : ''}`;
+}

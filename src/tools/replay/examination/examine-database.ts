@@ -1,0 +1,199 @@
+import { errorMessage } from '../../../base/errors.js';
+import { isErrno } from '../../../base/platform/errno.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { decodeMember, formatId, type Member } from '../../../member/membership/member.js';
+import { DecodeError } from '../../../protocol/proto/decode-error.js';
+import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { BUCKETS } from '../../../storage/backend/backend.js';
+import {
+  type Database,
+  findBucket,
+  type Row,
+  readDatabase,
+} from '../../files/database/database.js';
+import { decodeRow } from '../../files/database/decode-row.js';
+import { DatabaseRowError } from '../../files/database/row-error.js';
+import { isBucketName } from '../../files/database/scan-keys.js';
+import {
+  storageVersionOf,
+  UnknownStorageVersionError,
+} from '../../files/database/storage-version.js';
+import type { AlarmName } from '../../files/database/stored-alarms.js';
+import { damageText, type Verdict, verifyFile } from '../../files/database/verify-file.js';
+import { isMemberFileError } from '../../files/members/member-file-error.js';
+import type { LogReader } from '../../logs/log-reader.js';
+import { type Comparison, compareWithLog } from './compare-with-log.js';
+import { termAt } from './log-coverage.js';
+
+/** Which entries a database has. */
+interface DatabasePosition {
+  readonly kind: Database['kind'];
+  /** Index of the last entry that it has. */
+  readonly appliedIndex: number;
+  /** 0 if unknown: etcd 3.4 does not store it. */
+  readonly term: number;
+  /** Such as `3.7`; empty if unknown. */
+  readonly storageVersion: string;
+  /** Why no known release can use the storage version. */
+  readonly versionFault: string | undefined;
+}
+
+/** What a database says about its cluster. */
+interface StoredCluster {
+  readonly members: readonly Member[];
+  /** Ids of the members that were removed, in hexadecimal. */
+  readonly removed: readonly string[];
+  readonly alarms: readonly AlarmName[];
+}
+
+export interface ExaminedDatabase {
+  readonly path: string;
+  /** The check of all pages and rows; undefined if it was not made, or nothing can be read. */
+  readonly verdict: Verdict | undefined;
+  /** A phrase such as `is damaged: ...`; undefined if the file is sound. */
+  readonly fault: string | undefined;
+  /** These are undefined if their part of the file is damaged. */
+  readonly position: DatabasePosition | undefined;
+  readonly cluster: StoredCluster | undefined;
+  /** Only made for a file without checksums. */
+  readonly comparison: Comparison | undefined;
+}
+
+export type Progress = (done: number, total: number) => void;
+
+/**
+ * Checks every page and row of a database, and reads what it says about its member.
+ * @throws DatabaseChangedError, ErrnoException
+ */
+export async function examineDatabase(
+  fs: Fs,
+  path: string,
+  onProgress?: Progress,
+): Promise<ExaminedDatabase> {
+  const verdict = await attempt(() => verifyFile(fs, path, onProgress));
+  const glanced = await glanceAtDatabase(fs, path);
+  if (verdict instanceof Error) return { ...glanced, fault: `cannot be read: ${verdict.message}` };
+  if (!verdict.isSound) return { ...glanced, verdict, fault: damageText(verdict) };
+  // Damage to a name hides what it names.
+  const { buckets, revision } = verdict.checked;
+  if (revision > 1 && glanced.position?.appliedIndex === 0) {
+    const fault = 'is damaged: it has keys, but does not tell from which entries';
+    return { ...glanced, verdict, fault, position: undefined };
+  }
+  const isAbsent = (bucket: string) => buckets.every(({ name }) => name !== bucket);
+  const hasUnknown = buckets.some(({ name }) => !isBucketName(Buffer.from(name, 'latin1')));
+  const hidden = hasUnknown ? BUCKETS.find(isAbsent) : undefined;
+  const fault = hidden && `is damaged: the bucket ${hidden} has lost its name`;
+  return { ...glanced, verdict, fault: fault ?? glanced.fault };
+}
+
+/** Like {@link examineDatabase}, but reads only a few small buckets. */
+export async function glanceAtDatabase(fs: Fs, path: string): Promise<ExaminedDatabase> {
+  const position = await attempt(() => readDatabase(fs, path, positionOf));
+  const cluster = await attempt(() => readDatabase(fs, path, clusterOf));
+  const failure = [position, cluster].find((each) => each instanceof Error);
+  return {
+    path,
+    verdict: undefined,
+    fault: failure && `is damaged: ${errorMessage(failure).replace(`${path}: `, '')}`,
+    position: resultOf(position),
+    cluster: resultOf(cluster),
+    comparison: undefined,
+  };
+}
+
+/** Finds wrong rows in a database of etcd, which has no checksums, with the help of its log. */
+export async function withComparison(
+  fs: Fs,
+  examined: ExaminedDatabase,
+  log: LogReader | undefined,
+): Promise<ExaminedDatabase> {
+  const { path, fault, position } = examined;
+  if (fault !== undefined || position?.kind !== 'bbolt') return examined;
+  const comparison = await readDatabase(fs, path, (database) =>
+    compareWithLog(fs, database, log, position.appliedIndex),
+  );
+  const reason = comparison.faults[0]?.reason ?? comparison.brokenHistory;
+  return { ...examined, comparison, fault: reason && `is damaged: ${reason}` };
+}
+
+/**
+ * Whether a database has none of the members of a log's cluster.
+ * @param memberIds the members that the log and its `.snap` files name
+ */
+export function isOfOtherCluster(
+  { position, cluster }: ExaminedDatabase,
+  { outline }: LogReader,
+  memberIds: readonly bigint[],
+): boolean {
+  if (position === undefined || cluster === undefined) return false;
+  const { members, removed } = cluster;
+  // Up to 3.5, a restore leaves the old members in the database. Its entries have the term 1.
+  const isRestored = termAt(outline, position.appliedIndex) === 1;
+  if (isRestored || members.length === 0 || memberIds.length === 0) return false;
+  const isKnown = (id: bigint) =>
+    members.some((member) => member.id === id) || removed.includes(formatId(id));
+  return ![...memberIds, outline.identity.memberId].some(isKnown);
+}
+
+/**
+ * Returns the result of `work`. An error about the member's files is returned, not thrown. A lack of
+ * rights or resources says nothing about the files, and must not pass for damage.
+ */
+export async function attempt<T>(work: () => Promise<T>): Promise<T | Error> {
+  try {
+    return await work();
+  } catch (error) {
+    if (isErrno(error, 'EACCES', 'EPERM', 'ENOSPC', 'EDQUOT', 'EMFILE', 'ENOMEM')) throw error;
+    if (isMemberFileError(error) || error instanceof DecodeError) return error as Error;
+    throw error;
+  }
+}
+
+/** Returns undefined for an error that {@link attempt} has returned. */
+export function resultOf<T>(result: T | Error): T | undefined {
+  return result instanceof Error ? undefined : result;
+}
+
+async function positionOf(database: Database): Promise<DatabasePosition> {
+  const meta = await rowsOf(database, 'meta');
+  const numberOf = (name: string): number => {
+    const found = meta.find(([key]) => key.toString('latin1') === name);
+    const row = found && decodeRow(database.path, 'meta', found);
+    return row?.kind === 'number' ? Number(row.value) : 0;
+  };
+  const { kind } = database;
+  const place = { kind, appliedIndex: numberOf('consistent_index'), term: numberOf('term') };
+  try {
+    const storageVersion = (await storageVersionOf(database)) ?? '';
+    return { ...place, storageVersion, versionFault: undefined };
+  } catch (error) {
+    if (!(error instanceof UnknownStorageVersionError)) throw error;
+    return { ...place, storageVersion: '', versionFault: error.message };
+  }
+}
+
+async function clusterOf(database: Database): Promise<StoredCluster> {
+  const raised = (await rowsOf(database, 'alarm')).map(([key]) => AlarmMember.decode(key).alarm);
+  return {
+    members: (await rowsOf(database, 'members')).map((row) => memberIn(database, row)),
+    removed: (await rowsOf(database, 'members_removed')).map(([key]) => key.toString('latin1')),
+    alarms: (['NOSPACE', 'CORRUPT'] as const).filter((name) => raised.includes(AlarmType[name])),
+  };
+}
+
+function memberIn({ path }: Database, [key, value]: Row): Member {
+  const member = decodeMember(value.toString());
+  if (key.toString('latin1') === formatId(member.id)) return member;
+  throw new DatabaseRowError(path, 'members', key, `its value contains ${formatId(member.id)}`);
+}
+
+/**
+ * Returns all rows of a small bucket.
+ * @throws DatabaseDamage
+ */
+export async function rowsOf(database: Database, name: string): Promise<Row[]> {
+  const all: Row[] = [];
+  for await (const batch of (await findBucket(database, name))?.rows() ?? []) all.push(...batch);
+  return all;
+}

@@ -1,0 +1,172 @@
+import { join } from 'node:path';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../member/bootstrap/take-over.js';
+import { readRecoveryRecord } from '../../../member/repair/recovery-record.js';
+import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import { decodeV2Store } from '../../../storage/snap/v2-store-json.js';
+import { snapshotIndexOf } from '../../files/members/outdated-database.js';
+import { readSnapshotFile } from '../../logs/log-directory.js';
+import type { LogOutline } from '../../logs/log-outline.js';
+import type { LogReader } from '../../logs/log-reader.js';
+import { type CheckedLog, openCheckedLog } from '../../logs/verify-log.js';
+import type { MemberEvidence } from './evidence.js';
+import {
+  attempt,
+  type ExaminedDatabase,
+  examineDatabase,
+  glanceAtDatabase,
+  isOfOtherCluster,
+  type Progress,
+  resultOf,
+  withComparison,
+} from './examine-database.js';
+import type { Finding } from './finding.js';
+import { findingsOf } from './judge-evidence.js';
+import { knownMembers, type MemberList, memberEntries, startingList } from './known-members.js';
+import { committedSnapshots } from './log-coverage.js';
+import {
+  type MemberFiles,
+  type MemberPlace,
+  memberFiles,
+  receivedIndexOf,
+} from './member-files.js';
+import { startOfLog } from './start-of-log.js';
+
+/** The one judgement of a member's log, snapshot files and database together. */
+export interface Examination extends MemberEvidence {
+  readonly findings: readonly Finding[];
+}
+
+export interface ExaminationOptions extends MemberPlace {
+  /** Whether only the log matters. Of the database, only a few small buckets are then read. */
+  readonly isOfLog?: boolean;
+}
+
+/**
+ * Examines the files of a member. Changes nothing. Damage is no error.
+ * @throws DatabaseChangedError, ErrnoException
+ */
+export function examineMember(
+  fs: Fs,
+  place: ExaminationOptions,
+  onProgress?: Progress,
+): Promise<Examination> {
+  return withExamination(fs, place, onProgress, async (examination) => examination);
+}
+
+/** Like {@link examineMember}, and keeps the log open for `work`. */
+export async function withExamination<T>(
+  fs: Fs,
+  place: ExaminationOptions,
+  onProgress: Progress | undefined,
+  work: (examination: Examination, log: LogReader | undefined) => Promise<T>,
+): Promise<T> {
+  const files = await memberFiles(fs, place);
+  const opened = await attempt(() => openLog(fs, files, onProgress));
+  const reader = resultOf(opened)?.reader;
+  try {
+    const { isOfLog = false } = place;
+    const examine = (path: string) =>
+      isOfLog ? glanceAtDatabase(fs, path) : examineDatabase(fs, path, onProgress);
+    const used = await usedDatabase(fs, files, reader?.outline, examine);
+    const entries = isOfLog ? [] : await memberEntries(reader);
+    const membership = await membershipOf(fs, files, reader, entries, used);
+    const isComparable =
+      used?.verdict !== undefined && !membership.isDatabaseForeign && !files.isInUse;
+    const evidence: MemberEvidence = {
+      files,
+      log:
+        opened instanceof Error
+          ? opened
+          : { verdict: opened.verdict, outline: opened.reader.outline },
+      start: await startOfFlawedLog(fs, resultOf(opened)),
+      recovery: await readRecoveryRecord(fs, join(files.dataDirectory, 'member')),
+      database: isComparable ? await withComparison(fs, used, reader) : used,
+      ...membership,
+    };
+    return await work({ ...evidence, findings: findingsOf(evidence) }, reader);
+  } finally {
+    await reader?.close();
+  }
+}
+
+async function startOfFlawedLog(fs: Fs, log: CheckedLog | undefined) {
+  if ((log?.verdict.damage ?? log?.verdict.torn) === undefined) return undefined;
+  return log && startOfLog(fs, log.reader.files.directory);
+}
+
+function openLog(fs: Fs, files: MemberFiles, onProgress?: Progress): Promise<CheckedLog> {
+  const { dataDirectory, walDirectory, hasOwnWalDirectory, snapDirectory, snapNames } = files;
+  const path = hasOwnWalDirectory ? walDirectory : dataDirectory;
+  return openCheckedLog(fs, path, { snapDirectory: snapNames && snapDirectory, onProgress });
+}
+
+/**
+ * Examines the database that a start would use. If the member's own is older than the newest
+ * snapshot, that is etcd's database beside etcdkit's, or the one that came with the snapshot.
+ */
+async function usedDatabase(
+  fs: Fs,
+  { snapDirectory, snapNames = [] }: MemberFiles,
+  outline: LogOutline | undefined,
+  examine: (path: string) => Promise<ExaminedDatabase>,
+): Promise<ExaminedDatabase | undefined> {
+  const needed = (outline && committedSnapshots(outline).at(-1)?.index) ?? 0;
+  const names = [
+    ...[OWN_DATABASE, FOREIGN_DATABASE].filter((name) => snapNames.includes(name)),
+    ...snapNames.filter((name) => needed > 0 && receivedIndexOf(name) === needed),
+  ];
+  let first: ExaminedDatabase | undefined;
+  for (const name of names) {
+    const path = join(snapDirectory, name);
+    // A start takes an empty file for a new database.
+    if ((await fs.stat(path))?.size === 0) continue;
+    const examined = atLeastAt(await examine(path), receivedIndexOf(name));
+    if (examined.fault !== undefined) return examined;
+    if ((examined.position?.appliedIndex ?? 0) >= needed) return examined;
+    first ??= examined;
+  }
+  return first;
+}
+
+/** A database from a leader may store a lower index than that of its snapshot. */
+export function atLeastAt(database: ExaminedDatabase, index: number): ExaminedDatabase {
+  const { position } = database;
+  if (position === undefined || position.appliedIndex >= index) return database;
+  return { ...database, position: { ...position, appliedIndex: index } };
+}
+
+async function membershipOf(
+  fs: Fs,
+  files: MemberFiles,
+  log: LogReader | undefined,
+  entries: readonly EntryFields[],
+  database: ExaminedDatabase | undefined,
+): Promise<Pick<MemberEvidence, 'self' | 'members' | 'loggedIds' | 'isDatabaseForeign'>> {
+  const snapshot = await newestList(fs, files);
+  const loggedIds = [...knownMembers(snapshot, entries).byId.keys(), ...(snapshot?.removed ?? [])];
+  const isDatabaseForeign =
+    database !== undefined && log !== undefined && isOfOtherCluster(database, log, loggedIds);
+  const { position, cluster } = (isDatabaseForeign ? undefined : database) ?? {};
+  const stored = position && cluster && { index: position.appliedIndex, members: cluster.members };
+  const { byId, current } = knownMembers(startingList(log, snapshot, stored), entries);
+  const id = log?.outline.identity.memberId ?? 0n;
+  const only = current.length === 1 ? current[0] : undefined;
+  return { self: id === 0n ? only : byId.get(id), members: current, loggedIds, isDatabaseForeign };
+}
+
+/** Returns the members in the newest `.snap` file that can be read. */
+async function newestList(
+  fs: Fs,
+  { snapDirectory, snapNames = [] }: MemberFiles,
+): Promise<(MemberList & { readonly removed: readonly bigint[] }) | undefined> {
+  for (const name of snapNames.filter((each) => snapshotIndexOf(each) > 0).toReversed()) {
+    const list = await attempt(async () => {
+      const { index, data } = await readSnapshotFile(fs, join(snapDirectory, name));
+      const { members = [], removed = [] } = data.length === 0 ? {} : decodeV2Store(data);
+      return { index, members, removed };
+    });
+    if (!(list instanceof Error) && list.members.length > 0) return list;
+  }
+  return undefined;
+}

@@ -1,0 +1,108 @@
+import { decodeMember, type Member } from '../../../member/membership/member.js';
+import { DecodeError } from '../../../protocol/proto/decode-error.js';
+import { ClusterMemberAttrSetRequest } from '../../../protocol/proto/gen/membershippb/membership.js';
+import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import { decodeConfChange } from '../../../raft/confchange/codec.js';
+import { ConfChangeType, isConfChangeV2 } from '../../../raft/confchange/conf-change.js';
+import { EntryType } from '../../../raft/types.js';
+import type { LogReader } from '../../logs/log-reader.js';
+import { requestIn } from './entry-writes.js';
+import { lastSoundIndex } from './log-coverage.js';
+
+/** The members after the entry `index`, as a `.snap` file or a database lists them. */
+export interface MemberList {
+  readonly index: number;
+  readonly members: readonly Member[];
+}
+
+export interface KnownMembers {
+  /** The last state of each member, also of removed ones, whose details the database lacks. */
+  readonly byId: ReadonlyMap<bigint, Member>;
+  /** The members that the log does not remove. */
+  readonly current: readonly Member[];
+}
+
+/** The entries of a log that change members. */
+export async function memberEntries(log: LogReader | undefined): Promise<readonly EntryFields[]> {
+  const found: EntryFields[] = [];
+  await log?.entries((entry) => {
+    const { type, data, isVerified } = entry;
+    // Few entries contain attributes, so search the raw bytes before decoding.
+    const isOfMember =
+      type !== EntryType.Normal ||
+      (data.includes('://') && requestIn(entry)?.kind === 'clusterMemberAttrSet');
+    if (isVerified && isOfMember) found.push({ ...entry, data: Buffer.from(data) });
+  });
+  return found;
+}
+
+/**
+ * Chooses the list from which to continue with the log. A database that etcd 3.4 or 3.5 has restored
+ * still lists the members of the old cluster, so the database is the last choice.
+ */
+export function startingList(
+  log: LogReader | undefined,
+  snapshot: MemberList | undefined,
+  database: MemberList | undefined,
+): MemberList | undefined {
+  if (database === undefined || database.members.length === 0) return snapshot;
+  const from = snapshot?.index ?? 0;
+  const reached = log === undefined ? from : lastSoundIndex(log.outline, from);
+  return reached >= database.index && reached > 0 ? snapshot : database;
+}
+
+export function knownMembers(
+  start: MemberList | undefined,
+  entries: readonly EntryFields[],
+): KnownMembers {
+  const known = new Map<bigint, Member>();
+  const removed = new Set<bigint>();
+  const learn = (entry: EntryFields): void => {
+    try {
+      if (entry.type === EntryType.Normal) learnAttributes(known, entry);
+      else learnChange(known, removed, decodeConfChange(entry));
+    } catch (error) {
+      // The record is sound, but describes no member: Raft itself needs no description.
+      if (!(error instanceof SyntaxError || error instanceof DecodeError)) throw error;
+    }
+  };
+  const { index: upTo = 0, members = [] } = start ?? {};
+  for (const entry of entries) if (entry.index <= upTo) learn(entry);
+  for (const id of known.keys()) removed.add(id);
+  for (const member of members) {
+    known.set(member.id, member);
+    removed.delete(member.id);
+  }
+  for (const entry of entries) if (entry.index > upTo) learn(entry);
+  return { byId: known, current: [...known.values()].filter(({ id }) => !removed.has(id)) };
+}
+
+/** Records that a member was added, updated, promoted or removed. */
+export function learnChange(
+  known: Map<bigint, Member>,
+  removed: Set<bigint>,
+  change: ReturnType<typeof decodeConfChange>,
+): void {
+  if (isConfChangeV2(change)) return;
+  if (change.type === ConfChangeType.RemoveNode) {
+    removed.add(change.nodeId);
+    return;
+  }
+  const { isPromote, ...member } = decodeMember(change.context.toString());
+  const before = known.get(member.id) ?? member;
+  const { name, clientUrls } = before;
+  // A promotion has only the member's id.
+  const after = isPromote ? { ...before, isLearner: false } : { ...member, name, clientUrls };
+  known.set(member.id, after);
+}
+
+/** Records the name and client URLs that a member publishes at startup. */
+function learnAttributes(known: Map<bigint, Member>, entry: EntryFields): void {
+  const request = requestIn(entry);
+  if (request === undefined) return;
+  const { memberID, memberAttributes } = ClusterMemberAttrSetRequest.decode(request.request);
+  const member = known.get(memberID);
+  if (member === undefined || memberAttributes === undefined) return;
+  const { name, clientUrls } = memberAttributes;
+  known.set(memberID, { ...member, name, clientUrls });
+}

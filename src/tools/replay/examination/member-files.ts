@@ -1,0 +1,64 @@
+import { join } from 'node:path';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { isDirectoryLocked } from '../../../base/platform/locks/directory-lock.js';
+import { isFileLocked } from '../../../base/platform/locks/kernel-locks.js';
+import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../member/bootstrap/take-over.js';
+import { REPAIRS } from '../../../member/repair/damaged-file.js';
+import { RECOVERY_RECORD } from '../../../member/repair/recovery-record.js';
+import { snapDirectoryOf, walDirectoryOf } from '../../logs/log-directory.js';
+
+/** Where a member keeps its files. */
+export interface MemberPlace {
+  readonly dataDirectory: string;
+  /** The member's `--wal-dir`; empty or undefined if its log is in the data directory. */
+  readonly walDirectory?: string | undefined;
+}
+
+export interface MemberFiles {
+  readonly dataDirectory: string;
+  readonly walDirectory: string;
+  readonly snapDirectory: string;
+  /** Whether the log's directory was named. */
+  readonly hasOwnWalDirectory: boolean;
+  /** Whether the log's directory exists. If not, the member probably runs with `--wal-dir`. */
+  readonly hasWalDirectory: boolean;
+  /** The names in the snap directory; undefined if there is none. */
+  readonly snapNames: readonly string[] | undefined;
+  /** The program that last used the directory. */
+  readonly program: 'etcd' | 'etcdkit';
+  readonly isInUse: boolean;
+}
+
+/** @throws ErrnoException */
+export async function memberFiles(fs: Fs, place: MemberPlace): Promise<MemberFiles> {
+  const { dataDirectory } = place;
+  const walDirectory = place.walDirectory || walDirectoryOf(dataDirectory);
+  const snapDirectory = snapDirectoryOf(dataDirectory);
+  const member = join(dataDirectory, 'member');
+  const isDirectory = async (path: string) => (await fs.stat(path))?.isDirectory === true;
+  const snapNames = (await isDirectory(snapDirectory))
+    ? await fs.readDirectory(snapDirectory)
+    : undefined;
+  const has = (name: string) => snapNames?.includes(name) === true;
+  // A repair that was interrupted leaves no database.
+  const hasOwnTraces =
+    [REPAIRS, `${OWN_DATABASE}-lock`].some(has) ||
+    ((await isDirectory(member)) && (await fs.stat(join(member, RECOVERY_RECORD))) !== undefined);
+  return {
+    dataDirectory,
+    walDirectory,
+    snapDirectory,
+    hasOwnWalDirectory: Boolean(place.walDirectory),
+    hasWalDirectory: await isDirectory(walDirectory),
+    snapNames,
+    program: has(OWN_DATABASE) || (hasOwnTraces && !has(FOREIGN_DATABASE)) ? 'etcdkit' : 'etcd',
+    isInUse:
+      ((await isDirectory(member)) && (await isDirectoryLocked(member))) ||
+      (has(FOREIGN_DATABASE) && (await isFileLocked(join(snapDirectory, FOREIGN_DATABASE)))),
+  };
+}
+
+/** Returns the index in the name of a database that a leader has sent, or 0 for another name. */
+export function receivedIndexOf(name: string): number {
+  return Number.parseInt(/^([0-9a-f]{16})\.snap\.(?:db|lmdb)$/.exec(name)?.[1] ?? '0', 16);
+}

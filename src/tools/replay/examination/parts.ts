@@ -1,0 +1,81 @@
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { databasePath } from '../../files/database/database.js';
+import { readableParts, type Verdict, verifyFile } from '../../files/database/verify-file.js';
+import { snapDirectoryOf } from '../../logs/log-directory.js';
+import { inspectLog, type LogVerdict } from '../../logs/verify-log.js';
+import type { Progress } from './examine-database.js';
+import { examineMember } from './examine-member.js';
+import { type Finding, isOfDatabase, problemsIn } from './finding.js';
+import { memberFiles } from './member-files.js';
+
+/*
+ * The log or the database alone. In the data directory of a stopped member, each is judged by the
+ * examination of the whole member, which also knows whether they fit together.
+ */
+
+export interface PartVerdict<PartsVerdict> {
+  readonly verdict: PartsVerdict;
+  /** The problems of the member's other files. */
+  readonly others: readonly Finding[];
+}
+
+async function isStoppedMember(fs: Fs, path: string): Promise<boolean> {
+  if ((await fs.stat(path))?.isDirectory !== true) return false;
+  if ((await fs.stat(snapDirectoryOf(path))) === undefined) return false;
+  const { isInUse, hasWalDirectory } = await memberFiles(fs, { dataDirectory: path });
+  return hasWalDirectory && !isInUse;
+}
+
+/**
+ * @param path a data directory, a WAL directory, or a file of a log
+ * @throws NoLogError, ErrnoException
+ */
+export async function examineLog(
+  fs: Fs,
+  path: string,
+  onProgress?: Progress,
+): Promise<PartVerdict<LogVerdict>> {
+  if (!(await isStoppedMember(fs, path))) {
+    return { verdict: await inspectLog(fs, path, onProgress), others: [] };
+  }
+  const { log, findings } = await examineMember(
+    fs,
+    { dataDirectory: path, isOfLog: true },
+    onProgress,
+  );
+  if (log instanceof Error) throw log;
+  const all = problemsIn(findings);
+  const own = all.filter((finding) => !isOfDatabase(finding));
+  const problems = own.filter(({ kind }) => kind !== 'log-damaged').map(({ text }) => text);
+  const isTorn = findings.some(({ kind }) => kind === 'log-torn');
+  const torn = isTorn ? { damage: undefined, torn: log.verdict.damage } : {};
+  return {
+    verdict: { ...log.verdict, ...torn, isSound: own.length === 0, problems },
+    others: all.filter(isOfDatabase),
+  };
+}
+
+/**
+ * @param path a database file, a snapshot, or a directory with a database
+ * @throws DatabaseNotFoundError, DatabaseChangedError, ErrnoException
+ */
+export async function examineDatabaseAt(
+  fs: Fs,
+  path: string,
+  onProgress?: Progress,
+): Promise<PartVerdict<Verdict> & { readonly file: string }> {
+  const examination = (await isStoppedMember(fs, path))
+    ? await examineMember(fs, { dataDirectory: path }, onProgress)
+    : undefined;
+  const { database, findings = [] } = examination ?? {};
+  const all = problemsIn(findings);
+  const others = all.filter((finding) => !isOfDatabase(finding));
+  const file = database?.path ?? (await databasePath(fs, path));
+  const verdict = database?.verdict ?? (await verifyFile(fs, file, onProgress));
+  const misfit = all.find(isOfDatabase);
+  if (!verdict.isSound || misfit === undefined) return { file, verdict, others };
+  const reason = misfit.text.replace(`the database ${file} `, 'it ');
+  const damage = { offset: undefined, page: undefined, row: undefined, reason };
+  const salvage = await readableParts(fs, file);
+  return { file, verdict: { isSound: false, damage, salvage }, others };
+}

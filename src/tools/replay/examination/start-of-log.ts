@@ -1,0 +1,30 @@
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { requireNoLostEntries } from '../../../storage/wal/lost-entries.js';
+import { newestSnapshot, readWal, WAL_BEGINNING } from '../../../storage/wal/reader.js';
+import { WalError } from '../../../storage/wal/wal-error.js';
+import { attempt } from './examine-database.js';
+
+/** The part of a log that a start of etcdkit reads. It cuts off what follows, as a torn write. */
+export interface StartedLog {
+  readonly firstFile: string;
+  readonly lastFile: string;
+  /** Where the last record ends in the last file. */
+  readonly endOffset: number;
+  readonly lastIndex: number;
+}
+
+/**
+ * Reads a log by the rules of the server's start, without keeping the entries' data.
+ * @returns the server's error if it would refuse the log
+ */
+export function startOfLog(fs: Fs, directory: string): Promise<StartedLog | Error> {
+  return attempt(async () => {
+    const start = (await newestSnapshot(fs, directory)) ?? WAL_BEGINNING;
+    const contents = await readWal(fs, directory, start, { dataAfter: Number.POSITIVE_INFINITY });
+    if (contents.metadata.length === 0) throw new WalError('undecodable', 'wal: no metadata');
+    await requireNoLostEntries(fs, directory, contents);
+    const { segments, offset: endOffset, lastIndex } = contents.tail;
+    const [firstFile = '', lastFile = ''] = [segments[0]?.name, segments.at(-1)?.name];
+    return { firstFile, lastFile, endOffset, lastIndex };
+  });
+}

@@ -1,0 +1,238 @@
+import { silentLogger } from '../../../base/logger.js';
+import { AlarmStore } from '../../../member/alarm/alarm-store.js';
+import { authHandlers } from '../../../member/apply/auth-handlers.js';
+import { authorizeApplied } from '../../../member/apply/authorize.js';
+import { txnCost } from '../../../member/apply/kv/cost.js';
+import type { AuthKind } from '../../../member/apply/requests.js';
+import { AuthStore } from '../../../member/auth/auth-store.js';
+import { Authorizer } from '../../../member/auth/authorizer.js';
+import type { Caller } from '../../../member/auth/caller.js';
+import { noTokens } from '../../../member/auth/no-tokens.js';
+import { EtcdError, etcdError } from '../../../protocol/proto/errors.js';
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  AlarmType,
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { MemoryBackend } from '../../../storage/backend/memory.js';
+import type { KnownKeys } from './known-keys.js';
+import { authChangeOf, changesAlarms, type LogSurvey } from './log-survey.js';
+import { type AppliedRequest, forEachOperation, operationOf } from './logged-request.js';
+import { GUARD_BUCKETS, type StoredFacts } from './stored-facts.js';
+
+/** The error of a refused request, `undefined` if it is let in, or `MAYBE`. */
+export type Refusal = EtcdError | undefined | typeof MAYBE;
+export const MAYBE = 'maybe';
+
+const STOPPED_BY_ALARMS: ReadonlySet<string> = new Set([
+  'put',
+  'deleteRange',
+  'txn',
+  'compaction',
+  'leaseGrant',
+  'leaseRevoke',
+]);
+/** Requests for which any user has the permission. */
+const UNCHECKED: ReadonlySet<string> = new Set(['compaction', 'leaseGrant', 'alarm']);
+
+/**
+ * What requests that changed keys prove about the time between two changes of a guard: that no
+ * alarm was active, that authentication was disabled, or which revision it had. Kept between passes.
+ */
+export type GuardProofs = Set<string>;
+
+interface Auth {
+  readonly store: AuthStore;
+  readonly authorizer: Authorizer;
+}
+
+/**
+ * Follows users, roles and alarms through a log with the member's own code. They are known from
+ * the first entry of a cluster on, and from the last change that the database has.
+ */
+export class Guards {
+  readonly #keys: KnownKeys;
+  readonly #facts: StoredFacts | undefined;
+  readonly #survey: LogSurvey | undefined;
+  readonly #proofs: GuardProofs;
+  /** The database's users and roles, which may be newer than the current entry. */
+  readonly #stored: Auth | undefined;
+  #auth: Auth | undefined;
+  #alarms: AlarmStore | undefined;
+  /** Number of possible changes so far. */
+  #authEpoch = 0;
+  #alarmEpoch = 0;
+  /** The place of the next change in the survey. */
+  #nextChange = 0;
+
+  constructor(
+    keys: KnownKeys,
+    beginsEmpty: boolean,
+    facts: StoredFacts | undefined,
+    survey: LogSurvey | undefined,
+    proofs: GuardProofs,
+  ) {
+    this.#keys = keys;
+    this.#facts = facts;
+    this.#survey = survey;
+    this.#proofs = proofs;
+    this.#stored = facts && this.#authOf(facts);
+    if (!beginsEmpty) return;
+    this.#auth = this.#authOf(undefined);
+    this.#alarms = alarmsOf(undefined);
+  }
+
+  /** Call this where entries are missing. */
+  forget(): void {
+    this.#auth = undefined;
+    this.#alarms = undefined;
+    this.#authEpoch += 1;
+    this.#alarmEpoch += 1;
+  }
+
+  /** Makes the checks that come before a request is applied. Call it for each request in turn. */
+  check(index: number, logged: AppliedRequest): Refusal {
+    const facts = this.#facts;
+    if (facts !== undefined && this.#survey !== undefined && index <= facts.appliedIndex + 1) {
+      const { auth, alarm } = this.#survey.lastChange;
+      if (index > auth) this.#auth ??= this.#authOf(facts);
+      if (index > alarm) this.#alarms ??= alarmsOf(facts);
+    }
+    const alarm = this.#checkAlarms(logged);
+    if (alarm instanceof EtcdError) return alarm;
+    return this.#checkPermission(index, logged) ?? alarm;
+  }
+
+  /** Applies a request to users, roles and alarms, after {@link check} has not refused it. */
+  apply(logged: AppliedRequest, checked: Refusal): Refusal {
+    if (logged.kind === 'alarm' && changesAlarms(logged)) {
+      const { action, memberID, alarm } = logged.request;
+      this.#alarmEpoch += 1;
+      if (action === AlarmAction.DEACTIVATE) this.#alarms?.deactivate(memberID, alarm);
+      else if (alarm !== AlarmType.NONE) this.#alarms?.activate(memberID, alarm);
+      return undefined;
+    }
+    if (authChangeOf(logged) === undefined) return checked;
+    this.#authEpoch += 1;
+    if (checked === MAYBE) this.#auth = undefined;
+    if (this.#auth === undefined) return MAYBE;
+    const handlers = authHandlers({
+      auth: this.#auth.store,
+      atRevision: () => ({ revision: 0 }),
+      indexBefore: () => 0,
+      logger: silentLogger,
+    });
+    return refusalOf(() => handlers[logged.kind as AuthKind](logged.request as never));
+  }
+
+  /** Notes that a request was let in, because it changed keys. */
+  prove(logged: AppliedRequest): void {
+    if (logged.kind === 'leaseRevoke') return;
+    const { username, authRevision } = logged.caller;
+    if (this.#alarms === undefined && needsSpace(logged)) {
+      this.#proofs.add(`${this.#alarmEpoch} no alarm`);
+    }
+    if (this.#auth !== undefined) return;
+    this.#proofs.add(`${this.#authEpoch} ${username === '' ? 'disabled' : authRevision}`);
+  }
+
+  #checkAlarms(logged: AppliedRequest): Refusal {
+    if (!STOPPED_BY_ALARMS.has(logged.kind)) return undefined;
+    if (this.#alarms === undefined) {
+      return this.#proofs.has(`${this.#alarmEpoch} no alarm`) ? undefined : MAYBE;
+    }
+    if (this.#alarms.has(AlarmType.CORRUPT)) return etcdError('Corrupt');
+    const isFull = this.#alarms.has(AlarmType.NOSPACE) && needsSpace(logged);
+    return isFull ? etcdError('NoSpace') : undefined;
+  }
+
+  #checkPermission(index: number, logged: AppliedRequest): Refusal {
+    if (UNCHECKED.has(logged.kind)) return undefined;
+    if (this.#auth !== undefined) return this.#authorize(this.#auth, logged, logged.caller);
+    if (this.#proofs.has(`${this.#authEpoch} disabled`)) return undefined;
+    const stored = this.#stored;
+    if (stored === undefined || index > (this.#facts?.appliedIndex ?? 0)) return MAYBE;
+    // The revision rises with the first user, and when authentication is disabled.
+    if (!stored.store.enabled && stored.store.revision <= 1) return undefined;
+    const { username, authRevision } = logged.caller;
+    if (!this.#hasSamePermissions(index, stored.store, username)) return MAYBE;
+    const caller = { username, authRevision: authRevision && stored.store.revision };
+    const refusal = this.#authorize(stored, logged, caller);
+    if (refusal !== undefined || !stored.store.enabled) return refusal;
+    // A token from before a change of any user is refused too.
+    const isProven = this.#proofs.has(`${this.#authEpoch} ${authRevision}`);
+    return isProven || authRevision === this.#authRevisionAt(index, stored.store)
+      ? undefined
+      : MAYBE;
+  }
+
+  /**
+   * Returns the auth revision at an entry if two things agree on it: the database's revision less
+   * the changes since, and the revision that the member gave the sender of the next change.
+   */
+  #authRevisionAt(index: number, store: AuthStore): number | undefined {
+    if (this.#survey?.hasLastingTokens !== false) return undefined;
+    const { authChanges } = this.#survey;
+    while ((authChanges[this.#nextChange]?.index ?? index) < index) this.#nextChange += 1;
+    const counted = store.revision - (authChanges.length - this.#nextChange);
+    return authChanges[this.#nextChange]?.authRevision === counted ? counted : undefined;
+  }
+
+  /** Whether a user had the permissions at an entry that it has in the database. */
+  #hasSamePermissions(index: number, store: AuthStore, user: string): boolean {
+    const survey = this.#survey;
+    if (survey === undefined) return false;
+    const roles = store.user(user)?.row.roles ?? [];
+    const changes = [survey.users.get(user), ...roles.map((role) => survey.roles.get(role))];
+    return [survey.lastChange.everything, ...changes].every((change = 0) => change < index);
+  }
+
+  #authorize({ store, authorizer }: Auth, logged: AppliedRequest, caller: Caller): Refusal {
+    if (!store.enabled) return undefined;
+    const { kind, request } = logged;
+    const refusal = refusalOf(() => authorizeApplied(authorizer, store, kind, request, caller));
+    if (refusal !== undefined || store.user(caller.username)?.isAdmin === true) return refusal;
+    // To use a lease, a user must be allowed to write all of its keys.
+    const leases = logged.kind === 'leaseRevoke' ? [logged.request.ID] : [];
+    forEachOperation(operationOf(logged), ({ $case, value }) => {
+      if ($case === 'requestPut' && value.lease !== 0n) leases.push(value.lease);
+    });
+    return leases.every((id) => this.#keys.keysOfLease(id).isComplete) ? undefined : MAYBE;
+  }
+
+  #authOf(facts: StoredFacts | undefined): Auth {
+    const backend = backendOf(facts);
+    const store = new AuthStore({ backend, tokens: noTokens, hashPlainPassword: () => '' });
+    store.restore();
+    const leases = { get: (id: bigint) => this.#keys.keysOfLease(id), list: () => [] };
+    return { store, authorizer: new Authorizer(store, leases) };
+  }
+}
+
+function alarmsOf(facts: StoredFacts | undefined): AlarmStore {
+  const alarms = new AlarmStore(backendOf(facts));
+  alarms.restore();
+  return alarms;
+}
+
+function backendOf(facts: StoredFacts | undefined): MemoryBackend {
+  const backend = new MemoryBackend();
+  for (const bucket of GUARD_BUCKETS) {
+    for (const [key, value] of facts?.guardRows[bucket] ?? []) backend.put(bucket, key, value);
+  }
+  return backend;
+}
+
+function needsSpace(logged: AppliedRequest): boolean {
+  if (logged.kind === 'txn') return txnCost(logged.request) > 0;
+  return logged.kind === 'put' || logged.kind === 'leaseGrant';
+}
+
+function refusalOf(work: () => unknown): EtcdError | undefined {
+  try {
+    work();
+    return undefined;
+  } catch (error) {
+    if (error instanceof EtcdError) return error;
+    throw error;
+  }
+}

@@ -1,0 +1,305 @@
+import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
+import { boundsOf, isOneKey, type RangeBounds } from '../../../base/range-bounds.js';
+import {
+  type Compare,
+  Compare_CompareResult as CompareResult,
+  Compare_CompareTarget as CompareTarget,
+  type PutRequest,
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { SortedRows } from '../../../storage/backend/sorted-rows.js';
+import { hashOf } from '../../files/keys/key-row.js';
+import type { Bounds, Maybe } from './outcome.js';
+
+/** Maximum number of keys, and of leases, in memory. When there are more, all are forgotten. */
+export const MAX_KEYS = 250_000;
+/** Of a longer value, only this many bytes and a hash are kept. */
+const MAX_VALUE_BYTES = 32;
+/** Number of mod revisions that are kept of those that an unknown key cannot have. */
+const MAX_EXCLUDED = 4;
+
+const ZERO: Bounds = { low: 0, high: 0 };
+const ONE: Bounds = { low: 1, high: 1 };
+
+interface PresentKey {
+  readonly exists: true;
+  readonly mod: Bounds;
+  readonly create: Bounds;
+  readonly version: Bounds;
+  readonly value: string | undefined;
+  readonly lease: bigint;
+  /** The position in the log of the request that wrote it. */
+  readonly writer: number;
+}
+
+interface UnknownKey {
+  readonly exists: undefined;
+  /** Mod revisions that the key cannot have. */
+  readonly excluded: readonly number[];
+}
+
+type KeyState = PresentKey | UnknownKey | { readonly exists: false };
+
+const ABSENT: KeyState = { exists: false };
+const UNKNOWN_KEY: KeyState = { exists: undefined, excluded: [] };
+
+interface LeaseState {
+  exists: Maybe;
+  /** The keys that may be attached. */
+  readonly keys: Set<KeyText>;
+  /** Whether no other key can be attached. */
+  isComplete: boolean;
+}
+
+export interface KnownKeysOptions {
+  /** Whether there are no keys and leases at first. */
+  readonly beginsEmpty: boolean;
+  /** The keys to follow, apart from those with leases; undefined for all keys. */
+  readonly askedKeys: ReadonlySet<KeyText> | undefined;
+  readonly comparesValues: boolean;
+  /** Whether a lease exists that the log has not mentioned since its last gap. */
+  readonly hasOldLease: (id: bigint) => Maybe;
+}
+
+/** What is known about keys and leases at one entry of a log. It has no values to return. */
+export class KnownKeys {
+  readonly #options: KnownKeysOptions;
+  #keys = new SortedRows<KeyState>();
+  readonly #leases = new Map<bigint, LeaseState>();
+  /** Whether a followed key or a lease that is not in memory does not exist. */
+  #isComplete: boolean;
+  #hasForgotten: boolean;
+
+  constructor(options: KnownKeysOptions) {
+    this.#options = options;
+    this.#isComplete = options.beginsEmpty;
+    this.#hasForgotten = !options.beginsEmpty;
+  }
+
+  /** Call this where entries are missing. */
+  forget(): void {
+    this.#keys = new SortedRows();
+    this.#leases.clear();
+    this.#isComplete = false;
+    this.#hasForgotten = true;
+  }
+
+  /** Whether all was unknown at some time since the last call. */
+  takeForgotten(): boolean {
+    const hasForgotten = this.#hasForgotten;
+    this.#hasForgotten = false;
+    return hasForgotten;
+  }
+
+  stateOf(key: KeyText): KeyState {
+    const isAbsent = this.#isComplete && this.#options.askedKeys?.has(key) !== false;
+    return this.#keys.get(key) ?? (isAbsent ? ABSENT : UNKNOWN_KEY);
+  }
+
+  hasKeyIn(range: RangeBounds): Maybe {
+    let answer: Maybe = false;
+    for (const [, { exists }] of this.#statesIn(range)) {
+      if (exists === true) return true;
+      if (exists === undefined) answer = undefined;
+    }
+    return answer;
+  }
+
+  /** Whether a comparison holds. */
+  holds(compare: Compare): Maybe {
+    let answer: Maybe = true;
+    let isEmpty = true;
+    for (const [, state] of this.#statesIn(boundsOf(compare))) {
+      if (state.exists === false) continue;
+      isEmpty = false;
+      const holds = holdsFor(compare, state);
+      if (holds === false && (state.exists || compare.rangeEnd.length === 0)) return false;
+      if (holds !== true) answer = undefined;
+    }
+    return isEmpty ? holdsFor(compare, ABSENT) : answer;
+  }
+
+  hasLease(id: bigint): Maybe {
+    const lease = this.#leases.get(id);
+    if (lease !== undefined) return lease.exists;
+    return this.#isComplete ? false : this.#options.hasOldLease(id);
+  }
+
+  /** Returns the keys that are attached to a lease for certain. */
+  keysOfLease(id: bigint): { readonly keys: readonly KeyText[]; readonly isComplete: boolean } {
+    const lease = this.#leases.get(id);
+    const keys: KeyText[] = [];
+    let isComplete = lease?.isComplete ?? this.hasLease(id) === false;
+    for (const key of lease?.keys ?? []) {
+      const state = this.stateOf(key);
+      if (state.exists === undefined) isComplete = false;
+      else if (state.exists && state.lease === id) keys.push(key);
+    }
+    return { keys, isComplete };
+  }
+
+  /** @param revision undefined if the put may not have been made */
+  put(request: PutRequest, revision: Bounds | undefined, writer: number): void {
+    const { askedKeys, comparesValues } = this.#options;
+    const { lease, ignoreLease, ignoreValue } = request;
+    if (lease === 0n && askedKeys?.size === 0 && this.#keys.size === 0) return;
+    const key = keyText(request.key);
+    if (lease === 0n && askedKeys?.has(key) === false && this.#keys.get(key) === undefined) return;
+    const before = this.stateOf(key);
+    if (lease !== 0n) this.#lease(lease).keys.add(key);
+    if (revision === undefined || (ignoreLease && before.exists !== true)) {
+      this.#set(key, UNKNOWN_KEY);
+      return;
+    }
+    const old = before.exists ? before : undefined;
+    if (lease !== 0n) this.#lease(lease).exists = true;
+    if (old !== undefined && old.lease !== lease && !ignoreLease) {
+      this.#leases.get(old.lease)?.keys.delete(key);
+    }
+    const any = { low: 1, high: revision.high };
+    const version = old && { low: old.version.low + 1, high: old.version.high + 1 };
+    this.#set(key, {
+      exists: true,
+      mod: revision,
+      create: old?.create ?? (before.exists === false ? revision : any),
+      version: version ?? (before.exists === false ? ONE : any),
+      value: ignoreValue ? old?.value : comparesValues ? valueText(request.value) : undefined,
+      lease: ignoreLease ? (old?.lease ?? 0n) : lease,
+      writer,
+    });
+  }
+
+  delete(range: RangeBounds, isCertain: boolean): void {
+    const isSingle = isOneKey(range);
+    for (const [key, state] of [...this.#statesIn(range)]) {
+      if (key === undefined) continue;
+      if (!isCertain) {
+        if (state.exists !== false) this.#set(key, UNKNOWN_KEY);
+        continue;
+      }
+      if (state.exists) this.#leases.get(state.lease)?.keys.delete(key);
+      // Ranges drop the marks of absent keys, so that no mark is passed over and over.
+      if (this.#isComplete || (!isSingle && state.exists === false)) this.#keys.delete(key);
+      else this.#set(key, ABSENT);
+    }
+  }
+
+  /** Notes that a key does not have a mod revision now, and will not have it before its next put. */
+  exclude(key: KeyText, modRevision: number, earlier: KeyState): void {
+    if (this.stateOf(key).exists !== undefined) return;
+    const kept = earlier.exists === undefined ? earlier.excluded.filter((each) => each > 0) : [];
+    this.#set(key, { exists: undefined, excluded: [...kept, modRevision].slice(-MAX_EXCLUDED) });
+  }
+
+  /** @param isNew whether the lease did not exist before; @param exists whether it does now */
+  grant(id: bigint, isNew: boolean, exists: Maybe): void {
+    const lease = this.#lease(id);
+    lease.exists = exists;
+    lease.isComplete ||= isNew;
+  }
+
+  revoke(id: bigint, isCertain: boolean): void {
+    const lease = this.#lease(id);
+    for (const key of [...lease.keys]) {
+      const state = this.stateOf(key);
+      if (state.exists && state.lease !== id) continue;
+      this.delete({ start: key, end: `${key}\0` }, isCertain && state.exists === true);
+    }
+    lease.exists = isCertain ? false : undefined;
+    if (!isCertain) return;
+    lease.keys.clear();
+    lease.isComplete = true;
+    if (this.#isComplete) this.#leases.delete(id);
+  }
+
+  #lease(id: bigint): LeaseState {
+    let lease = this.#leases.get(id);
+    if (lease !== undefined) return lease;
+    if (this.#leases.size >= MAX_KEYS) this.forget();
+    const exists = this.hasLease(id);
+    lease = { exists, keys: new Set(), isComplete: exists === false };
+    this.#leases.set(id, lease);
+    return lease;
+  }
+
+  #set(key: KeyText, state: KeyState): void {
+    if (this.#keys.size >= MAX_KEYS) this.forget();
+    else this.#keys.set(key, state);
+  }
+
+  /** Yields the keys of a range. A state without a key stands for those that are not in memory. */
+  *#statesIn(range: RangeBounds): Generator<readonly [KeyText | undefined, KeyState]> {
+    const { start, end } = range;
+    if (isOneKey(range)) {
+      yield [start, this.stateOf(start)];
+      return;
+    }
+    for (const cursor = this.#keys.cursor(start); cursor.key !== undefined; cursor.advance()) {
+      if (end !== undefined && cursor.key >= end) break;
+      yield [cursor.key, cursor.value as KeyState];
+    }
+    if (!this.#isComplete || this.#options.askedKeys !== undefined) yield [undefined, UNKNOWN_KEY];
+  }
+}
+
+function valueText(value: Buffer): string {
+  if (value.length <= MAX_VALUE_BYTES) return keyText(value);
+  return keyText(value.subarray(0, MAX_VALUE_BYTES)) + hashOf(value);
+}
+
+/** Returns the mod revision that a comparison demands of one key, if it is of that kind. */
+export function demandedRevision(compare: Compare): number | undefined {
+  const { target, result, rangeEnd, targetUnion } = compare;
+  const isOfKind = target === CompareTarget.MOD && result === CompareResult.EQUAL;
+  if (!isOfKind || rangeEnd.length > 0) return undefined;
+  return targetUnion?.$case === 'modRevision' ? targetUnion.value : 0;
+}
+
+function holdsFor(compare: Compare, state: KeyState): Maybe {
+  if (state.exists === undefined) {
+    return state.excluded.includes(demandedRevision(compare) ?? -1) ? false : undefined;
+  }
+  if (compare.target === CompareTarget.VALUE && !state.exists) return false;
+  const orders = ordersOf(compare, state.exists ? state : undefined);
+  const satisfying = orders.filter((order) => isSatisfied(compare.result, order));
+  return satisfying.length === 0 ? false : satisfying.length === orders.length || undefined;
+}
+
+/** Returns the signs that the stored value minus the given one can have. */
+function ordersOf({ target, targetUnion: given }: Compare, key: PresentKey | undefined): number[] {
+  const signs = ({ low, high }: Bounds, name: string): number[] => {
+    const value = given?.$case === name ? Number(given.value) : 0;
+    const isPossible = [low < value, low <= value && value <= high, high > value];
+    return [-1, 0, 1].filter((_, at) => isPossible[at]);
+  };
+  switch (target) {
+    case CompareTarget.VERSION:
+      return signs(key?.version ?? ZERO, 'version');
+    case CompareTarget.CREATE:
+      return signs(key?.create ?? ZERO, 'createRevision');
+    case CompareTarget.MOD:
+      return signs(key?.mod ?? ZERO, 'modRevision');
+    case CompareTarget.LEASE:
+      return [order(key?.lease ?? 0n, given?.$case === 'lease' ? given.value : 0n)];
+    case CompareTarget.VALUE: {
+      const value = valueText(given?.$case === 'value' ? given.value : EMPTY_BYTES);
+      if (key?.value === undefined) return [-1, 0, 1];
+      const isHashed =
+        Math.min(value.length, key.value.length) > MAX_VALUE_BYTES &&
+        value.startsWith(key.value.slice(0, MAX_VALUE_BYTES));
+      return isHashed && value !== key.value ? [-1, 1] : [order(key.value, value)];
+    }
+    default:
+      return [0];
+  }
+}
+
+function order<T extends string | bigint>(stored: T, given: T): number {
+  return stored === given ? 0 : stored < given ? -1 : 1;
+}
+
+function isSatisfied(result: CompareResult, order: number): boolean {
+  if (result === CompareResult.EQUAL) return order === 0;
+  if (result === CompareResult.NOT_EQUAL) return order !== 0;
+  if (result === CompareResult.GREATER) return order > 0;
+  return result !== CompareResult.LESS || order < 0;
+}

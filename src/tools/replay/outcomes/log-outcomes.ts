@@ -1,0 +1,264 @@
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { ConfChangeType } from '../../../protocol/proto/gen/raftpb/raft.js';
+import type { LogEntry, LogReader } from '../../logs/log-reader.js';
+import type { Write } from './courses.js';
+import type { GuardProofs } from './guards.js';
+import { LogPositions } from './log-positions.js';
+import { LogSurvey } from './log-survey.js';
+import { loggedRequestOf } from './logged-request.js';
+import { type Bounds, Contradiction, type Outcome, UNKNOWN } from './outcome.js';
+import { isOpaque, OutcomePass } from './outcome-pass.js';
+import { RevisionBounds } from './revision-bounds.js';
+import { RevisionTraces } from './revision-traces.js';
+import type { StoredFacts } from './stored-facts.js';
+
+/** Each pass over the log can use what the one before has found. */
+const MAX_PASSES = 6;
+/** Rows are compared for at most this many revisions, the latest ones. */
+const MAX_REVISIONS = 4_000_000;
+
+/** See {@link LogOutcomes.firstClearRevision}. */
+const MAX_UNCLEAR = 100;
+
+const NOT_COMMITTED: Outcome = { kind: 'not-committed', changesKeys: false };
+const PENDING: Outcome = { ...UNKNOWN, reason: 'not committed as far as this log tells' };
+const DOUBTFUL: Outcome = { ...UNKNOWN, reason: 'may have been overwritten' };
+
+/** Receives what happened to the keys, in the order of the log. */
+export interface WriteVisitor {
+  /**
+   * Called for each request that changed keys or may have.
+   * @param revision the revision after the request
+   */
+  writes(writes: readonly Write[], outcome: Outcome, revision: Bounds): void | Promise<void>;
+  /** Called where any key may have changed, with the revisions before and after. */
+  gap(before: Bounds, after: Bounds): void;
+}
+
+/**
+ * What became of each request in a log. A log has requests, but no results. They follow from
+ * applying the requests again, as far as the state before them is known: from the first entry of
+ * the cluster, and from the revision, rows, users and alarms in the member's database.
+ */
+export class LogOutcomes {
+  readonly #log: LogReader;
+  readonly #positions: LogPositions;
+  readonly #committed: number;
+  readonly #bounds: RevisionBounds;
+  readonly #proofs: GuardProofs = new Set();
+  /** For each position, the place of its outcome in `#distinct`. */
+  readonly #codes: Uint8Array;
+  readonly #distinct: Outcome[] = [UNKNOWN];
+  #survey: LogSurvey | undefined;
+  /** Whether the state before the first entry is known to be empty. */
+  readonly beginsEmpty: boolean;
+  /** Undefined if there is no database, or if it contradicts the log. */
+  readonly facts: StoredFacts | undefined;
+
+  private constructor(
+    log: LogReader,
+    committed: number,
+    beginsEmpty: boolean,
+    facts: StoredFacts | undefined,
+  ) {
+    this.#log = log;
+    this.#committed = committed;
+    this.#positions = new LogPositions(log.outline, committed);
+    this.#bounds = new RevisionBounds(this.#positions.count);
+    this.#codes = new Uint8Array(this.#positions.count + 1);
+    this.beginsEmpty = beginsEmpty && this.#positions.firstIndex === 1;
+    this.facts = facts;
+  }
+
+  /**
+   * Reads the log again, several times if it has lost its beginning.
+   * @param facts of the member's database, read before the log was opened
+   * @throws WalError, ErrnoException
+   */
+  static async find(fs: Fs, log: LogReader, facts: StoredFacts | undefined): Promise<LogOutcomes> {
+    const { beginsEmpty } = log.outline;
+    // A member may have begun a new log on an old database, or have the database of another.
+    const attempts = [
+      ...(beginsEmpty ? [{ beginsEmpty, facts }] : []),
+      ...(facts ? [{ beginsEmpty: false, facts }] : []),
+      { beginsEmpty: false, facts: undefined },
+    ];
+    for (const attempt of attempts) {
+      const committed = await committedIndex(log, attempt.facts);
+      const outcomes = new LogOutcomes(log, committed, attempt.beginsEmpty, attempt.facts);
+      try {
+        await outcomes.#solve(fs);
+        return outcomes;
+      } catch (error) {
+        if (!(error instanceof Contradiction)) throw error;
+      }
+    }
+    return new LogOutcomes(log, 0, false, undefined);
+  }
+
+  /** The revision before the first entry, and after the last one that is committed. */
+  get revisions(): { readonly first: Bounds; readonly last: Bounds } {
+    return { first: this.#bounds.after(0), last: this.#bounds.after(this.#positions.count) };
+  }
+
+  /** The revision after which the log tells what happened. Its very first requests seldom do. */
+  get firstClearRevision(): number {
+    for (let position = 0; position <= Math.min(MAX_UNCLEAR, this.#positions.count); position++) {
+      const { low, high } = this.#bounds.after(position);
+      if (low === high) return low;
+    }
+    return this.#bounds.after(0).high;
+  }
+
+  of({ index, status, isVerified }: Pick<LogEntry, 'index' | 'status' | 'isVerified'>): Outcome {
+    if (status === 'replaced') return NOT_COMMITTED;
+    if (status === 'doubtful') return DOUBTFUL;
+    const position = this.#positions.of(index);
+    if (position === undefined) {
+      return status === 'pending' && isVerified && index > this.#committed ? PENDING : UNKNOWN;
+    }
+    const outcome = this.#distinct[this.#codes[position] as number] as Outcome;
+    const { low, high } = this.#bounds.after(position);
+    return outcome.changesKeys === true && low === high ? { ...outcome, revision: low } : outcome;
+  }
+
+  /** Whether an entry is committed, which the log's own commit index may not show yet. */
+  isCommitted({ index, status }: Pick<LogEntry, 'index' | 'status'>): boolean {
+    return status === 'committed' || (status === 'pending' && index <= this.#committed);
+  }
+
+  /** Returns the revisions that an entry can have made; undefined if it changed no key. */
+  revisionsOf(entry: Pick<LogEntry, 'index' | 'status' | 'isVerified'>): Bounds | undefined {
+    if (this.of(entry).changesKeys === false) return undefined;
+    const [first, second = first] = this.#positions.around(entry.index);
+    const any = { low: 1, high: Number.POSITIVE_INFINITY };
+    if (first === undefined || second === undefined) return any;
+    const isOwn = first.index === entry.index && first === second;
+    const before = first.index <= entry.index ? this.#bounds.after(first.position - +isOwn) : any;
+    const after = second.index >= entry.index ? this.#bounds.after(second.position) : any;
+    return { low: Math.max(before.low + 1, isOwn ? after.low : 0), high: after.high };
+  }
+
+  /** Reads the log once more, for the writes that were made. */
+  async visitWrites(visitor: WriteVisitor): Promise<void> {
+    await this.#pass(visitor);
+  }
+
+  /** @throws Contradiction */
+  async #solve(fs: Fs): Promise<void> {
+    const bounds = this.#bounds;
+    const { facts } = this;
+    if (this.beginsEmpty) bounds.limit(0, 1, 1);
+    for (const { position, index } of facts ? this.#positions.around(facts.appliedIndex) : []) {
+      const { appliedIndex, revision } = facts as StoredFacts;
+      const low = index >= appliedIndex ? revision : 1;
+      bounds.limit(position, low, index <= appliedIndex ? revision : Number.POSITIVE_INFINITY);
+    }
+    let known = -1;
+    for (let pass = 1; pass <= MAX_PASSES; pass++) {
+      const open = await this.#pass();
+      if (open === 0) return;
+      bounds.narrow();
+      if (facts !== undefined && pass === (this.beginsEmpty ? 2 : 1)) await this.#trace(fs, facts);
+      if (pass > 1 && bounds.progress + this.#proofs.size === known) return;
+      known = bounds.progress + this.#proofs.size;
+    }
+  }
+
+  /** Returns the number of outcomes that another pass might find. */
+  async #pass(visitor?: WriteVisitor): Promise<number> {
+    const { beginsEmpty, facts } = this;
+    const bounds = this.#bounds;
+    const proofs = this.#proofs;
+    const pass = new OutcomePass({ bounds, beginsEmpty, facts, survey: this.#survey, proofs });
+    const applied = facts?.appliedIndex ?? 0;
+    const lastStored = facts?.isIndexExact === false ? Number.POSITIVE_INFINITY : applied;
+    const survey = this.#survey === undefined ? new LogSurvey(lastStored) : undefined;
+    const { firstIndex, lastIndex } = this.#positions;
+    if (applied > lastIndex || applied < firstIndex - 1) survey?.gap(Number.POSITIVE_INFINITY);
+    let open = 0;
+    const tellGap = (position: number) => {
+      visitor?.gap(bounds.after(position - 1), bounds.after(position));
+    };
+    await this.#positions.visit(this.#log, {
+      gap: (position, from, to) => {
+        if (from <= applied) survey?.gap(to);
+        pass.gap(position, to - from + 1);
+        tellGap(position);
+      },
+      entry: (position, entry) => {
+        const logged = loggedRequestOf(entry);
+        survey?.take(entry.index, logged);
+        const outcome = pass.take(position, entry.index, logged);
+        this.#codes[position] = this.#codeOf(outcome);
+        if (isOpaque(logged)) {
+          if (entry.index <= applied) survey?.gap(entry.index);
+          tellGap(position);
+        } else if (outcome.changesKeys !== false) {
+          const revision = bounds.after(position);
+          if (outcome.kind === 'unknown' || revision.low !== revision.high) open += 1;
+          return visitor?.writes(pass.writes, outcome, revision);
+        } else if (outcome.kind === 'unknown' && 'caller' in logged) open += 1;
+        return undefined;
+      },
+    });
+    this.#survey ??= survey;
+    return open;
+  }
+
+  async #trace(fs: Fs, facts: StoredFacts): Promise<void> {
+    const bounds = this.#bounds;
+    const first = Math.max(bounds.after(0).low, facts.revision - MAX_REVISIONS) + 1;
+    const traces = new RevisionTraces(this.#positions.count, first, facts.revision);
+    await traces.readRows(fs, facts);
+    await this.#positions.visit(this.#log, {
+      gap: (position) => traces.takeRequest(position, { kind: 'idle' }),
+      entry: (position, entry) => traces.takeRequest(position, loggedRequestOf(entry)),
+    });
+    bounds.traces = traces;
+    bounds.narrow();
+    bounds.pinByUpdates();
+    bounds.narrow();
+  }
+
+  #codeOf(outcome: Outcome): number {
+    const { kind, changesKeys, reason, succeeded } = outcome;
+    const code = this.#distinct.findIndex(
+      (other) =>
+        other.kind === kind &&
+        other.changesKeys === changesKeys &&
+        other.reason === reason &&
+        other.succeeded === succeeded,
+    );
+    return code >= 0 ? code : this.#distinct.push(outcome) - 1;
+  }
+}
+
+/**
+ * Returns the index of the last entry that is committed. The commit index in a log lags: the
+ * database may have later entries, and the only member of a cluster commits all that it writes.
+ */
+async function committedIndex(log: LogReader, facts: StoredFacts | undefined): Promise<number> {
+  const { hardState, lastIndex, beginsEmpty, gaps } = log.outline;
+  const applied = facts?.appliedIndex ?? 0;
+  // If the log ends before the database, its last entries may have been replaced since.
+  const known = Math.max(hardState.commit, log.files.isWhole && applied <= lastIndex ? applied : 0);
+  if (known >= lastIndex) return known;
+  const hasAll = facts === undefined ? beginsEmpty : applied >= log.outline.firstIndex - 1;
+  if (!hasAll || applied > lastIndex || gaps.some(({ to }) => to > applied)) return known;
+  const members = new Set(facts?.members);
+  let most = 0;
+  await log.entries(
+    (entry) => {
+      const logged = entry.type === 0 ? undefined : loggedRequestOf(entry);
+      if (logged?.kind === 'conf') {
+        const { type, nodeId = 0n } = logged.request;
+        if (type !== ConfChangeType.ConfChangeRemoveNode) members.add(nodeId);
+        else if (entry.index <= known) members.delete(nodeId);
+      }
+      if (entry.index > known) most = Math.max(most, members.size);
+    },
+    { from: applied + 1 },
+  );
+  return most === 1 ? lastIndex : known;
+}

@@ -1,0 +1,99 @@
+import type { LogOutline } from '../../logs/log-outline.js';
+import type { LogEntry, LogReader } from '../../logs/log-reader.js';
+
+/** Outcomes are worked out for at most this many entries, the latest ones. Each takes 20 bytes. */
+const MAX_ENTRIES = 3_000_000;
+
+/** Entries that follow each other, and the position of the first. */
+interface Stretch {
+  readonly from: number;
+  to: number;
+  readonly position: number;
+}
+
+export interface PositionVisitor {
+  entry(position: number, entry: LogEntry): void | Promise<void>;
+  /** Called for entries that are missing or cannot be trusted. They have one position. */
+  gap(position: number, from: number, to: number): void;
+}
+
+/**
+ * Numbers the entries of a log that are verified and committed from 1 on, and gives each gap
+ * between them one number too.
+ */
+export class LogPositions {
+  readonly count: number;
+  readonly #stretches: Stretch[] = [];
+
+  /** @param committed index of the last entry that is known to be committed */
+  constructor({ runs }: LogOutline, committed: number) {
+    let left = MAX_ENTRIES;
+    const ranges: (readonly [number, number])[] = [];
+    for (const { firstIndex, lastIndex, certainIndex, isVerified } of runs.toReversed()) {
+      const to = Math.min(lastIndex, certainIndex, committed);
+      const from = Math.max(firstIndex, to - left + 1);
+      if (!isVerified || to < from) continue;
+      ranges.push([from, to]);
+      left -= to - from + 1;
+    }
+    let count = 0;
+    for (const [from, to] of ranges.reverse()) {
+      const last = this.#stretches.at(-1);
+      if (last?.to === from - 1) last.to = to;
+      else this.#stretches.push({ from, to, position: last === undefined ? 1 : ++count + 1 });
+      count += to - from + 1;
+    }
+    this.count = count;
+  }
+
+  /** Index of the first entry that has a position, or 0. */
+  get firstIndex(): number {
+    return this.#stretches[0]?.from ?? 0;
+  }
+
+  get lastIndex(): number {
+    return this.#stretches.at(-1)?.to ?? 0;
+  }
+
+  /** Returns undefined for an entry that has no position of its own. */
+  of(index: number): number | undefined {
+    const stretch = this.#stretches[this.#lastUpTo(index)];
+    return stretch && index <= stretch.to ? stretch.position + index - stretch.from : undefined;
+  }
+
+  /** Returns the nearest places at or before an entry and at or after it, with their indexes. */
+  around(index: number): { readonly position: number; readonly index: number }[] {
+    const position = this.of(index);
+    if (position !== undefined) return [{ position, index }];
+    const at = this.#lastUpTo(index);
+    const [before, after] = [this.#stretches[at], this.#stretches[at + 1]];
+    return [
+      ...(before
+        ? [{ position: before.position + before.to - before.from, index: before.to }]
+        : []),
+      ...(after ? [{ position: after.position - 1, index: after.from - 1 }] : []),
+    ];
+  }
+
+  async visit(log: LogReader, visitor: PositionVisitor): Promise<void> {
+    let last: number | undefined;
+    for (const { from, to, position } of this.#stretches) {
+      if (last !== undefined) visitor.gap(position - 1, last + 1, from - 1);
+      await log.entries((entry) => visitor.entry(position + entry.index - from, entry), {
+        from,
+        to,
+      });
+      last = to;
+    }
+  }
+
+  #lastUpTo(index: number): number {
+    let [low, high] = [0, this.#stretches.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#stretches[middle] as Stretch).from <= index) low = middle + 1;
+      else high = middle;
+    }
+    return low - 1;
+  }
+}

@@ -1,0 +1,129 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  Compare_CompareTarget as CompareTarget,
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { MAX_KEYS } from './known-keys.js';
+import {
+  type AppliedRequest,
+  forEachOperation,
+  type LoggedRequest,
+  type Operation,
+  operationOf,
+} from './logged-request.js';
+
+/** More changes of users and roles than this count as gaps. */
+const MAX_AUTH_CHANGES = 100_000;
+
+/** The parts of the state that decide whether a request is refused. */
+export type Guard = 'auth' | 'alarm';
+
+/** What a request changes of users and roles. */
+type AuthChange = { readonly user: string } | { readonly role: string } | 'everything';
+
+/** Returns undefined if a request cannot change users, roles or authentication. */
+export function authChangeOf(logged: AppliedRequest): AuthChange | undefined {
+  switch (logged.kind) {
+    case 'authEnable':
+    case 'authDisable':
+      return 'everything';
+    case 'authUserAdd':
+    case 'authUserDelete':
+    case 'authUserChangePassword':
+    case 'authUserRevokeRole':
+      return { user: logged.request.name };
+    case 'authUserGrantRole':
+      return { user: logged.request.user };
+    case 'authRoleAdd':
+    case 'authRoleGrantPermission':
+      return { role: logged.request.name };
+    case 'authRoleRevokePermission':
+      return { role: logged.request.role };
+    // A user may have had the role, which nothing shows afterwards.
+    case 'authRoleDelete':
+      return 'everything';
+    default:
+      return undefined;
+  }
+}
+
+export function changesAlarms(logged: AppliedRequest): boolean {
+  return logged.kind === 'alarm' && logged.request.action !== AlarmAction.GET;
+}
+
+/**
+ * What one pass over a log finds out for the later ones: which keys requests ask about, and from
+ * which entry on the database's users, alarms and leases are those of the log.
+ */
+export class LogSurvey {
+  /** The keys that are compared or deleted; undefined if any key may be. */
+  askedKeys: Set<KeyText> | undefined = new Set();
+  comparesValues = false;
+  /** Index of the last entry in the database that may have changed a guard, or of the last gap. */
+  readonly lastChange: Record<Guard | 'everything' | 'gap', number> = {
+    auth: 0,
+    alarm: 0,
+    everything: 0,
+    gap: 0,
+  };
+  /** Index of the last entry that names a user, a role or a lease. */
+  readonly users = new Map<string, number>();
+  readonly roles = new Map<string, number>();
+  readonly leases = new Map<bigint, number>();
+  /** The changes of users and roles, each with the auth revision that its sender had. */
+  readonly authChanges: { readonly index: number; readonly authRevision: number }[] = [];
+  /** Whether users log in with JSON web tokens, which keep the auth revision of the login. */
+  hasLastingTokens = false;
+  readonly #lastStored: number;
+
+  /** @param lastStored index of the last entry whose changes the database may have */
+  constructor(lastStored: number) {
+    this.#lastStored = lastStored;
+  }
+
+  /** Notes that anything may have happened up to an entry. */
+  gap(index: number): void {
+    for (const name of ['auth', 'alarm', 'everything', 'gap'] as const) {
+      this.lastChange[name] = Math.max(this.lastChange[name], index);
+    }
+  }
+
+  take(index: number, logged: LoggedRequest): void {
+    if (!('caller' in logged)) return;
+    forEachOperation(operationOf(logged), (operation) => this.#takeOperation(operation));
+    if (logged.kind === 'authenticate') this.hasLastingTokens ||= logged.request.simpleToken === '';
+    if (index > this.#lastStored) return;
+    if (logged.kind === 'leaseGrant' || logged.kind === 'leaseRevoke') {
+      if (this.leases.size < MAX_KEYS) this.leases.set(logged.request.ID, index);
+      else this.lastChange.gap = Math.max(this.lastChange.gap, index);
+    }
+    if (changesAlarms(logged)) this.lastChange.alarm = Math.max(this.lastChange.alarm, index);
+    const change = authChangeOf(logged);
+    if (change === undefined) return;
+    this.lastChange.auth = Math.max(this.lastChange.auth, index);
+    if (this.authChanges.length >= MAX_AUTH_CHANGES) {
+      this.gap(index);
+      return;
+    }
+    this.authChanges.push({ index, authRevision: logged.caller.authRevision });
+    if (change === 'everything') {
+      this.lastChange.everything = Math.max(this.lastChange.everything, index);
+    } else if ('user' in change) this.users.set(change.user, index);
+    else this.roles.set(change.role, index);
+  }
+
+  #takeOperation({ $case, value }: Operation): void {
+    if ($case === 'requestDeleteRange') this.#ask(value.key, value.rangeEnd.length > 0);
+    if ($case === 'requestPut' && (value.ignoreValue || value.ignoreLease)) this.#ask(value.key);
+    if ($case !== 'requestTxn') return;
+    for (const { key, rangeEnd, target } of value.compare) {
+      this.#ask(key, rangeEnd.length > 0);
+      this.comparesValues ||= target === CompareTarget.VALUE;
+    }
+  }
+
+  #ask(key: Buffer, isRange = false): void {
+    if (isRange || (this.askedKeys?.size ?? 0) >= MAX_KEYS) this.askedKeys = undefined;
+    this.askedKeys?.add(keyText(key));
+  }
+}

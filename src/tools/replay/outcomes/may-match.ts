@@ -1,0 +1,49 @@
+import { compareBytes } from '../../../base/bytes.js';
+import { DecodeError } from '../../../protocol/proto/decode-error.js';
+import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import type { RecordFields } from '../../../protocol/proto/hot/record.js';
+import { decodeLogEntry, RecordType } from '../../../storage/wal/record-types.js';
+import type { EntrySearch } from '../../logs/entry-search.js';
+import { forEachOperation, loggedRequestOf, operationOf } from './logged-request.js';
+
+/** Rules out most entries that `searchFilter` would, at a small part of its cost. */
+export function mayMatch({ keys, value }: EntrySearch, entry: EntryFields): boolean {
+  if (value !== undefined) return entry.data.includes(value);
+  const operation = keys && operationOf(loggedRequestOf(entry));
+  if (keys === undefined || operation === undefined) return true;
+  let isPossible = false;
+  forEachOperation(operation, ({ $case, value: request }) => {
+    if ($case === 'requestDeleteRange') isPossible = true;
+    if ($case !== 'requestPut' || isPossible || isBelow(request.key, keys.key)) return;
+    isPossible = keys.end === undefined || isBelow(request.key, keys.end);
+  });
+  return isPossible;
+}
+
+function isBelow(key: Buffer, other: Buffer): boolean {
+  return compareBytes(key, 0, key.length, other, 0, other.length) < 0;
+}
+
+/** Finds the first and the last entry that may match while a log is opened, to read less later. */
+export class MatchSpan {
+  from = Number.POSITIVE_INFINITY;
+  to = 0;
+  readonly #search: EntrySearch;
+
+  constructor(search: EntrySearch) {
+    this.#search = search;
+  }
+
+  readonly onRecord = ({ type, data }: RecordFields): void => {
+    if (type !== RecordType.Entry) return;
+    try {
+      const entry = decodeLogEntry(data);
+      if (!mayMatch(this.#search, entry)) return;
+      this.from = Math.min(this.from, entry.index);
+      this.to = Math.max(this.to, entry.index);
+    } catch (error) {
+      // The reader reports this as damage.
+      if (!(error instanceof DecodeError)) throw error;
+    }
+  };
+}

@@ -1,0 +1,78 @@
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { findLog } from '../../logs/find-log.js';
+import { type LogLimits, limitsOf } from '../../logs/log-limits.js';
+import { type EntryRange, LogReader, type LogReaderOptions } from '../../logs/log-reader.js';
+import type { LogOutcomes } from './log-outcomes.js';
+import { readStoredFacts, type StoredFacts } from './stored-facts.js';
+
+export interface MemberLogOptions extends LogReaderOptions {
+  /** The member's data directory, if the log is not in it. */
+  readonly dataDirectory?: string | undefined;
+}
+
+/** A log together with the database of its member, which tells what became of the requests. */
+export class MemberLog {
+  readonly reader: LogReader;
+  /** Undefined if there is no database that can be used. */
+  readonly facts: StoredFacts | undefined;
+  /** Why a database that should be there cannot be used. */
+  readonly databaseProblem: string | undefined;
+  readonly #fs: Fs;
+  #outcomes: Promise<LogOutcomes> | undefined;
+
+  private constructor(fs: Fs, reader: LogReader, stored: StoredFacts | string | undefined) {
+    this.#fs = fs;
+    this.reader = reader;
+    this.facts = typeof stored === 'string' ? undefined : stored;
+    this.databaseProblem = typeof stored === 'string' ? stored : undefined;
+  }
+
+  /**
+   * @param location what {@link findLog} takes
+   * @throws NoLogError, ErrnoException
+   */
+  static async open(
+    fs: Fs,
+    location: string | readonly string[],
+    options: MemberLogOptions = {},
+  ): Promise<MemberLog> {
+    const directory = options.dataDirectory ?? (await findLog(fs, location)).dataDirectory;
+    // The database comes first, so that the log of a running member has all of its entries.
+    const stored = directory === undefined ? undefined : await readStoredFacts(fs, directory);
+    const reader = await LogReader.open(fs, location, options);
+    const { memberId } = reader.outline.identity;
+    const isForeign =
+      typeof stored === 'object' &&
+      stored.members.size > 0 &&
+      memberId !== 0n &&
+      stored.appliedIndex >= reader.outline.hardState.commit &&
+      !stored.members.has(memberId) &&
+      !stored.removedMembers.has(memberId);
+    return new MemberLog(fs, reader, isForeign ? 'it belongs to another cluster' : stored);
+  }
+
+  /** Describes what is wrong with a range of entries. The database may show a lost end. */
+  limits(range?: EntryRange): LogLimits {
+    const { outline, files } = this.reader;
+    const { gaps, lastIndex, hardState } = outline;
+    const from = Math.max(lastIndex, hardState.commit) + 1;
+    const to = files.isWhole ? (this.facts?.appliedIndex ?? 0) : 0;
+    return limitsOf(
+      this.reader,
+      range,
+      to < from ? gaps : [...gaps, { from, to, cause: 'damage' }],
+    );
+  }
+
+  /** @throws WalError, ErrnoException */
+  outcomes(): Promise<LogOutcomes> {
+    this.#outcomes ??= import('./log-outcomes.js').then(({ LogOutcomes }) =>
+      LogOutcomes.find(this.#fs, this.reader, this.facts),
+    );
+    return this.#outcomes;
+  }
+
+  close(): Promise<void> {
+    return this.reader.close();
+  }
+}

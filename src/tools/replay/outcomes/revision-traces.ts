@@ -1,0 +1,159 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import { crc32c } from '../../../base/crc32c.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { boundsOf, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
+import { valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
+import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { type Database, openDatabase } from '../../files/database/database.js';
+import { openKeyspace } from '../../files/database/keyspace.js';
+import type { Write } from './courses.js';
+import { demandedRevision, MAX_KEYS } from './known-keys.js';
+import { forEachOperation, type LoggedRequest, operationOf } from './logged-request.js';
+import { isUnusable, type StoredFacts } from './stored-facts.js';
+
+/** Maximum number of puts that are kept. Later requests count as able to make any revision. */
+const MAX_PUTS = 8_000_000;
+
+/** Bits that say what else a request can have made, besides the rows of its listed writes. */
+const ANY_PUT = 1;
+const ANY_DELETION = 2;
+/** The request writes only if a key has a mod revision that the client has read. */
+const IS_UPDATE = 4;
+
+/**
+ * Tells which requests can have made a revision, from one of the revision's rows in the database.
+ * A revision without rows, such as a compacted one, can have been made by any request. Requests
+ * are named by their positions, from 1 on.
+ */
+export class RevisionTraces {
+  readonly #firstRevision: number;
+  /** For each revision, the fingerprint of one of its puts, or 0. */
+  readonly #storedPuts: Uint32Array;
+  readonly #storedDeletions = new Map<number, KeyText>();
+  /** The fingerprints of the puts of all requests, and where those of each request end. */
+  #puts = new Uint32Array(1024);
+  readonly #putEnds: Uint32Array;
+  readonly #flags: Uint8Array;
+  readonly #deletions = new Map<number, RangeBounds[]>();
+  #putCount = 0;
+
+  constructor(positions: number, firstRevision: number, lastRevision: number) {
+    this.#firstRevision = firstRevision;
+    this.#storedPuts = new Uint32Array(Math.max(0, lastRevision - firstRevision + 1));
+    this.#putEnds = new Uint32Array(positions + 1);
+    this.#flags = new Uint8Array(positions + 1);
+  }
+
+  /** Reads as many rows as it can. A row never changes, so the member may be running. */
+  async readRows(fs: Fs, facts: StoredFacts): Promise<void> {
+    const { path, revision: last, doubtedRevisions } = facts;
+    let database: Database | undefined;
+    try {
+      database = await openDatabase(fs, path);
+      const { bucket, userKeyOf } = await openKeyspace(database);
+      for await (const rows of bucket?.rows({ reverse: true, reuses: true }) ?? []) {
+        for (const row of rows) {
+          const key = userKeyOf(row);
+          const revision = mainRevisionOf(row[0]);
+          if (revision < this.#firstRevision) return;
+          if (revision > last || this.hasRow(revision) || doubtedRevisions?.has(revision)) continue;
+          if (!isTombstoneKey(row[0])) {
+            this.#storedPuts[revision - this.#firstRevision] = fingerprint(
+              key,
+              valueBytesOf(row[1]),
+            );
+          } else if (this.#storedDeletions.size < MAX_KEYS) {
+            this.#storedDeletions.set(revision, keyText(key));
+          }
+        }
+      }
+    } catch (error) {
+      // Revisions without rows prove nothing, so more outcomes stay unknown.
+      if (!isUnusable(error)) throw error;
+    } finally {
+      await database?.close();
+    }
+  }
+
+  /** Call this for each position in turn. */
+  takeRequest(position: number, logged: LoggedRequest): void {
+    let flags = logged.kind === 'leaseRevoke' ? ANY_DELETION : 0;
+    const ranges: RangeBounds[] = [];
+    forEachOperation(operationOf(logged), ({ $case, value }) => {
+      if ($case === 'requestDeleteRange') ranges.push(boundsOf(value));
+      if ($case !== 'requestPut') return;
+      if (value.ignoreValue || this.#putCount === MAX_PUTS) flags |= ANY_PUT;
+      else this.#addPut(fingerprint(value.key, value.value));
+    });
+    if (logged.kind === 'txn' && logged.request.compare.some((each) => demandedRevision(each))) {
+      flags |= IS_UPDATE;
+    }
+    if (this.#deletions.size >= MAX_KEYS && ranges.length > 0) flags |= ANY_DELETION;
+    else if (ranges.length > 0) this.#deletions.set(position, ranges);
+    this.#flags[position] = flags;
+    this.#putEnds[position] = this.#putCount;
+  }
+
+  hasRow(revision: number): boolean {
+    return this.#storedPut(revision) !== 0 || this.#storedDeletions.has(revision);
+  }
+
+  /** Returns a key that a revision deleted, if one is known. */
+  deletedAt(revision: number): KeyText | undefined {
+    return this.#storedDeletions.get(revision);
+  }
+
+  canMake(position: number, revision: number): boolean {
+    const flags = this.#flags[position] as number;
+    const put = this.#storedPut(revision);
+    if (put !== 0) {
+      const end = this.#putEnds[position] as number;
+      for (let at = this.#putEnds[position - 1] as number; at < end; at++) {
+        if (this.#puts[at] === put) return true;
+      }
+      return (flags & ANY_PUT) !== 0;
+    }
+    const key = this.#storedDeletions.get(revision);
+    if (key === undefined || (flags & ANY_DELETION) !== 0) return true;
+    return this.#deletions.get(position)?.some((range) => isWithin(key, range)) === true;
+  }
+
+  /** Like {@link canMake}, for one branch of a request. */
+  canWritesMake(writes: readonly Write[], revision: number): boolean {
+    const stored = this.#storedPut(revision);
+    const key = this.#storedDeletions.get(revision);
+    if (stored === 0 && key === undefined) return true;
+    return writes.some((write) => {
+      if (write.kind !== 'put') {
+        return key !== undefined && (write.kind === 'revoke' || isWithin(key, write.range));
+      }
+      const { put } = write;
+      return stored !== 0 && (put.ignoreValue || fingerprint(put.key, put.value) === stored);
+    });
+  }
+
+  /** Whether a request is an update after a read, and has the very bytes of a revision's row. */
+  isUpdateOf(position: number, revision: number): boolean {
+    const isUpdate = this.#flags[position] === IS_UPDATE;
+    return isUpdate && this.#storedPut(revision) !== 0 && this.canMake(position, revision);
+  }
+
+  #storedPut(revision: number): number {
+    const at = revision - this.#firstRevision;
+    return at >= 0 && at < this.#storedPuts.length ? (this.#storedPuts[at] as number) : 0;
+  }
+
+  #addPut(print: number): void {
+    if (this.#putCount === this.#puts.length) {
+      const longer = new Uint32Array(2 * this.#puts.length);
+      longer.set(this.#puts);
+      this.#puts = longer;
+    }
+    this.#puts[this.#putCount++] = print;
+  }
+}
+
+/** Equal fingerprints of different puts only leave more requests that can have made a revision. */
+function fingerprint(key: Buffer, value: Buffer): number {
+  return crc32c(value, crc32c(key)) || 1;
+}

@@ -1,0 +1,106 @@
+import { isSystemError } from '../../../base/platform/errno.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { DecodeError } from '../../../protocol/proto/decode-error.js';
+import type { Row } from '../../../storage/backend/backend.js';
+import {
+  type Database,
+  DatabaseNotFoundError,
+  findBucket,
+  isDatabaseDamage,
+  openDatabase,
+} from '../../files/database/database.js';
+import { openKeyspace } from '../../files/database/keyspace.js';
+import { DatabaseRowError } from '../../files/database/row-error.js';
+
+/** Maximum number of attempts to read a running member's database between two of its commits. */
+const MAX_LOOKS = 5;
+/** Of more leases than this, the others count as unknown. */
+const MAX_LEASES = 200_000;
+
+/** The buckets that decide whether a request is refused. */
+export const GUARD_BUCKETS = ['alarm', 'auth', 'authRoles', 'authUsers'] as const;
+
+/** What a member's database says about the state after one entry of its log. */
+export interface StoredFacts {
+  readonly path: string;
+  /** Index of that entry. */
+  readonly appliedIndex: number;
+  /** etcd 3.4 may have applied further entries, if they changed no key. */
+  readonly isIndexExact: boolean;
+  readonly revision: number;
+  readonly compacted: number;
+  readonly members: ReadonlySet<bigint>;
+  readonly removedMembers: ReadonlySet<bigint>;
+  readonly leases: ReadonlySet<bigint>;
+  readonly hasAllLeases: boolean;
+  readonly guardRows: Readonly<Record<(typeof GUARD_BUCKETS)[number], readonly Row[]>>;
+  /** Revisions whose rows may be damaged, and so prove nothing. */
+  readonly doubtedRevisions?: ReadonlySet<number>;
+}
+
+/** Returns the facts of a database, or why there are none. The member may be running. */
+export async function readStoredFacts(fs: Fs, path: string): Promise<StoredFacts | string> {
+  let problem = 'the member keeps changing it';
+  for (let look = 0; look < MAX_LOOKS; look++) {
+    let database: Database | undefined;
+    try {
+      database = await openDatabase(fs, path);
+      const facts = await factsOf(database);
+      if (!(await database.isChanged())) return facts;
+    } catch (error) {
+      if (!isUnusable(error)) throw error;
+      if (error.message === problem) break;
+      problem = error.message;
+    } finally {
+      await database?.close();
+    }
+  }
+  return problem;
+}
+
+/** Whether an error says that a database is missing, damaged or closed to this user. */
+export function isUnusable(error: unknown): error is Error {
+  return (
+    error instanceof DatabaseNotFoundError ||
+    error instanceof DatabaseRowError ||
+    error instanceof DecodeError ||
+    isDatabaseDamage(error) ||
+    isSystemError(error)
+  );
+}
+
+async function factsOf(database: Database): Promise<StoredFacts> {
+  const meta = await findBucket(database, 'meta');
+  const index = await meta?.get(Buffer.from('consistent_index'));
+  const { currentRevision, compactRevision } = await openKeyspace(database);
+  const rowsOf = async (name: string, limit = Number.POSITIVE_INFINITY): Promise<Row[]> => {
+    const found: Row[] = [];
+    for await (const rows of (await findBucket(database, name))?.rows() ?? []) {
+      found.push(...rows);
+      if (found.length >= limit) break;
+    }
+    return found;
+  };
+  const idsOf = async (name: string): Promise<Set<bigint>> => {
+    const names = (await rowsOf(name)).map(([key]) => key.toString());
+    return new Set(names.filter((id) => /^[0-9a-f]+$/.test(id)).map((id) => BigInt(`0x${id}`)));
+  };
+  const leases = await rowsOf('lease', MAX_LEASES);
+  return {
+    path: database.path,
+    appliedIndex: index?.length === 8 ? Number(index.readBigUInt64BE()) : 0,
+    isIndexExact: (await meta?.get(Buffer.from('term'))) !== undefined,
+    revision: currentRevision,
+    compacted: Math.max(0, compactRevision),
+    members: await idsOf('members'),
+    removedMembers: await idsOf('members_removed'),
+    leases: new Set(leases.flatMap(([key]) => (key.length === 8 ? key.readBigInt64BE() : []))),
+    hasAllLeases: leases.length < MAX_LEASES,
+    guardRows: {
+      alarm: await rowsOf('alarm'),
+      auth: await rowsOf('auth'),
+      authRoles: await rowsOf('authRoles'),
+      authUsers: await rowsOf('authUsers'),
+    },
+  };
+}

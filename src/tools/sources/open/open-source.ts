@@ -1,0 +1,307 @@
+import { basename, dirname, join } from 'node:path';
+import { isError } from '../../../base/errors.js';
+import { runStep } from '../../../base/operation.js';
+import { isSystemError } from '../../../base/platform/errno.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { isReadOnce } from '../../../base/platform/files/places.js';
+import type { TemporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
+import type { CallOptions } from '../../../client/caller.js';
+import type { Client } from '../../../client/client.js';
+import type { DecryptionKeys } from '../../backup/encryption-keys.js';
+import type { RecoveryTarget } from '../../backup/recovery-target.js';
+import type { RecoveredSnapshot, UnpackSettings } from '../../backup/restore/recovered-snapshot.js';
+import type { DatabaseSourceOptions } from '../database-source.js';
+import { isEndpoint } from '../endpoint-text.js';
+import type { KeySource } from '../source.js';
+import { needsUnpacking, requireNoBackups } from './source-kind.js';
+
+/*
+ * Everything that is read is opened here. An endpoint, a data directory, a log or a plain database
+ * file is read where it is. Everything else is first unpacked into a snapshot. The code for each
+ * kind is loaded when it is needed.
+ */
+
+/** A cluster with a client that the caller closes. */
+export interface ConnectedCluster {
+  readonly name: string;
+  readonly client: Client;
+}
+
+/** One state of one backup, see `storedHistory`. */
+interface StoredState {
+  readonly name: string;
+  /** The directory or bucket, and the name of the backup in it. */
+  readonly store: string;
+  readonly backup: string;
+  /** Writes a snapshot into an empty directory, and returns its path. */
+  unpack(directory: string): Promise<string>;
+}
+
+export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
+  /** The state to take from a directory or bucket of backups. Default: the latest. */
+  readonly state?: RecoveryTarget | undefined;
+  /** Whether the caller reads `state.revision` by itself, so that any source may have it. */
+  readonly readsRevisions?: boolean | undefined;
+  /** The directory of the log, if the location is a data directory without it. */
+  readonly walDirectory?: string | undefined;
+  /** Whether anything but a backup, a store of backups or a snapshot is refused. */
+  readonly isBackup?: boolean | undefined;
+  /**
+   * The start of the path of a temporary directory for the unpacked snapshot, for a caller that wants
+   * to move the file and keep it. Default: the system's temporary directory.
+   */
+  readonly keptPrefix?: string | undefined;
+  /** Returns the keys of encrypted backups. It is called only if something must be unpacked. */
+  readonly decryptionKeys?: (() => Promise<DecryptionKeys>) | undefined;
+  /** Returns a client that the caller closes. Without this function, all locations are paths. */
+  readonly connect?: ((endpoint: string) => Promise<Client>) | undefined;
+  /** Returns the options of a call that starts now. */
+  readonly callOptions?: (() => CallOptions) | undefined;
+}
+
+export interface SourceRequest extends SourceOptions {
+  /** As text: an endpoint, a file, a pipe, a data or WAL directory, or a store of backups. */
+  readonly location: string | ConnectedCluster | StoredState;
+}
+
+type KeysOptions = Pick<DatabaseSourceOptions, 'name' | 'scope' | 'onProgress' | 'checksHash'>;
+
+/** An open source. Files may belong to a running server, and are never changed. */
+export interface Source {
+  /** The location as the user knows it. */
+  readonly name: string;
+  /** Set if the location was unpacked. */
+  readonly backup: RecoveredSnapshot | undefined;
+  /** Whether the snapshot was unpacked at `keptPrefix`, and may be moved. */
+  readonly isDisposable: boolean;
+  /**
+   * Opens the keys and their history, until the source is closed.
+   * @throws the errors of `openDatabase`, ToolError
+   */
+  keys(options?: KeysOptions): Promise<KeySource>;
+  /** Returns a local file or directory. Of a cluster, each call fetches a snapshot. */
+  path(): Promise<string>;
+  /** Creates an empty, private directory, which is removed when the source is closed. */
+  temporaryDirectory(): Promise<string>;
+  /** Replaces the path of an unpacked snapshot in an error's message with the source's name. */
+  named(error: unknown): unknown;
+  close(): Promise<void>;
+}
+
+/** @throws ToolError, and the errors of `connect` */
+export async function openSource(request: SourceRequest): Promise<Source> {
+  const source = new OpenedSource(request);
+  try {
+    await source.open();
+    return source;
+  } catch (error) {
+    await source.close();
+    throw source.named(error);
+  }
+}
+
+/** Runs `work` with a source, and closes it afterwards. */
+export async function withSource<T>(
+  request: SourceRequest,
+  work: (source: Source) => Promise<T>,
+): Promise<T> {
+  const source = await openSource(request);
+  try {
+    return await work(source);
+  } catch (error) {
+    throw source.named(error);
+  } finally {
+    await source.close();
+  }
+}
+
+/**
+ * Runs `work` with the settings for unpacking.
+ * @throws ToolError for all known errors of backups
+ */
+export async function unpacking<T>(
+  options: SourceOptions,
+  work: (settings: UnpackSettings) => Promise<T>,
+): Promise<T> {
+  const { backupError } = await import('../../backup/backup-error.js');
+  try {
+    return await work({ ...options, keys: await options.decryptionKeys?.() });
+  } catch (error) {
+    throw backupError(error);
+  }
+}
+
+class OpenedSource implements Source {
+  readonly name: string;
+  backup: RecoveredSnapshot | undefined;
+  readonly #request: SourceRequest;
+  #client: Client | undefined;
+  /** The copy of what a pipe gave. */
+  #received: string | undefined;
+  #unpacked: string | undefined;
+  #temporary: Promise<TemporaryDirectory> | undefined;
+  #kept: TemporaryDirectory | undefined;
+  #directories = 0;
+  readonly #opened: KeySource[] = [];
+
+  constructor(request: SourceRequest) {
+    const { location } = request;
+    this.name = typeof location === 'string' ? location : location.name;
+    this.#request = request;
+  }
+
+  async open(): Promise<void> {
+    const { state = {}, readsRevisions, isBackup, connect, signal } = this.#request;
+    signal?.throwIfAborted();
+    const location = await this.#readableLocation();
+    if (typeof location !== 'string' && 'unpack' in location) {
+      this.#unpacked = await location.unpack(await this.temporaryDirectory());
+    } else if (typeof location === 'string' && (isBackup || (await needsUnpacking(location)))) {
+      await this.#recover(location, state);
+    } else {
+      requireNoBackups(this.name, readsRevisions ? { timeMillis: state.timeMillis } : state);
+      if (typeof location !== 'string') this.#client = location.client;
+      else if (await isEndpoint(nodeFs, location)) this.#client = await connect?.(location);
+    }
+  }
+
+  /** A database is not read from front to back, so what a pipe gives is copied into a file first. */
+  async #readableLocation(): Promise<SourceRequest['location']> {
+    const { location } = this.#request;
+    if (typeof location !== 'string' || !(await isReadOnce(location))) return location;
+    const { receiveStream } = await import('./received-stream.js');
+    this.#received = await receiveStream(location, await this.temporaryDirectory(), this.#request);
+    this.#unpacked = this.#received;
+    return this.#received;
+  }
+
+  async #recover(location: string, state: RecoveryTarget): Promise<void> {
+    const { readsRevisions, isBackup, onNotice } = this.#request;
+    const { recoverSnapshot } = await import('../../backup/restore/recovered-snapshot.js');
+    this.backup = await unpacking(this.#request, async (settings) => {
+      const directory = await this.temporaryDirectory();
+      this.#kept = await this.#keptDirectory();
+      const places = { directory, keptDirectory: this.#kept?.path };
+      return recoverSnapshot({ ...settings, location, state, readsRevisions, ...places });
+    });
+    const { path, manifest, revision, isChosen } = this.backup;
+    this.#unpacked = path;
+    if (isChosen && !isBackup)
+      onNotice?.(`reading revision ${revision} of the backup ${manifest?.name}`);
+  }
+
+  get isDisposable(): boolean {
+    return this.#kept !== undefined;
+  }
+
+  async #keptDirectory(): Promise<TemporaryDirectory | undefined> {
+    const { keptPrefix } = this.#request;
+    if (keptPrefix === undefined) return undefined;
+    const { temporaryDirectory } = await import(
+      '../../../base/platform/files/temporary-directory.js'
+    );
+    return temporaryDirectory(basename(keptPrefix), dirname(keptPrefix)).catch((error: unknown) => {
+      // The caller writes there too, and reports the refusal in its own words.
+      if (isSystemError(error)) return undefined;
+      throw error;
+    });
+  }
+
+  async #tellLag(path: string): Promise<void> {
+    const { onNotice } = this.#request;
+    if (onNotice === undefined || this.#unpacked !== undefined) return;
+    const { lagWarning } = await import('../../replay/examination/later-changes.js');
+    const warning = await lagWarning(nodeFs, path);
+    if (warning !== undefined) onNotice(warning);
+  }
+
+  async keys(options: KeysOptions = {}): Promise<KeySource> {
+    const { name = this.name, scope, checksHash = true } = options;
+    if (this.#client !== undefined) {
+      const { ClusterSource } = await import('../cluster-source.js');
+      const { callOptions } = this.#request;
+      return this.#keep(new ClusterSource({ client: this.#client, name, callOptions, scope }));
+    }
+    const { openFiles } = await import('../open-files.js');
+    const { walDirectory, state } = this.#request;
+    const temporary = await this.temporaryDirectory();
+    const path = await this.path();
+    await this.#tellLag(path);
+    const storedTimes = this.#storedTimes();
+    const request = { ...options, fs: nodeFs, path, name, temporary, checksHash, storedTimes };
+    const original = path === this.#unpacked ? this.name : undefined;
+    const revision = state?.revision;
+    return this.#keep(await openFiles({ ...request, original, walDirectory, revision }));
+  }
+
+  #storedTimes(): DatabaseSourceOptions['storedTimes'] {
+    const { location } = this.#request;
+    const isStored = typeof location !== 'string' && 'unpack' in location;
+    const store = isStored ? location.store : this.name;
+    const backup = isStored ? location.backup : this.backup?.manifest?.name;
+    if (backup === undefined) return undefined;
+    return async (revisions) => {
+      const { storedTimes } = await import('./stored-times.js');
+      return unpacking(this.#request, ({ keys }) => storedTimes(store, backup, revisions, keys));
+    };
+  }
+
+  #keep(keys: KeySource): KeySource {
+    this.#opened.push(keys);
+    return keys;
+  }
+
+  async path(): Promise<string> {
+    if (this.#client === undefined) return this.#unpacked ?? this.name;
+    const { maintenance } = this.#client;
+    const { callOptions, signal } = this.#request;
+    // The stream may take arbitrarily long and has no deadline, so check first that the server
+    // answers.
+    await maintenance.status(callOptions?.());
+    const { SnapshotFile } = await import('../../files/snapshots/snapshot-save.js');
+    const path = join(await this.temporaryDirectory(), 'snapshot.db');
+    await runStep(`fetching a snapshot of ${this.name}`, this.#request, async (report) => {
+      const file = await SnapshotFile.create(nodeFs, path);
+      try {
+        for await (const { blob, remainingBytes } of maintenance.snapshot({ signal })) {
+          await file.write(blob);
+          report(file.size, file.size + remainingBytes);
+        }
+        await file.finish();
+      } catch (error) {
+        await file.discard();
+        throw error;
+      }
+    });
+    return path;
+  }
+
+  async temporaryDirectory(): Promise<string> {
+    const { temporaryDirectory } = await import(
+      '../../../base/platform/files/temporary-directory.js'
+    );
+    this.#temporary ??= temporaryDirectory('etcdkit-source-');
+    const path = join((await this.#temporary).path, String(this.#directories++));
+    await nodeFs.makeDirectory(path, { mode: 0o700 });
+    return path;
+  }
+
+  named(error: unknown): unknown {
+    for (const path of [this.#unpacked, this.#received]) {
+      if (path !== undefined && isError(error) && error.message.includes(path)) {
+        error.message = error.message.replaceAll(path, () => this.name);
+      }
+    }
+    return error;
+  }
+
+  async close(): Promise<void> {
+    try {
+      for (const keys of this.#opened.splice(0)) await keys.close();
+    } finally {
+      // A directory that could not be created has already been reported.
+      const temporary = await this.#temporary?.catch(() => undefined);
+      await Promise.all([temporary?.remove(), this.#kept?.remove()]);
+    }
+  }
+}

@@ -1,0 +1,54 @@
+import { basename } from 'node:path';
+import { PACKING_HEAD_BYTES, packingOf } from '../../../base/packing.js';
+import { isSystemError } from '../../../base/platform/errno.js';
+import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { backupOf } from '../../backup/manifest.js';
+import { isLatest, type RecoveryTarget } from '../../backup/recovery-target.js';
+import { DatabaseNotFoundError, databasePath } from '../../files/database/database.js';
+import { isEndpoint } from '../endpoint-text.js';
+
+/** @throws ToolError if a state is chosen, which only backups have */
+export function requireNoBackups(name: string, state: RecoveryTarget): void {
+  if (isLatest(state)) return;
+  const flag = state.revision === undefined ? '--time' : '--rev';
+  const message = `${flag} needs a directory or bucket of backups, which ${name} is not`;
+  throw new ToolError('invalid-argument', message);
+}
+
+/**
+ * Whether a name stands for a bucket, a directory of backups, a backup or a packed file.
+ * @throws ToolError if the file or directory cannot be read
+ */
+export async function needsUnpacking(name: string): Promise<boolean> {
+  try {
+    const found = await nodeFs.stat(name);
+    if (found === undefined) return name.includes('://') && !(await isEndpoint(nodeFs, name));
+    if (found.isDirectory) return await holdsBackups(name);
+    return backupOf(basename(name)) !== undefined || (found.size > 0 && (await isPacked(name)));
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    const message = fileErrorText(error.syscall ?? 'open', name, error);
+    throw new ToolError('failed', message, { cause: error });
+  }
+}
+
+async function holdsBackups(directory: string): Promise<boolean> {
+  try {
+    await databasePath(nodeFs, directory);
+    return false;
+  } catch (error) {
+    if (!(error instanceof DatabaseNotFoundError)) throw error;
+  }
+  return (await nodeFs.readDirectory(directory)).some((file) => backupOf(file) !== undefined);
+}
+
+async function isPacked(path: string): Promise<boolean> {
+  const file = await nodeFs.open(path, { read: true });
+  try {
+    return packingOf(await file.read(0, PACKING_HEAD_BYTES)) !== undefined;
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,151 @@
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { EXACT_MILLIS } from '../../../base/time-span.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { KeySource, TimesRequest } from '../source.js';
+import { type Moment, timeText } from './moment.js';
+import { readTimeline } from './read-timeline.js';
+import { isExact, type TimeBounds, type Timeline } from './timeline.js';
+
+/** No state is chosen by an estimate whose bounds are further from the time than this, in ms. */
+const MAX_DOUBT_MILLIS = 60_000;
+/** A cluster's clock that differs from this machine's by more is reported, in ms. */
+const MAX_SKEW_MILLIS = 5000;
+
+/** What is known about the revision that was current at a time. */
+export interface RevisionChoice {
+  readonly millis: number;
+  /** The revisions up to this one had been made by then; 0 if that is known of none. */
+  readonly low: number;
+  /** The revisions after this one had not. */
+  readonly high: number;
+  /** Says which revisions are in doubt, with the bounds of their times. */
+  readonly estimate: string | undefined;
+}
+
+/** Returns the bounds of a time in words. */
+export function boundsText(bounds: TimeBounds): string {
+  const { notBefore, notAfter } = bounds;
+  const start = notBefore === undefined ? undefined : timeText(notBefore);
+  const end = notAfter === undefined ? undefined : timeText(Math.ceil(notAfter / 1000) * 1000);
+  if (start === undefined) return end === undefined ? 'at an unknown time' : `before ${end}`;
+  if (isExact(bounds)) return `at ${start}`;
+  return end === undefined ? `after ${start}` : `between ${start} and ${end}`;
+}
+
+/** Finds the revisions of the times that a user names, in one source. */
+export class RevisionChooser {
+  readonly timeline: Timeline;
+  /** What the user should know about the clocks. Choices may add to it. */
+  readonly notes = new Set<string>();
+  readonly #name: string;
+  readonly #unit: string;
+  readonly #compacted: number;
+  readonly #skewMillis: number;
+
+  /**
+   * @param compacted the oldest revision that can be read
+   * @param unit what the timeline counts, for messages
+   */
+  constructor(name: string, timeline: Timeline, compacted: number, unit = 'revision') {
+    this.#unit = unit;
+    this.timeline = timeline;
+    this.#name = name;
+    this.#compacted = compacted;
+    const now = nodeClock.wallMillis();
+    const skew = (timeline.nowMillis ?? now) - now;
+    this.#skewMillis = Math.abs(skew) > MAX_SKEW_MILLIS ? skew : 0;
+    for (const note of timeline.notes) this.notes.add(note);
+    if (this.#skewMillis === 0) return;
+    const how = `${Math.round(Math.abs(skew) / 1000)} s ${skew > 0 ? 'ahead of' : 'behind'}`;
+    this.notes.add(`the clock of ${name} is ${how} this machine's; times are by that clock`);
+  }
+
+  /**
+   * @param oldest the earliest time that will be asked for. If it is compacted and the source has a
+   *   log, the revisions of the log are made readable.
+   */
+  static async of(
+    source: KeySource,
+    request: TimesRequest,
+    oldest?: Moment,
+  ): Promise<RevisionChooser> {
+    let timeline = await readTimeline(source, request);
+    let { compacted } = await source.revisions();
+    if (oldest && source.extend && timeline.revisionsAt(oldest.millis).low < compacted) {
+      await source.extend();
+      timeline = await readTimeline(source, request);
+      ({ compacted } = await source.revisions());
+    }
+    return new RevisionChooser(source.name, timeline, compacted);
+  }
+
+  /**
+   * Returns the bounds of the revision at a time, however wide they are.
+   * @throws ToolError if the source has no times, or the time is in the future
+   */
+  around(moment: Moment): RevisionChoice {
+    const { timeline } = this;
+    const millis = moment.millis + (moment.ageMillis === undefined ? 0 : this.#skewMillis);
+    const now = nodeClock.wallMillis() + this.#skewMillis;
+    if (millis > now + EXACT_MILLIS) {
+      throw new ToolError('invalid-argument', `${timeText(millis)} is in the future`, {
+        hint: `it is now ${timeText(now)}; a time of another day needs its date`,
+      });
+    }
+    const found = timeline.revisionsAt(millis);
+    // Revision 1 is the empty store, which is older than any time.
+    const low = Math.max(found.low, Math.min(1, found.high));
+    const { high } = found;
+    if (low < high && timeline.evidence.length === 0) throw this.#noTimes();
+    if (low < timeline.setBackAt - 1) this.notes.add(this.#setBack());
+    if (low >= high) return { millis, low, high, estimate: undefined };
+    const which =
+      low + 1 === high ? `${this.#unit} ${high} was` : `${this.#unit}s ${low + 1} to ${high} were`;
+    const made = `${which} made ${boundsText(this.#doubtful(low, high))}`;
+    const estimate = `${made}, by ${timeline.evidence.join(' and ')}`;
+    return { millis, low, high, estimate };
+  }
+
+  /**
+   * Like {@link around}, for reading or restoring the keys as they were. That is the state `low`.
+   * @throws ToolError also if that state is compacted, or the estimate is too rough
+   */
+  state(moment: Moment): RevisionChoice {
+    const choice = this.around(moment);
+    const { millis, low, high, estimate } = choice;
+    const [compacted, time] = [this.#compacted, timeText(millis)];
+    if (low < compacted) {
+      const { notAfter } = this.timeline.boundsOf(compacted);
+      const from = notAfter && `, and times from ${timeText(notAfter + 999)} on can be read`;
+      throw new ToolError('failed', `${this.#name}: the keys of ${time} are compacted`, {
+        hint: `the oldest revision is ${compacted}${from ?? ''}; a backup or the member's data directory may have older ones`,
+      });
+    }
+    const hint = '"etcdkit history --fields" lists the changes; name a revision instead of a time';
+    if (low < this.timeline.setBackAt - 1) {
+      throw new ToolError('failed', `${time} is ambiguous: ${this.#setBack()}`, { hint });
+    }
+    const { notBefore = 0, notAfter = Number.POSITIVE_INFINITY } = this.#doubtful(low, high);
+    const end = high === this.timeline.current ? millis : notAfter;
+    if (low >= high || Math.max(millis - notBefore, end - millis) <= MAX_DOUBT_MILLIS)
+      return choice;
+    const message = `${this.#name}: the revision of ${time} is not known: ${estimate}`;
+    throw new ToolError('failed', message, { hint });
+  }
+
+  #doubtful(low: number, high: number): TimeBounds {
+    const { notBefore } = this.timeline.boundsOf(low + 1);
+    return { notBefore, notAfter: this.timeline.boundsOf(high).notAfter };
+  }
+
+  #setBack(): string {
+    return `the clock was set back before ${this.#unit} ${this.timeline.setBackAt}, so earlier times may be wrong`;
+  }
+
+  #noTimes(): ToolError {
+    const reasons = this.timeline.notes.map((note) => `: ${note}`).join('');
+    return new ToolError('failed', `${this.#name} has no times for its ${this.#unit}s${reasons}`, {
+      hint: 'etcd keeps none; "etcdkit backup follow" records them from then on, as does a member that runs etcdkit. "etcdkit history --fields" lists the changes by revision',
+    });
+  }
+}

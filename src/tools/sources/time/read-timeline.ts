@@ -1,0 +1,29 @@
+import type { TimeEvidence, TimeSpan } from '../../../base/time-span.js';
+import type { KeySource, TimesRequest } from '../source.js';
+import { isExact, Timeline } from './timeline.js';
+
+/**
+ * Finds out when the revisions of a source were made. The best witness is asked first, and each
+ * further one only about the revisions that are still vague.
+ */
+export async function readTimeline(
+  source: KeySource,
+  request: TimesRequest = {},
+): Promise<Timeline> {
+  const revisions = await source.revisions();
+  const { current, compacted } = revisions;
+  const used: TimeEvidence[] = [];
+  let timeline = new Timeline(used, current);
+  for await (const evidence of source.times?.(revisions, request) ?? []) {
+    const known = timeline;
+    const isNews = ({ first, last, notBefore, notAfter }: TimeSpan): boolean => {
+      const [start, end] = [known.boundsOf(first), known.boundsOf(last)];
+      if (isExact(start) && isExact(end)) return false;
+      return notBefore <= (start.notAfter ?? notBefore) && notAfter >= (end.notBefore ?? 0);
+    };
+    used.push({ ...evidence, spans: evidence.spans.filter(isNews) });
+    timeline = new Timeline(used, current);
+    if (timeline.isExactAfter(Math.max(1, compacted))) break;
+  }
+  return timeline;
+}

@@ -1,0 +1,163 @@
+import { LineCounter, parseDocument, visit } from 'yaml';
+import { EMPTY_BYTES } from '../../../base/bytes.js';
+import {
+  isPlainObject,
+  type PlainObject,
+  type PlainValue,
+  plainJson,
+  plainObject,
+} from '../../../base/plain-value.js';
+import { shownText } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { toYaml } from '../../../base/yaml.js';
+import { plainScalar } from '../../../base/yaml-scalar.js';
+import { decodeValue } from '../../decoding/decode-value.js';
+import { objectAt, valueAt } from '../../decoding/object-fields.js';
+import { typeOfKind } from '../../decoding/schema.js';
+import { Damage, readFields } from '../../decoding/wire-fields.js';
+import { encodeFields, encodeMessage, isSameValue } from './encode-message.js';
+
+/** Length of `k8s\0`, which precedes the envelope of an object that is stored as protobuf. */
+const MAGIC_BYTES = 4;
+/** The field of the envelope that has the object. */
+const RAW = 2;
+const METADATA = 'meta/v1.ObjectMeta';
+/** They must agree with the key, or with other objects. */
+const FIXED_FIELDS = [
+  'apiVersion',
+  'kind',
+  'metadata.name',
+  'metadata.namespace',
+  'metadata.uid',
+  'metadata.resourceVersion',
+];
+
+/** A value as text, and the way back. */
+export interface Editable {
+  readonly text: string;
+  /** The ending of a file's name by which editors know the syntax. */
+  readonly extension: string;
+  /**
+   * Returns the value to store, or undefined if the text means the stored one.
+   * @throws ToolError `invalid-input`
+   */
+  valueFor(text: string): Buffer | undefined;
+}
+
+/**
+ * Returns an unencrypted Kubernetes object as YAML, or undefined for any other value.
+ * @throws ToolError if an edit could lose something
+ */
+export function editableObject(key: Buffer, value: Buffer): Editable | undefined {
+  const onUnknownField = (field: string): never => {
+    throw refusal(`it has ${field}, which this release of etcdkit does not know`);
+  };
+  const decoded = decodeValue(key, value, { showSecrets: true, onUnknownField });
+  if (decoded === undefined) return undefined;
+  const { object, storage, damage, apiVersion, kind } = decoded;
+  if (damage !== undefined) throw refusal(`it is damaged: ${damage}`);
+  if (storage === 'cbor') throw refusal('it is stored as CBOR');
+  const type = typeOfKind(apiVersion, kind);
+  if (storage === 'protobuf' && type === undefined) {
+    throw refusal(`this release of etcdkit does not know the kind ${shownText(kind)}`);
+  }
+  const text = toYaml(object);
+  if (!isSameValue(parseObject(text), object)) throw refusal('YAML cannot express all its values');
+  return {
+    text,
+    extension: 'yaml',
+    valueFor(edited) {
+      const parsed = parseObject(edited);
+      if (isSameValue(parsed, object)) return undefined;
+      for (const field of FIXED_FIELDS) {
+        const path = field.split('.');
+        if (isSameValue(valueAt(parsed, ...path), valueAt(object, ...path))) continue;
+        throw new ToolError('invalid-input', `${field} cannot be changed`);
+      }
+      const wanted = withNextGeneration(parsed, object);
+      if (storage === 'json') checkJson(type, wanted, object);
+      const bytes = Buffer.from(`${plainJson(wanted)}\n`);
+      if (value[0] === bytes[0]) return bytes;
+      const envelope = readFields(value.subarray(MAGIC_BYTES), new Damage(value));
+      const stored = envelope.get(RAW)?.at(-1) as Buffer | undefined;
+      const raw =
+        storage === 'json'
+          ? bytes
+          : encodeMessage(type ?? '', bodyOf(wanted), stored ?? EMPTY_BYTES);
+      const fields = new Map(envelope).set(RAW, [raw]);
+      return Buffer.concat([value.subarray(0, MAGIC_BYTES), encodeFields([...fields])]);
+    },
+  };
+}
+
+export function refusal(reason: string): ToolError {
+  return new ToolError('failed', `the object cannot be edited: ${reason}`);
+}
+
+function bodyOf(object: PlainObject): PlainObject {
+  return plainObject(
+    Object.entries(object).filter(([name]) => name !== 'apiVersion' && name !== 'kind'),
+  );
+}
+
+/** Checks the changed part of an object as far as its type is known. */
+function checkJson(type: string | undefined, wanted: PlainObject, before: PlainObject): void {
+  if (type !== undefined) encodeMessage(type, bodyOf(wanted), EMPTY_BYTES);
+  else if (!isSameValue(wanted.metadata, before.metadata)) {
+    encodeMessage(METADATA, wanted.metadata ?? null, EMPTY_BYTES, 'metadata');
+  }
+}
+
+/** Many controllers ignore a change unless the generation rises, as an API server makes it. */
+function withNextGeneration(wanted: PlainObject, before: PlainObject): PlainObject {
+  const generation = valueAt(before, 'metadata', 'generation');
+  const isDue =
+    typeof generation === 'number' &&
+    generation === valueAt(wanted, 'metadata', 'generation') &&
+    !isSameValue(wanted.spec, before.spec);
+  if (!isDue) return wanted;
+  return { ...wanted, metadata: { ...objectAt(wanted, 'metadata'), generation: generation + 1 } };
+}
+
+/** @throws ToolError, which repeats nothing of the text */
+function parseObject(text: string): PlainObject {
+  const lineCounter = new LineCounter();
+  const document = parseDocument(text, {
+    schema: 'failsafe',
+    resolveKnownTags: false,
+    stringKeys: true,
+    lineCounter,
+    prettyErrors: false,
+  });
+  const [problem] = [...document.errors, ...document.warnings];
+  if (problem !== undefined) {
+    const { line } = lineCounter.linePos(problem.pos[0]);
+    const reason = problem.code.toLowerCase().replaceAll('_', ' ');
+    throw new ToolError('invalid-input', `line ${line} is not valid YAML (${reason})`);
+  }
+  // The library's rules for unquoted scalars are not those of Kubernetes.
+  visit(document, {
+    Scalar(place, node) {
+      const isPlain = node.type === 'PLAIN' && node.tag === undefined && place !== 'key';
+      if (isPlain) node.value = plainScalar(String(node.value));
+    },
+  });
+  let object: PlainValue;
+  try {
+    object = plainValue(document.toJS({ mapAsMap: true }));
+  } catch (cause) {
+    if (cause instanceof ToolError) throw cause;
+    throw new ToolError('invalid-input', 'the aliases cannot be resolved', { cause });
+  }
+  if (isPlainObject(object)) return object;
+  throw new ToolError('invalid-input', 'the text must be one object');
+}
+
+function plainValue(value: unknown): PlainValue {
+  if (Array.isArray(value)) return value.map(plainValue);
+  if (value instanceof Map) {
+    return plainObject([...value].map(([name, member]) => [String(name), plainValue(member)]));
+  }
+  if (typeof value !== 'number' || Number.isFinite(value)) return value as PlainValue;
+  throw new ToolError('invalid-input', 'JSON has no .inf and no .nan');
+}

@@ -1,0 +1,71 @@
+import { isUtf8 } from 'node:buffer';
+import { errorMessage } from '../../../base/errors.js';
+import { shownText } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
+import { type Editable, editableObject, refusal } from './editable-object.js';
+
+export interface EditOptions extends DecodeOptions {
+  /** Whether to take JSON and Kubernetes objects as plain text, and to check nothing. */
+  readonly isRaw?: boolean | undefined;
+}
+
+/**
+ * Returns a value as text. An encrypted object is encrypted again, with the key that it had.
+ * @throws ToolError if the value cannot be edited without a loss
+ */
+export function editableValue(key: Buffer, value: Buffer, options: EditOptions): Editable {
+  const { decryption, showSecrets, isRaw } = options;
+  const decoded = decodeValue(key, value, options);
+  if (decoded?.notDecrypted !== undefined) throw refusal(decoded.notDecrypted);
+  if (decoded?.kind === 'Secret' && !showSecrets) {
+    throw new ToolError('invalid-argument', 'editing a Secret shows it, and needs --show-secrets');
+  }
+  if (decoded?.encryption === undefined) {
+    return (isRaw ? undefined : editableObject(key, value)) ?? editableText(value, isRaw === true);
+  }
+  if (isRaw) throw new ToolError('invalid-argument', 'an encrypted value excludes --raw');
+  const editable = decryption?.decrypt(key, value, (plain, encrypt): Editable | undefined => {
+    const object = editableObject(key, plain);
+    const valueFor = (text: string): Buffer | undefined => {
+      const edited = object?.valueFor(text);
+      return edited && encrypt(edited);
+    };
+    return object && { ...object, valueFor };
+  });
+  if (typeof editable === 'object') return editable;
+  throw refusal(editable ?? 'it is encrypted');
+}
+
+function editableText(value: Buffer, isRaw: boolean): Editable {
+  if (!isUtf8(value) || value.includes(0)) {
+    throw new ToolError('failed', 'the value is not text', {
+      hint: '"get -w raw" writes it to a file, and "put" reads one from standard input',
+    });
+  }
+  const stored = value.toString();
+  const isJson = /^\s*[[{]/.test(stored) && jsonProblem(stored) === undefined;
+  // Editors end the last line. If the value does not, that line end is not stored.
+  const isEnded = stored.endsWith('\n');
+  return {
+    text: isEnded ? stored : `${stored}\n`,
+    extension: isJson ? 'json' : 'txt',
+    valueFor(edited) {
+      const text = isEnded ? edited : edited.replace(stored.endsWith('\r') ? /\n$/ : /\r?\n$/, '');
+      const problem = isJson && !isRaw ? jsonProblem(text) : undefined;
+      if (problem === undefined) return text === stored ? undefined : Buffer.from(text);
+      throw new ToolError('invalid-input', `the value was JSON, and is none now: ${problem}`, {
+        hint: 'with --raw, any text is accepted',
+      });
+    },
+  };
+}
+
+function jsonProblem(text: string): string | undefined {
+  try {
+    JSON.parse(text);
+    return undefined;
+  } catch (error) {
+    return shownText(errorMessage(error));
+  }
+}

@@ -1,0 +1,100 @@
+import { createHash } from 'node:crypto';
+import { shownKey } from '../../base/shown-key.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { GuardedWrite } from '../../client/bulk-write.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { WritePlan } from './apply-plan.js';
+import type { RecordWrite } from './import/record-decoder.js';
+
+/** Number of keys that are read from the cluster at the same time. */
+const MAX_READS = 32;
+/** Number of keys that are remembered to find one that occurs twice. */
+const MAX_REMEMBERED_KEYS = 2_000_000;
+
+type Batches = AsyncIterable<readonly RecordWrite[]>;
+
+export interface ImportOptions {
+  /** Reads the whole file, which is done twice. `isCheck` is true the first time. */
+  readonly read: (isCheck: boolean) => Batches;
+  /**
+   * Which existing keys are replaced: none, unless a record names the very revision; those that
+   * have not changed since the revision in a file from the `same-cluster`; or all.
+   */
+  readonly replaces: 'nothing' | 'same-cluster' | 'all';
+  /** Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out. */
+  readonly dropsLostLeases: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Plans to write the records of a file. Reads it once, to find errors before anything is written.
+ * @throws ToolError if a key occurs with different values; the errors of `read`
+ */
+export async function planImport(options: ImportOptions): Promise<WritePlan> {
+  const { read, replaces, dropsLostLeases, signal } = options;
+  if (replaces === 'nothing') await refuseContradictions(read(true), signal);
+  else for await (const _writes of read(true)) signal?.throwIfAborted();
+  return {
+    dropsLostLeases,
+    async *batches(current) {
+      const records = replaces === 'nothing' ? withStrictGuards(read(false), current) : read(false);
+      for await (const writes of records) {
+        const isForced = replaces === 'all';
+        yield {
+          writes: isForced ? writes.map((each) => ({ ...each, notAfter: undefined })) : writes,
+        };
+      }
+    },
+  };
+}
+
+/**
+ * Guards the writes of a file that may come from another cluster, whose revisions say nothing about
+ * this one. Even equal revisions prove nothing: two clusters that one script has filled have them.
+ * - The copy of a stored key is written only if the key does not exist.
+ * - A record with only a `mod_revision` states a condition: it replaces exactly that revision.
+ * - A difference applies only to the revision and the value that it names.
+ * @param read returns the current state of a key
+ */
+async function* withStrictGuards(
+  batches: Batches,
+  read: (key: Buffer) => Promise<KeyValue | undefined>,
+): AsyncGenerator<GuardedWrite[]> {
+  const guarded = async (write: RecordWrite): Promise<GuardedWrite> => {
+    if (write.isCopy || write.notAfter === 0) return { ...write, notAfter: 0 };
+    const now = await read(write.key);
+    if (now === undefined) return write.isExact ? write : { ...write, notAfter: 0 };
+    const isMeant = now.modRevision === write.notAfter && (write.before?.equals(now.value) ?? true);
+    return isMeant ? write : { ...write, notAfter: 0 };
+  };
+  for await (const writes of batches) {
+    for (let at = 0; at < writes.length; at += MAX_READS) {
+      yield await Promise.all(writes.slice(at, at + MAX_READS).map(guarded));
+    }
+  }
+}
+
+/**
+ * Reads all writes. If a key has two values, the first would be written and would keep out the
+ * second, which is usually the newer one.
+ */
+async function refuseContradictions(batches: Batches, signal?: AbortSignal): Promise<void> {
+  const digest = (bytes: Buffer): string => createHash('sha1').update(bytes).digest('binary');
+  const values = new Map<string, string>();
+  for await (const writes of batches) {
+    signal?.throwIfAborted();
+    for (const { key, content, isExact } of writes) {
+      if (isExact || content === undefined) continue;
+      const name = digest(key);
+      const value = digest(content.value);
+      if ((values.get(name) ?? value) !== value) {
+        throw new ToolError(
+          'invalid-input',
+          `the key ${shownKey(key)} occurs with different values`,
+          { hint: 'remove all but one; with --overwrite, the last one counts' },
+        );
+      }
+      if (values.size < MAX_REMEMBERED_KEYS) values.set(name, value);
+    }
+  }
+}

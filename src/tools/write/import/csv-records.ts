@@ -1,0 +1,115 @@
+import { Readable } from 'node:stream';
+import { CsvError, parse } from 'csv-parse';
+import { unprotectedText } from '../../../base/csv.js';
+import { plainObject } from '../../../base/plain-value.js';
+import { inLine, MAX_RECORD_LENGTH, RecordError } from './field-values.js';
+import { COUNT_ONLY, type RecordDecoder, type RecordWrite } from './record-decoder.js';
+
+/** Number of rows that are passed on together. */
+const BATCH_ROWS = 100;
+/** The first line by which Excel is told the separator. */
+const SEPARATOR_LINE = /^sep=(.)\r?\n/i;
+const UNKNOWN_FORMAT =
+  'it is not a JSON object as "get -w jsonl" prints it, nor YAML, nor the heading of a table with the columns key and value';
+const QUOTES_KEPT = 'single quotes are stored with the text; only double quotes enclose a cell';
+const APOSTROPHE_REMOVED =
+  'the apostrophe that keeps a spreadsheet from converting a cell is not stored; write two to store one';
+
+interface Row {
+  readonly record: string[];
+  readonly info: { readonly lines: number };
+}
+
+/**
+ * Reads a table whose first row names the columns. Spreadsheets separate cells with commas,
+ * semicolons or tabs.
+ * @param head the start of the text, with at least its first two lines
+ * @throws RecordError
+ */
+export async function* csvRecords(
+  pieces: AsyncIterable<string>,
+  decoder: RecordDecoder,
+  head: string,
+): AsyncGenerator<RecordWrite[]> {
+  const stated = SEPARATOR_LINE.exec(head)?.[1];
+  const parser = parse({
+    delimiter: stated ?? /[,;\t]/.exec(head)?.[0] ?? ',',
+    from_line: stated === undefined ? 1 : 2,
+    record_delimiter: ['\r\n', '\n', '\r'],
+    // Spaces after the separators of the heading are layout, so they are in the other rows, too.
+    ltrim: /^[^\r\n,;]*[,;] /.test(head),
+    info: true,
+    relax_column_count: true,
+    max_record_size: MAX_RECORD_LENGTH,
+  });
+  const source = Readable.from(pieces);
+  source.on('error', (error) => parser.destroy(error)).pipe(parser);
+  let columns: string[] | undefined;
+  let writes: RecordWrite[] = [];
+  try {
+    for await (const { record, info } of parser as AsyncIterable<Row>) {
+      if (record.every((cell) => cell.trim() === '')) continue;
+      inLine(info.lines, () => {
+        if (columns === undefined) columns = columnsOf(record);
+        else writes.push(decodeRow(record, columns, decoder, info.lines));
+      });
+      if (writes.length < BATCH_ROWS) continue;
+      yield writes;
+      writes = [];
+    }
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error;
+    const isTable = /(?:^|[,;\t])[" ]*key[" ]*[,;\t\r\n]/im.test(head);
+    if (!isTable) throw new RecordError(`line 1: ${UNKNOWN_FORMAT}`);
+    // The library's message would repeat the text of the cell, which may be a secret.
+    const reason = error.message.replace(/:.*/s, '').toLowerCase();
+    throw new RecordError(`line ${error.lines}: it is not valid CSV: ${reason}`);
+  } finally {
+    source.destroy();
+  }
+  yield writes;
+}
+
+function columnsOf(heading: readonly string[]): string[] {
+  const columns = heading.map((cell) =>
+    cell
+      .trim()
+      .toLowerCase()
+      .replace(/[\s-]+/g, '_'),
+  );
+  if (columns.join() === 'count') throw new RecordError(COUNT_ONLY);
+  if (!columns.includes('key')) throw new RecordError(UNKNOWN_FORMAT);
+  if (!columns.includes('value')) throw new RecordError('the table has no column "value"');
+  const twice = columns.findIndex((name, at) => name !== '' && columns.indexOf(name) < at);
+  if (twice >= 0) throw new RecordError(`column ${twice + 1} has the name of an earlier one`);
+  return columns;
+}
+
+function decodeRow(
+  cells: readonly string[],
+  columns: readonly string[],
+  decoder: RecordDecoder,
+  line: number,
+): RecordWrite {
+  if (cells.length !== columns.length) {
+    throw new RecordError(`it has ${cells.length} cells, but the heading has ${columns.length}`);
+  }
+  const isHeading = columns.every((name, at) => name === cells[at]?.trim().toLowerCase());
+  if (isHeading) throw new RecordError('the heading is repeated; import each table by itself');
+  // get encodes a value that contains a carriage return, so in its tables an editor has added it.
+  const isFromGet = columns.includes('value_encoding');
+  const fields = columns.flatMap((name, at) => {
+    const written = cells[at] ?? '';
+    const plain = unprotectedText(written);
+    if (name !== 'key' && name !== 'value') {
+      return plain.trim() === '' ? [] : [[name, plain.trim()] as const];
+    }
+    // People put text in single quotes, while get puts one apostrophe before it.
+    const cell = !isFromGet && /^'[^']*'$/.test(written) ? written : plain;
+    if (!isFromGet && plain !== written) {
+      decoder.doubt(line, cell === written ? QUOTES_KEPT : APOSTROPHE_REMOVED);
+    }
+    return [[name, isFromGet ? cell.replaceAll('\r\n', '\n') : cell] as const];
+  });
+  return decoder.decodeRow(plainObject(fields));
+}

@@ -1,0 +1,93 @@
+import { decodeTextStream } from '../../../base/decode-text.js';
+import { RecordError } from './field-values.js';
+import { jsonRecords } from './json-records.js';
+import { RecordDecoder, type RecordOptions, type RecordWrite } from './record-decoder.js';
+
+/** Number of characters from which the format is recognized. */
+const HEAD_LENGTH = 4096;
+const JSON_START = /^\s*(?:[{[]|$)/;
+/** The first line is a comment, a marker, an item, or a name with a colon. */
+const YAML_START = /^\s*(?:---|#|%YAML|- |(?:"[^"\n]*"|[^\s"][^,;\t\r\n]*?) *:(?:\s|$))/;
+
+/**
+ * Reads a file of keys in JSON, YAML or CSV, and yields their writes. Some faults show only at the
+ * end, so a caller that must not write a part reads the file twice.
+ * @throws RecordError, TextError
+ */
+export async function* readRecords(
+  chunks: AsyncIterable<Buffer | string>,
+  options: RecordOptions = {},
+): AsyncGenerator<RecordWrite[]> {
+  const stream = decodeTextStream(withoutDatabases(chunks));
+  try {
+    let head = '';
+    while (head.length < HEAD_LENGTH) {
+      const next = await stream.next();
+      if (next.done === true) break;
+      head += next.value;
+    }
+    const decoder = new RecordDecoder(options);
+    const pieces = (async function* () {
+      yield head;
+      yield* stream;
+    })();
+    let count = 0;
+    for await (const writes of await recordsOf(pieces, decoder, head)) {
+      count += writes.length;
+      yield writes;
+    }
+    decoder.end();
+    if (count === 0)
+      options.warn?.(head.trim() === '' ? 'the input is empty' : 'the input has no keys');
+  } finally {
+    await stream.return(undefined);
+  }
+}
+
+async function recordsOf(
+  pieces: AsyncIterable<string>,
+  decoder: RecordDecoder,
+  head: string,
+): Promise<AsyncIterable<RecordWrite[]>> {
+  if (JSON_START.test(head)) return jsonRecords(pieces, decoder);
+  refuseWrapping(head);
+  if (YAML_START.test(head))
+    return (await import('./yaml-records.js')).yamlRecords(pieces, decoder);
+  return (await import('./csv-records.js')).csvRecords(pieces, decoder, head);
+}
+
+const HEADING =
+  /^(?=(?:.*[,;\t] ?)?"?key"?(?:[,;\t]|$))(?=(?:.*[,;\t] ?)?"?value"?(?:[,;\t]|$))\S/i;
+
+/** Names what often stands before the data in a file that was pasted or exported. */
+function refuseWrapping(head: string): void {
+  const lines = head.split(/\r\n?|\n/);
+  const first = lines.findIndex((line) => !/^(?:[\s,;]*|sep=.)$/i.test(line));
+  const start = lines[first]?.trim() ?? '';
+  const refusal = (reason: string) => new RecordError(`line ${first + 1}: ${reason}`);
+  if (start.startsWith('```')) throw refusal('remove the lines with ``` around the data');
+  if (/^\/[/*] /.test(start)) throw refusal('JSON has no comments');
+  const heading = lines.findIndex((line) => HEADING.test(line));
+  if (heading > first && !/: |^[#-]/.test(lines[heading] ?? '') && !/\bkey\b/i.test(start)) {
+    throw refusal(`a table begins with its heading; remove what is above line ${heading + 1}`);
+  }
+}
+
+/** The first bytes of a database, and of gzip, zip, zstd and age, in hexadecimal. */
+const BINARY_START = /^(?:0{16}|1f8b|504b0304|28b52ffd|6167652d656e6372)/;
+
+/** Refuses a snapshot or a backup, for which the advice to save it as UTF-8 would be wrong. */
+async function* withoutDatabases(
+  chunks: AsyncIterable<Buffer | string>,
+): AsyncGenerator<Buffer | string> {
+  let isFirst = true;
+  for await (const chunk of chunks) {
+    if (isFirst && typeof chunk !== 'string' && BINARY_START.test(chunk.toString('hex', 0, 8))) {
+      throw new RecordError(
+        'it is a database or an archive, not text; "undelete --from" reads keys from a snapshot or a backup',
+      );
+    }
+    isFirst = false;
+    yield chunk;
+  }
+}

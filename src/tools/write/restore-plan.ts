@@ -1,0 +1,182 @@
+import { differenceOf, joinKeys, type KeyPair } from '../../base/key-join.js';
+import type { GuardedWrite } from '../../client/bulk-write.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import { BITMAPS } from '../kubernetes/objects/allocation-bitmap.js';
+import { RegistryWrites } from '../kubernetes/objects/registry-writes.js';
+import { eachKey, type KeySource, keyAt, type SourceRange } from '../sources/source.js';
+import { requireSound } from '../sources/source-damage.js';
+import type { SourceState } from '../sources/source-diff.js';
+import type { KeyOutcome, PlanBatch, WritePlan } from './apply-plan.js';
+
+/** Maximum number of keys, and about that of bytes, in a batch. */
+const BATCH_KEYS = 500;
+const BATCH_BYTES = 4 * 1024 * 1024;
+/** Maximum number of leases of which it is remembered whether the cluster has them. */
+const MAX_KNOWN_LEASES = 100_000;
+
+/** How a stored key compares with the same key of the cluster, by value and lease. */
+export type KeyKind =
+  /** The cluster lacks the key. */
+  | 'added'
+  /** The cluster has an older version, for example because it was restored from an earlier backup. */
+  | 'changed'
+  /** The cluster has another version, possibly a newer one. */
+  | 'conflict'
+  /** Only the cluster has the key. */
+  | 'created'
+  | 'unchanged';
+
+export interface PlannedKey {
+  readonly kind: KeyKind;
+  readonly key: Buffer;
+  readonly stored: KeyValue | undefined;
+  readonly current: KeyValue | undefined;
+  /** Whether the plan writes or deletes the key. */
+  readonly isWritten: boolean;
+}
+
+export interface KeyRestoreOptions {
+  /** The state to bring back. It may be an earlier one of the cluster itself. */
+  readonly from: SourceState;
+  /** The cluster that gets the keys. */
+  readonly into: KeySource;
+  readonly range: SourceRange;
+  /** Which existing keys are replaced: none (the default), those that are `changed`, or all. */
+  readonly replaces?: 'nothing' | 'older' | 'all' | undefined;
+  /** Whether to delete the keys that only the cluster has. Default: false. */
+  readonly deletesCreated?: boolean | undefined;
+  /**
+   * What happens to a key whose lease the cluster lacks: it is left out (the default), written
+   * without a lease, or the lease is granted again if the source has it.
+   */
+  readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
+  /**
+   * Kubernetes objects are left to a restore of objects if this side has namespaces. Default: the
+   * cluster, because one without namespaces has no controllers at work, and gets an exact copy.
+   */
+  readonly objectsIfIn?: 'source' | 'cluster' | undefined;
+  /** Whether objects with a lease, such as events, count as plain keys. Default: false. */
+  readonly keepsLeasedObjects?: boolean | undefined;
+  readonly decoding?: DecodeOptions | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Plans to bring back the keys of a range, against the cluster's current revision.
+ * @throws RpcError
+ */
+export async function planKeyRestore(options: KeyRestoreOptions): Promise<KeyPlan> {
+  const { into, range } = options;
+  const { revision } = await into.page({ range, limit: 1, keysOnly: true });
+  return new KeyPlan(options, revision);
+}
+
+/** The plan holds no keys. Each iteration compares the same two states again. */
+export class KeyPlan implements WritePlan {
+  /** The revision of the cluster that was compared. Keys that change after it are left alone. */
+  readonly revision: number;
+  readonly dropsLostLeases: boolean;
+  readonly leaseSeconds: WritePlan['leaseSeconds'];
+  /** The Kubernetes objects that {@link batches} has left out. */
+  readonly objects: RegistryWrites;
+  readonly #options: KeyRestoreOptions;
+  readonly #hasLease = new Map<bigint, boolean>();
+  #compacted: number | undefined;
+
+  constructor(options: KeyRestoreOptions, revision: number) {
+    const { from, into, lostLeases, objectsIfIn, decoding = {} } = options;
+    this.#options = options;
+    this.revision = revision;
+    this.dropsLostLeases = lostLeases === 'drop';
+    this.leaseSeconds = lostLeases === 'grant' ? (id) => from.source.leaseSeconds(id) : undefined;
+    this.objects = new RegistryWrites({
+      past: from,
+      witness: objectsIfIn === 'source' ? from : { source: into, revision },
+      options: decoding,
+      keepsLeased: options.keepsLeasedObjects ?? false,
+    });
+  }
+
+  /** Yields every key of the range that either side has, in order. */
+  async *keys(): AsyncGenerator<PlannedKey[]> {
+    const { from, into, range, signal } = this.#options;
+    const stored = eachKey(from.source, { range, revision: from.revision });
+    const current = eachKey(into, { range, revision: this.revision });
+    let [batch, bytes] = [[] as PlannedKey[], 0];
+    for await (const pair of joinKeys(stored, current, 'lease')) {
+      signal?.throwIfAborted();
+      const { key, before, after } = pair;
+      const kind = await this.#kindOf(pair);
+      batch.push({ kind, key, stored: before, current: after, isWritten: this.#isWritten(kind) });
+      bytes += (before?.value.length ?? 0) + (after?.value.length ?? 0);
+      if (batch.length < BATCH_KEYS && bytes < BATCH_BYTES) continue;
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
+    yield batch;
+  }
+
+  async *batches(): AsyncGenerator<PlanBatch> {
+    for await (const keys of this.keys()) {
+      const wanted: GuardedWrite[] = [];
+      const leftOut: KeyOutcome[] = [];
+      for (const { kind, key, stored, current, isWritten } of keys) {
+        const content = stored && { value: stored.value, lease: stored.lease };
+        if (isWritten) wanted.push({ key, content, notAfter: current?.modRevision ?? 0 });
+        else if (stored && kind !== 'unchanged') leftOut.push({ key, result: 'kept' });
+      }
+      const writes = new Set(await this.objects.others(wanted));
+      for (const { key } of wanted.filter((write) => !writes.has(write))) {
+        const isBitmap = BITMAPS.some((path) => key.toString().endsWith(`/${path}`));
+        leftOut.push({ key, result: isBitmap ? 'bitmap' : 'object' });
+      }
+      yield { writes: [...writes], leftOut };
+    }
+  }
+
+  /** A damaged file may still show keys that were deleted long ago, so all are read once. */
+  async requireSound(): Promise<void> {
+    const { from, range } = this.#options;
+    if (from.source.kind === 'cluster') return;
+    await from.source.count(range, from.revision);
+    await requireSound(from.source);
+  }
+
+  #isWritten(kind: KeyKind): boolean {
+    const { replaces = 'nothing', deletesCreated = false } = this.#options;
+    if (kind === 'changed') return replaces !== 'nothing';
+    if (kind === 'conflict') return replaces === 'all';
+    return kind === 'created' ? deletesCreated : kind === 'added';
+  }
+
+  async #kindOf(pair: KeyPair<KeyValue>): Promise<KeyKind> {
+    if (pair.kind === 'equal') return 'unchanged';
+    if (pair.kind !== 'changed') return pair.kind === 'removed' ? 'added' : 'created';
+    const { before, after, differsIn } = pair;
+    // This is how an earlier run has written the key.
+    const isDropped = this.dropsLostLeases && differsIn === 'lease' && after.lease === 0n;
+    if (isDropped && !(await this.#exists(before.lease))) return 'unchanged';
+    return (await this.#wasStored(after)) ? 'changed' : 'conflict';
+  }
+
+  async #exists(lease: bigint): Promise<boolean> {
+    const exists =
+      this.#hasLease.get(lease) ?? (await this.#options.into.leaseSeconds(lease)) !== undefined;
+    if (this.#hasLease.size < MAX_KNOWN_LEASES) this.#hasLease.set(lease, exists);
+    return exists;
+  }
+
+  /**
+   * Whether the cluster's key is an earlier version in the source's history. Comparing revisions is
+   * not enough, because a restored cluster reuses their numbers.
+   */
+  async #wasStored(current: KeyValue): Promise<boolean> {
+    const { source, revision } = this.#options.from;
+    const { key, modRevision } = current;
+    if (modRevision > revision) return false;
+    this.#compacted ??= (await source.revisions()).compacted;
+    const past = await keyAt(source, key, Math.max(modRevision, this.#compacted));
+    return past?.modRevision === modRevision && !differenceOf(past, current, 'lease');
+  }
+}

@@ -1,0 +1,349 @@
+import { isDeepStrictEqual } from 'node:util';
+import { keyBytes, keyText } from '../../base/bytes.js';
+import { differenceOf } from '../../base/key-join.js';
+import { FROM_KEY_END } from '../../base/key-range.js';
+import { shellWord } from '../../base/shell-word.js';
+import { shownKey } from '../../base/shown-key.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
+import { listAt } from '../decoding/object-fields.js';
+import { userContent } from '../decoding/routine-changes.js';
+import { addTo, ObjectSet } from '../kubernetes/objects/object-set.js';
+import { pastObjectsOfRange } from '../kubernetes/objects/past-objects.js';
+import { Registry } from '../kubernetes/objects/registry.js';
+import { planRestore, type RestorePlan } from '../kubernetes/objects/restore-plan.js';
+import { isContainer, type StoredObject, VOLUMES } from '../kubernetes/objects/stored-object.js';
+import { type KeySource, keyAt } from '../sources/source.js';
+import { requireSound } from '../sources/source-damage.js';
+import type { PlanBatch, WritePlan } from './apply-plan.js';
+import {
+  type ChosenChanges,
+  findTouchedKeys,
+  registryAbove,
+  type TouchedKey,
+  type TouchedKeys,
+} from './touched-keys.js';
+
+/** Number of keys whose values are held at the same time. */
+const BATCH_KEYS = 64;
+/** So many keys of one revision are first tried as a range. */
+const MIN_RANGE_KEYS = 8;
+/** Deleting such an object needs no work of Kubernetes, so it may be deleted unread. */
+const INERT_DIRECTORIES = new Set(['secrets', 'configmaps']);
+
+export interface RevertOptions extends ChosenChanges {
+  /** The cluster that is changed. Except with `onlyDeletions`, it is also the source. */
+  readonly into: KeySource;
+  /** Whether keys that have changed again are reset too. Default: false. */
+  readonly overwrites?: boolean | undefined;
+  /** The `revision` of a plan that the user has agreed to. A later change is always a conflict. */
+  readonly agreedAt?: number | undefined;
+  /** What happens to a key whose lease is gone, as in a restore. Default: it is left out. */
+  readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
+  /** Whether deleted objects that the restored ones need are restored too. Default: false. */
+  readonly addsDependencies?: boolean | undefined;
+  readonly nowMillis: number;
+}
+
+/** What becomes of one key. */
+export interface RevertStep {
+  readonly key: Buffer;
+  /** Undefined if the key did not exist before. */
+  readonly wanted: KeyValue | undefined;
+  readonly current: KeyValue | undefined;
+  /** `conflict`: it has changed again. `refused`: only Kubernetes can delete the object. */
+  readonly kind: 'write' | 'unchanged' | 'conflict' | 'refused';
+  /** For the last two kinds: the rest of a sentence that begins with the key. */
+  readonly reason?: string | undefined;
+}
+
+/** The part of a plan for Kubernetes objects. */
+interface ObjectRevert {
+  readonly steps: readonly RevertStep[];
+  /** Brings back the earlier objects, and what was deleted with them. */
+  readonly restore: RestorePlan | undefined;
+}
+
+/**
+ * Plans to give each key the content that it had before its chosen changes. Only reads.
+ * @throws ToolError, RpcError
+ */
+export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
+  const { source, into, runs } = options;
+  const revisions = await source.revisions();
+  const { current, compacted } = revisions;
+  const [first = current + 1, last = 0] = [runs[0]?.first, runs.at(-1)?.last];
+  if (last > current) {
+    throw new ToolError(
+      'failed',
+      `revision ${last} does not exist yet; the current one is ${current}`,
+    );
+  }
+  if (first <= Math.max(1, compacted)) {
+    const reason =
+      compacted === 0
+        ? 'is the empty store'
+        : `cannot be taken back: what was before revision ${compacted} is compacted`;
+    throw new ToolError('failed', `revision ${first} ${reason}`, {
+      hint:
+        compacted === 0
+          ? undefined
+          : '"etcdkit undelete --overwrite --from" takes earlier values from a backup or a data directory',
+    });
+  }
+  const touched = await findTouchedKeys(options, revisions);
+  const revision = into === source ? current : (await into.revisions()).current;
+  const comparison = new Comparison(options, touched, revision);
+  return new RevertPlan(options, touched, comparison, await comparison.planObjects());
+}
+
+/** As a `WritePlan` it has the keys that are no Kubernetes objects. It holds no values of them. */
+export class RevertPlan implements WritePlan {
+  readonly dropsLostLeases: boolean;
+  readonly leaseSeconds: WritePlan['leaseSeconds'];
+  readonly objects: ObjectRevert;
+  /** The revision of the cluster with which the keys were compared. */
+  readonly revision: number;
+  readonly keyCount: number;
+  readonly routineCount: number;
+  readonly decoding: DecodeOptions;
+  readonly #source: KeySource;
+  readonly #comparison: Comparison;
+
+  constructor(
+    { source, lostLeases, decoding }: RevertOptions,
+    touched: TouchedKeys,
+    comparison: Comparison,
+    objects: ObjectRevert,
+  ) {
+    this.dropsLostLeases = lostLeases === 'drop';
+    this.leaseSeconds = lostLeases === 'grant' ? (id) => source.leaseSeconds(id) : undefined;
+    this.objects = objects;
+    this.revision = comparison.revision;
+    this.keyCount = touched.keys.size;
+    this.routineCount = touched.routineCount;
+    this.decoding = decoding;
+    this.#source = source;
+    this.#comparison = comparison;
+  }
+
+  /** Yields the keys that are no objects, in order. */
+  steps(): AsyncGenerator<RevertStep[]> {
+    return this.#comparison.steps(false);
+  }
+
+  async *batches(): AsyncGenerator<PlanBatch> {
+    for await (const steps of this.steps()) {
+      const writes = steps.flatMap(({ kind, key, wanted, current }) => {
+        const content = wanted && { value: wanted.value, lease: wanted.lease };
+        const notAfter = current?.modRevision ?? 0;
+        return kind === 'write' ? [{ key, content, notAfter, isExact: true }] : [];
+      });
+      yield { writes };
+    }
+  }
+
+  requireSound(): Promise<void> {
+    return requireSound(this.#source);
+  }
+}
+
+/** Whether two versions of an object differ at most in what Kubernetes notes by itself. */
+export function isSameObjectContent(a: KeyValue, b: KeyValue, decoding: DecodeOptions): boolean {
+  if (a.value.equals(b.value)) return true;
+  const [left, right] = [a, b].map(({ key, value }) =>
+    decodeValue(key, value, { ...decoding, showSecrets: true }),
+  );
+  if (!left || !right || left.storage === 'encrypted' || right.storage === 'encrypted')
+    return false;
+  return isDeepStrictEqual(userContent(left.object), userContent(right.object));
+}
+
+/** Compares the touched keys as they were with the cluster at one revision. */
+class Comparison {
+  readonly revision: number;
+  readonly #options: RevertOptions;
+  readonly #touched: TouchedKeys;
+  /** The last directory that was found to belong to no API server. */
+  #plainDirectory: string | undefined;
+
+  constructor(options: RevertOptions, touched: TouchedKeys, revision: number) {
+    this.#options = options;
+    this.#touched = touched;
+    this.revision = revision;
+  }
+
+  async *steps(ofObjects: boolean): AsyncGenerator<RevertStep[]> {
+    const { source, into, signal } = this.#options;
+    const all = [...this.#touched.keys].filter(([, { isObject }]) => isObject === ofObjects);
+    all.sort(([a], [b]) => (a < b ? -1 : 1));
+    for (let at = 0; at < all.length; at += BATCH_KEYS) {
+      signal?.throwIfAborted();
+      const some = all.slice(at, at + BATCH_KEYS);
+      const [wanted, current] = await Promise.all([
+        readKeys(
+          source,
+          some.map(([key, { base }]) => [key, base]),
+        ),
+        readKeys(
+          into,
+          some.map(([key]) => [key, this.revision]),
+        ),
+      ]);
+      const steps: RevertStep[] = [];
+      for (const [key, touched] of some) {
+        const step = { key: keyBytes(key), wanted: wanted.get(key), current: current.get(key) };
+        if (!ofObjects) await this.#requirePlain(step.wanted ?? step.current);
+        steps.push({ ...step, ...(await this.#judge(step, touched)) });
+      }
+      yield steps;
+    }
+  }
+
+  async planObjects(): Promise<ObjectRevert> {
+    const { source, into, decoding, nowMillis, addsDependencies = false } = this.#options;
+    const { registry, keys } = this.#touched;
+    if (registry === undefined) return { steps: [], restore: undefined };
+    const past = new Registry(source, registry, decoding);
+    const now = new Registry(into, registry, decoding);
+    const steps: RevertStep[] = [];
+    const objects = new ObjectSet();
+    const kept = new Set<string>();
+    for await (const batch of this.steps(true)) {
+      for (const step of batch) {
+        const { kind, key, wanted, current } = step;
+        const base = keys.get(keyText(key))?.base ?? 0;
+        const object = kind === 'write' && wanted ? past.objectOf(wanted, base) : undefined;
+        const doomed = kind === 'write' && !wanted && current && now.objectOf(current, 0);
+        const reason = doomed ? refusalToDelete(doomed, decoding) : undefined;
+        if (object === undefined) kept.add(keyText(key));
+        else objects.add(object);
+        steps.push(reason === undefined ? step : { ...step, kind: 'refused', reason });
+      }
+    }
+    if (objects.size === 0) return { steps, restore: undefined };
+    const chosen = new Set(objects.all().map(({ path }) => path));
+    const isFree = (key: Buffer): boolean => !kept.has(keyText(key));
+    const found = await pastObjectsOfRange({ past, now }, objects, isFree, true);
+    // What only comes along with a chosen object replaces nothing.
+    const others = found.objects.all().filter(({ path }) => !chosen.has(path));
+    for (const [path, present] of await now.getAll(others.map(({ path }) => path))) {
+      if (!present.isTerminating) found.objects.delete(path);
+    }
+    const settings = {
+      past,
+      now,
+      nowMillis,
+      addsDependencies,
+      overwrites: true,
+      skipsReplaced: false,
+    };
+    const restore = await planRestore(found, settings);
+    if (!this.#options.overwrites) await this.#requireAsJudged(steps, restore);
+    return { steps, restore };
+  }
+
+  /**
+   * A restore replaces the objects as they are now, but they were judged at an earlier revision.
+   * @throws ToolError if one of them has changed in between
+   */
+  async #requireAsJudged(
+    steps: readonly RevertStep[],
+    { writes, now }: RestorePlan,
+  ): Promise<void> {
+    const { into, decoding } = this.#options;
+    const judged = new Map(steps.map(({ key, current }) => [keyText(key), current]));
+    const isEnding = (one: KeyValue | undefined) => one && now.objectOf(one, 0)?.isTerminating;
+    for (const [{ keyValue }, modRevision] of writes) {
+      const { key } = keyValue;
+      const before = judged.get(keyText(key));
+      if (!judged.has(keyText(key)) || modRevision === (before?.modRevision ?? 0)) continue;
+      const after = modRevision === 0 ? undefined : await keyAt(into, key, modRevision);
+      if (before && after && isSameObjectContent(before, after, decoding)) continue;
+      // A deletion that has begun goes on.
+      if (isEnding(before) && (after === undefined || isEnding(after))) continue;
+      throw new ToolError('failed', `${shownKey(key)} has changed while the plan was made`, {
+        hint: 'nothing was changed; repeat the command',
+      });
+    }
+  }
+
+  async #judge(
+    { key, wanted, current }: Pick<RevertStep, 'key' | 'wanted' | 'current'>,
+    { last, foreign, lastForeign, isObject }: TouchedKey,
+  ): Promise<Pick<RevertStep, 'kind' | 'reason'>> {
+    const { source, into, overwrites, onlyDeletions, lostLeases, decoding } = this.#options;
+    const isSame = (a: KeyValue | undefined, b: KeyValue | undefined): boolean => {
+      if (a === undefined || b === undefined) return a === b;
+      return isObject ? isSameObjectContent(a, b, decoding) : !differenceOf(a, b, 'lease');
+    };
+    if (isSame(wanted, current)) return { kind: 'unchanged' };
+    // This is how an earlier run has written the key.
+    const isDropped = lostLeases === 'drop' && wanted && isSame({ ...wanted, lease: 0n }, current);
+    if (isDropped && (await into.leaseSeconds(wanted.lease)) === undefined)
+      return { kind: 'unchanged' };
+    if (lastForeign > (this.#options.agreedAt ?? Infinity))
+      return { kind: 'conflict', reason: `was changed again at revision ${lastForeign}` };
+    if (overwrites) return { kind: 'write' };
+    if (onlyDeletions)
+      return current ? { kind: 'conflict', reason: 'exists again' } : { kind: 'write' };
+    if (foreign === 0 || (foreign > last && isSame(await keyAt(source, key, last), current)))
+      return { kind: 'write' };
+    return { kind: 'conflict', reason: `was changed again at revision ${foreign}` };
+  }
+
+  /** @throws ToolError if the key belongs to a second API server */
+  async #requirePlain(keyValue: KeyValue | undefined): Promise<void> {
+    if (keyValue === undefined || this.#touched.registry === undefined) return;
+    const directory = keyValue.key.toString().replace(/[^/]*$/, '');
+    if (directory === this.#plainDirectory || !decodeValue(keyValue.key, keyValue.value)) return;
+    const registry = await registryAbove(this.#options.into, directory);
+    this.#plainDirectory = directory;
+    if (registry === undefined || registry === this.#touched.registry) return;
+    throw new ToolError('failed', `${shownKey(keyValue.key)} belongs to another API server`, {
+      hint: 'take back the objects of each one separately, with --registry-prefix',
+    });
+  }
+}
+
+/** Says why an object must not just vanish: Kubernetes would have work to do at its deletion. */
+function refusalToDelete(object: StoredObject, decoding: DecodeOptions): string | undefined {
+  const { directory, resource, namespace, name, keyValue, hiddenBy, node } = object;
+  const decoded = decodeValue(keyValue.key, keyValue.value, decoding);
+  const needsKubernetes =
+    listAt(decoded?.object, 'metadata', 'finalizers').length > 0 ||
+    (hiddenBy !== undefined && !INERT_DIRECTORIES.has(directory)) ||
+    isContainer(object) ||
+    [VOLUMES, 'minions'].includes(directory) ||
+    node !== undefined;
+  if (!needsKubernetes) return undefined;
+  const words = ['kubectl', 'delete', resource, name, ...(namespace ? ['-n', namespace] : [])];
+  return `was created, and Kubernetes must clean up after it: ${words.map(shellWord).join(' ')}`;
+}
+
+/** Reads keys, which are in order, each at its revision. */
+async function readKeys(
+  source: KeySource,
+  wanted: readonly (readonly [key: string, revision: number])[],
+): Promise<Map<string, KeyValue | undefined>> {
+  const byRevision = new Map<number, string[]>();
+  for (const [key, revision] of wanted) addTo(byRevision, revision, key);
+  const found = new Map<string, KeyValue | undefined>();
+  const read = async ([revision, keys]: [number, string[]]): Promise<void> => {
+    let unread = keys;
+    if (keys.length >= MIN_RANGE_KEYS) {
+      const rangeEnd = Buffer.concat([keyBytes(keys.at(-1) ?? ''), FROM_KEY_END]);
+      const range = { key: keyBytes(keys[0] ?? ''), rangeEnd };
+      const { keyValues, rest } = await source.page({ range, revision, limit: keys.length });
+      for (const keyValue of keyValues) {
+        if (keys.includes(keyText(keyValue.key))) found.set(keyText(keyValue.key), keyValue);
+      }
+      unread = rest === undefined ? [] : keys.filter((key) => key >= keyText(rest.key));
+    }
+    const values = await Promise.all(unread.map((key) => keyAt(source, keyBytes(key), revision)));
+    for (const [index, key] of unread.entries()) found.set(key, values[index]);
+  };
+  await Promise.all([...byRevision].map(read));
+  return found;
+}

@@ -1,0 +1,76 @@
+import { expect, it } from 'vitest';
+import Import from '../../../src/commands/import.js';
+import Undelete from '../../../src/commands/undelete.js';
+import { prefixRange } from '../../../src/index.js';
+import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
+import { type ApplyOptions, applyPlan } from '../../../src/tools/write/apply-plan.js';
+import { planKeyRestore } from '../../../src/tools/write/restore-plan.js';
+import { runCommand } from '../../support/run-command.js';
+import { server } from '../cluster/mirror/scene.js';
+
+/** Deletes four keys, and plans to bring them back. */
+async function scene() {
+  const etcd = await server();
+  const { client } = etcd;
+  const range = prefixRange('a/');
+  await etcd.change('a/1=1', 'a/2=2', 'a/3=3', 'a/4=4');
+  const into = new ClusterSource({ client, name: '' });
+  const from = { source: into, revision: await etcd.revision() };
+  await client.kv.deleteRange(range);
+  const plan = await planKeyRestore({ from, into, range, replaces: 'all' });
+  const apply = (options: Partial<ApplyOptions>) => applyPlan(plan, { client, ...options });
+  return { ...etcd, apply };
+}
+
+it('leaves alone what is written after the plan, and names what is changed after the write', async () => {
+  const { apply, change, contents } = await scene();
+  await change('a/1=newer');
+  const told: string[] = [];
+  await apply({
+    async onOutcomes(outcomes) {
+      if (told.length === 0) await change('a/2', 'a/3=again');
+      told.push(...outcomes.map(({ key, result }) => `${key} ${result}`));
+    },
+  });
+  expect(told).toEqual([
+    ...['a/1 newer', 'a/2 written', 'a/3 written', 'a/4 written'],
+    ...['a/2 deleted-again', 'a/3 changed-again'],
+  ]);
+  expect(await contents()).toEqual(['a/1=newer', 'a/3=again', 'a/4=4']);
+});
+
+it('writes nothing after its signal is aborted', async () => {
+  const { apply, contents } = await scene();
+  const reason = new Error('stop');
+  await expect(apply({ signal: AbortSignal.abort(reason) })).rejects.toBe(reason);
+  expect(await contents()).toEqual([]);
+});
+
+it('lists the plan in a dry run', async () => {
+  const { endpoint, change } = await scene();
+  await change('a/1=1', 'a/2=other', 'a/4=4');
+  const argv = [`--endpoints=${endpoint}`, 'a/', '--rev=5', '--dry-run', '--overwrite'];
+  expect(await runCommand(Undelete, argv)).toEqual({
+    stdout: '2 keys would be restored\n',
+    stderr: '~ "a/2" would be replaced\n+ "a/3" would be created\n',
+    exitCode: 0,
+  });
+});
+
+it('imports all keys that fit a smaller request limit, and names the flag for the others', async () => {
+  const { endpoint, client } = await server(['--max-request-bytes=100000']);
+  // Together they exceed gRPC's limit too. The first fits only if its value is sent once.
+  const sizes = [90_000, 110_000, ...Array<number>(60).fill(10_000)];
+  const stdin = sizes
+    .map((size, at) => `${JSON.stringify({ key: `n/${at}`, value: 'x '.repeat(size / 2) })}\n`)
+    .join('');
+  const load = (...flags: string[]) =>
+    runCommand(Import, [`--endpoints=${endpoint}`, '-', '--command-timeout=60s', ...flags], {
+      stdin,
+    });
+  expect((await load('--dry-run')).stderr).toContain('! "n/1" is too large for the server\n');
+  const { stdout, stderr, exitCode } = await load();
+  expect([stdout, exitCode]).toEqual(['61 keys written\n', 1]);
+  expect(stderr).toMatch(/^! "n\/1" is too large for the server\nError: .*--max-request-bytes/s);
+  expect(await client.list('n/')).toHaveLength(61);
+});
