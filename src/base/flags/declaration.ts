@@ -43,6 +43,8 @@ export interface FlagExtras<Field extends string = string> {
    * in etcdkit's own commands. A flag that etcdkit adds to a command of etcd declares `false`.
    */
   readonly mayBeEmpty?: boolean;
+  /** Whether the flag is a switch, without its value, at the end or before another flag. */
+  readonly mayBeSwitch?: boolean;
   /**
    * Server only: the first etcd release with this flag, or several releases if the flag was
    * back-ported. etcdkit's own flags have none, and refuse an empty text.
@@ -63,7 +65,7 @@ export interface FlagExtras<Field extends string = string> {
  * cannot follow Go's rules.
  */
 export type Flag<Kind extends FlagKind = FlagKind, Field extends string = string> = OclifFlag &
-  Pick<FlagExtras<Field>, 'mayBeEmpty' | 'since' | 'yaml' | 'field'> & {
+  Pick<FlagExtras<Field>, 'mayBeEmpty' | 'mayBeSwitch' | 'since' | 'yaml' | 'field'> & {
     readonly kind: Kind;
     readonly defaultText: string;
     /** Replaces the parser of `kind`. */
@@ -136,7 +138,7 @@ function complete<Kind extends FlagKind, Field extends string>(
   if (extras.inherited === true) flag.helpGroup = INHERITED_GROUP;
   if (extras.hidden === true) flag.hidden = true;
   if (extras.values !== undefined) flag.options = extras.values;
-  for (const name of ['aliases', 'mayBeEmpty', 'since', 'yaml', 'field'] as const) {
+  for (const name of ['aliases', 'mayBeEmpty', 'mayBeSwitch', 'since', 'yaml', 'field'] as const) {
     if (extras[name] !== undefined) flag[name] = extras[name];
   }
   // oclif reads only these properties, although its types require more.

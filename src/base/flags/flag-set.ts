@@ -51,6 +51,8 @@ export class FlagSet<Declared extends Flags> {
   readonly given = new Set<string>();
   /** Names of the flags that were given an empty value, or a list with an empty item. */
   readonly givenEmpty = new Set<string>();
+  /** Names of the flags with `mayBeSwitch` that had no value. They are not in {@link given}. */
+  readonly switches = new Set<string>();
   readonly #spellings = new Map<string, string>();
 
   constructor(declared: Declared) {

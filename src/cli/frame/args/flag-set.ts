@@ -16,6 +16,8 @@ export interface ParsedArguments<Declared extends Flags> {
   readonly given: ReadonlySet<string>;
   /** Names of the flags that were given an empty value, or a list with an empty item. */
   readonly givenEmpty: ReadonlySet<string>;
+  /** Names of the flags with `mayBeSwitch` that had no value. They are not in `given`. */
+  readonly switches: ReadonlySet<string>;
   readonly positionals: readonly string[];
   /** Number of positionals before `--`; undefined if there is no `--`. */
   readonly beforeDash: number | undefined;
@@ -23,11 +25,12 @@ export interface ParsedArguments<Declared extends Flags> {
 
 /** Returns what a parser has found. */
 export function parsedArguments<Declared extends Flags>(
-  { values, given, givenEmpty }: FlagSet<Declared>,
+  { values, given, givenEmpty, switches }: FlagSet<Declared>,
   positionals: readonly string[],
   beforeDash: number | undefined,
 ): ParsedArguments<Declared> {
-  return { flags: values as FlagValues<Declared>, given, givenEmpty, positionals, beforeDash };
+  const flags = values as FlagValues<Declared>;
+  return { flags, given, givenEmpty, switches, positionals, beforeDash };
 }
 
 /**
@@ -91,7 +94,19 @@ class Parser {
     if (named === undefined) throw new ParseError(`unknown flag: --${name}`);
     if (equals >= 0) this.#assign(named, body.slice(equals + 1));
     else if (standsAlone(named.flag)) this.#assign(named, 'true');
+    else if (named.flag.mayBeSwitch && !this.#hasValue()) this.#flags.switches.add(named.name);
     else this.#assign(named, this.#next(`--${name}`));
+  }
+
+  /** Whether a word follows that is no flag of this command. A value may begin with a dash. */
+  #hasValue(): boolean {
+    const [word] = this.#rest[0]?.split('=') ?? [];
+    if (word === undefined) return false;
+    if (word.startsWith('--')) return this.#flags.find(word.slice(2)) === undefined;
+    const [first, ...others] = [...word.slice(1)].map((it) => this.#flags.findShort(it)?.flag);
+    if (!word.startsWith('-') || first === undefined) return true;
+    if (first.type === 'boolean') return others.includes(undefined);
+    return others.length > 0 && !first.options?.includes(word.slice(2));
   }
 
   #shortGroup(word: string): void {

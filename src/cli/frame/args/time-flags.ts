@@ -11,6 +11,11 @@ export function timeFlag(description: string) {
   return valueFlag('string', '', `${description}: ${TIME_FORMS}`, { mayBeEmpty: false });
 }
 
+/** Declares `--since`, which kubectl calls `--since-time` if the value is no age. */
+export function sinceFlag(description: string) {
+  return { ...timeFlag(description), aliases: ['since-time'] };
+}
+
 /**
  * Returns the time of a flag, or undefined if the flag is not given.
  * @throws CommandFailure
