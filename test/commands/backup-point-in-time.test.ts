@@ -159,7 +159,7 @@ describe('backup restore', () => {
   it.each([
     [['--to-revision=999'], 'the backups do not have revision 999'],
     [['--to-time=2020-01-01T00:00:00Z'], 'no backup was complete at 2020-01-01T00:00:00.000Z'],
-    [['--to-time=yesterday'], 'invalid --time "yesterday"'],
+    [['--to-time=someday'], 'invalid --time "someday"'],
     [['--prefix=/app/'], '--prefix needs --into'],
     [['--into=127.0.0.1:1'], '--into needs the --prefix'],
   ])('refuses %s', async (flags, message) => {

@@ -74,7 +74,7 @@ describe('the server of the page', () => {
   it.each([
     ['level', { rev: '-1' }, 'is not a revision'],
     ['point', { at: '1000' }, 'the last revision is 12, not 1000'],
-    ['point', { at: 'yesterday' }, 'invalid time'],
+    ['point', { at: 'some day' }, 'invalid time'],
     ['point', { at: '2999-01-01T00:00:00Z' }, 'in the future'],
     ['change', { key: SECRET, rev: '5' }, 'did not change this key'],
     ['changes', { before: 'x' }, 'is not a revision'],

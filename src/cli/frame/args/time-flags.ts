@@ -4,7 +4,7 @@ import { type Moment, parseMoment } from '../../../tools/sources/time/moment.js'
 import { badArguments, toolFailure } from '../../exit.js';
 
 export const TIME_FORMS =
-  '10m (ago), 14:05 (today) or 2026-01-31T12:00:00Z; without a zone in local time';
+  '10m (ago), 14:05 (today), yesterday or 2026-01-31T12:00:00Z; without a zone in local time';
 
 /** Declares a flag whose value is a time. */
 export function timeFlag(description: string) {

@@ -1,14 +1,36 @@
-import { parseGoDuration } from '../../../base/go-format.js';
 import { safeJsonString } from '../../../base/plain-value.js';
 import { ToolError } from '../../../base/tool-error.js';
 
 const HOUR_MILLIS = 60 * 60 * 1000;
 const DAY_MILLIS = 24 * HOUR_MILLIS;
+const YEAR_MILLIS = 365.25 * DAY_MILLIS;
+const MAX_AGE_MILLIS = 500 * YEAR_MILLIS;
+const MAX_TEXT_LENGTH = 100;
 
-/** The start of an ISO time. `Date.parse` alone would also accept many ambiguous formats. */
-const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d/;
-const CLOCK_TIME = /^\d\d?:\d\d(:\d\d(\.\d+)?)?$/;
-const AGE = /^(?:(\d{1,5})d)?((?:\d+(?:\.\d+)?(?:h|ms|m|s))*)(?: ago)?$/;
+/** The units of Go, systemd and git. A month and a year have systemd's lengths. */
+const UNITS: readonly (readonly [RegExp, number])[] = [
+  [/^(us|usec)$/, 0.001],
+  [/^(ms|msec)$/, 1],
+  [/^(s|secs?|seconds?)$/, 1000],
+  [/^(m|mins?|minutes?)$/, 60_000],
+  [/^(h|hrs?|hours?)$/, HOUR_MILLIS],
+  [/^(d|days?)$/, DAY_MILLIS],
+  [/^(w|weeks?)$/, 7 * DAY_MILLIS],
+  [/^months?$/, YEAR_MILLIS / 12],
+  [/^(y|years?)$/, YEAR_MILLIS],
+];
+const COUNTS = 'one two three four five six seven eight nine ten';
+const MONTHS =
+  'january february march april may june july august september october november december';
+const WEEKDAYS = 'sunday monday tuesday wednesday thursday friday saturday';
+/** Hours east of Greenwich. Of several, the local zone's counts; without it `?` allows none. */
+const ZONES =
+  ' z:0 ut:0 utc:0 gmt:0 wet:0 west:1 bst:1 cet:1 cest:2 eet:2 eest:3 msk:3 sast:2 ist:?,5.5 hkt:8 jst:9 kst:9 awst:8 acst:9.5 acdt:10.5 aest:10 aedt:11 nzst:12 nzdt:13 ast:-4 adt:-3 est:-5 edt:-4 cst:-6,8 cdt:-5 mst:-7 mdt:-6 pst:-8,8 pdt:-7 akst:-9 akdt:-8 hst:-10';
+
+/** Returns a zone's distance from UTC at a time. */
+type Zone = (millis: number) => number;
+/** Removes the first match from the text that is being read, and returns its groups. */
+type Take = (pattern: RegExp) => (string | undefined)[];
 
 /** A time that a user has named. */
 export interface Moment {
@@ -18,43 +40,167 @@ export interface Moment {
   readonly ageMillis?: number | undefined;
 }
 
-/** Whether a text has one of the forms of {@link parseMoment}. */
+/** Whether a text is meant as a time, even a wrong one. A number is not: it may be a revision. */
 export function isMoment(text: string): boolean {
-  return ISO_TIME.test(text) || CLOCK_TIME.test(text) || (/^\d/.test(text) && AGE.test(text));
+  if (/^(\d{4}-\d\d-\d\d[T ])?\d\d?:\d\d(?!\d)/.test(text)) return true;
+  return !/^\d+$/.test(text) && readMoment(text, 0) !== undefined;
 }
 
 /**
- * Parses an age (`10m`, `1d12h`), a time of today (`14:05`) or a date with a time. Without a zone
- * it is local time.
+ * Parses a time as journalctl, git and kubectl take it, or as they and log files print it. Without
+ * a zone it is local time, and a day means its start. Unlike `Date.parse` and the libraries for
+ * natural language, this skips no word and guesses nothing: the result decides what is written.
  * @param name what the text is, for messages
  * @throws ToolError if it is no time, or if it can mean two
  */
 export function parseMoment(text: string, name: string, nowMillis: number): Moment {
-  const invalid = (reason: string) =>
-    new ToolError('invalid-argument', `invalid ${name} ${safeJsonString(text)}: ${reason}`);
-  const [, days = '0', duration] = (/^\d/.test(text) && text.length < 40 && AGE.exec(text)) || [];
-  // Durations of centuries have too many nanoseconds.
-  if (duration !== undefined && !/\d{7}[\d.]*h|\d{9}/.test(duration)) {
-    const ageMillis = Number(days) * DAY_MILLIS + parseGoDuration(duration || '0') / 1e6;
-    return { millis: nowMillis - ageMillis, ageMillis };
+  const read =
+    readMoment(text, nowMillis) ??
+    'it must be a time such as 2026-01-31T12:00:00Z, 14:05 (today) or 10m (ago)';
+  if (typeof read !== 'string') return read;
+  throw new ToolError('invalid-argument', `invalid ${name} ${safeJsonString(text)}: ${read}`);
+}
+
+/** Returns a string with the reason if the text has a known form, but not exactly one meaning. */
+function readMoment(typed: string, now: number): Moment | string | undefined {
+  if (typed.length > MAX_TEXT_LENGTH) return undefined;
+  if (/^\d+ ?M\b/.test(typed)) return 'M can mean minutes or months; write min or months';
+  const bare = typed.trim().replace(/^["[](.*)["\]]$/, '$1');
+  const text = bare
+    .replace(/^(-\d+)M\b/, '$1months')
+    .replace(/\s+/g, ' ')
+    .toLowerCase();
+  const ageMillis = text === 'now' ? 0 : readAge(text);
+  if (ageMillis !== undefined) return { millis: now - ageMillis, ageMillis };
+  const millis = readEpoch(text, now) ?? readCalendar(text, now);
+  return typeof millis === 'number' ? { millis } : millis;
+}
+
+/** `1d12h`, `-10min`, `2.days.ago`, `an hour ago`, `last week`; `+5min` is in the future. */
+function readAge(text: string): number | undefined {
+  const counted = text.replace(/\b[a-z]+(?=[ .])/g, (word) =>
+    /^(an?|last)$/.test(word) ? '1' : String(COUNTS.split(' ').indexOf(word) + 1 || word),
+  );
+  let age = 0;
+  const rest = counted.replace(/(\d+(?:\.\d+)?)[ .]?([a-z]+),?[ .]?/g, (_, count, unit) => {
+    age += Number(count) * (UNITS.find(([names]) => names.test(unit))?.[1] ?? Number.NaN);
+    return '';
+  });
+  if (rest === counted || !(age <= MAX_AGE_MILLIS)) return undefined;
+  if (rest === '' || (rest === '-' && text[0] === '-') || rest === 'ago') return age;
+  return (rest === '+' && text[0] === '+') || rest === 'left' ? -age : undefined;
+}
+
+/** Seconds since 1970, or milli- or microseconds. Without `@` only a number near the present. */
+function readEpoch(text: string, now: number): number | undefined {
+  const [, at, digits] = /^(@)?(\d{1,10}(?:\.\d+)?|\d{13}|\d{16})(?: [+-]\d{4})?$/.exec(text) ?? [];
+  const millis = Math.round(Number(digits?.replace(/^\d{10}(?=\d)/, '$&.')) * 1000);
+  return at || Math.abs(now - millis) < 3 * YEAR_MILLIS ? millis : undefined;
+}
+
+/** A day, a time of the day and a zone, in any order. */
+function readCalendar(text: string, now: number): number | string | undefined {
+  let rest = text
+    // What Go and JavaScript print after the zone.
+    .replace(/ (m=[+-][\d.]+|\(.*\))$/, '')
+    .replace(/^(\d{4})-?(\d\d)-?(\d\d)t(\d\d)-?(\d\d)-?(\d\d)/, '$1-$2-$3 $4:$5:$6')
+    .replace(/(-\d\d?)t(?=\d)|(\/\d{4}):/, '$1$2 ')
+    .replace(/\bnoon\b/, '12:00')
+    .replace(/\bmidnight\b/, '0:00')
+    .replace(/(?<=^| )\d\d?(?= ?[ap]m\b)/, '$&:00');
+  const take: Take = (pattern) => {
+    const groups = pattern.exec(rest)?.slice(1) ?? [];
+    rest = rest.replace(pattern, ' ').replace(/[ ,]+/g, ' ').trim();
+    return groups;
+  };
+  const [hour, minute = '0', second = '0', fraction = '', half] = take(
+    /(?:^| )(?:at )?(\d\d?):([0-5]\d)(?::([0-5]\d)(?:[.,](\d+))?)?(?!\d)(?: ?([ap])m\b)?/,
+  );
+  const hours = half ? (Number(hour) % 12) + (half === 'p' ? 12 : 0) : Number(hour ?? 0);
+  const seconds = (hours * 60 + Number(minute)) * 60 + Number(second);
+  const clock = seconds * 1000 + Number(fraction.padEnd(3, '0').slice(0, 3));
+  const zone = takeZone(take, now);
+  if (zone === undefined || clock > DAY_MILLIS || (half && Number(hour) > 12)) return undefined;
+  const today = Math.floor((now + zone(now)) / DAY_MILLIS) * DAY_MILLIS;
+  const day = rest === '' && hour !== undefined ? today : readDay(rest, today);
+  if (typeof day !== 'number') return day;
+  const asUtc = day + clock;
+  const near = [-DAY_MILLIS, DAY_MILLIS].map((shift) => asUtc - zone(asUtc + shift));
+  const [first, other = first] = near.filter((reading) => reading + zone(reading) === asUtc);
+  // A day has a start even where the clocks change at midnight.
+  if (hour === undefined) return first ?? near[0];
+  if (first === undefined) return 'the clocks of this time zone skip that time';
+  if (other === undefined || first === other) return first;
+  return `this time zone has it twice; write ${timeText(first)} or ${timeText(other)}`;
+}
+
+/** Returns the local zone if the text has none, and undefined for one that is not known. */
+function takeZone(take: Take, now: number): Zone | undefined {
+  const [sign, hours, minutes = '0'] = take(
+    /(?:^| )(?:gmt|utc)?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?(?: [a-z]{2,4}[tck]$| \1\d+$| |$)/,
+  );
+  if (sign) return () => Number(`${sign}1`) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+  const [timeZone] = take(/(?:^| )([a-z]+\/[a-z][\w/+-]+)$/);
+  if (timeZone !== undefined) return zoneNamed(timeZone);
+  const names = ZONES.match(/[a-z]+/g)?.join('|');
+  const [name] = take(new RegExp(`(?:^| )(${names})(?: |$)`));
+  const listed = new RegExp(` ${name}:(\\S+)`).exec(ZONES)?.[1];
+  if (listed === undefined) return offsetMillis;
+  const offsets = listed.split(',').map((each) => Number(each) * HOUR_MILLIS);
+  const [offset = Number.NaN] = offsets.includes(offsetMillis(now)) ? [offsetMillis(now)] : offsets;
+  return Number.isNaN(offset) ? undefined : () => offset;
+}
+
+function zoneNamed(timeZone: string): Zone | undefined {
+  try {
+    const format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' });
+    return (millis) =>
+      -Date.parse(`1970-01-01T00:00${/[+-]\d\d:\d\d/.exec(format.format(millis)) ?? 'Z'}`);
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    return undefined;
   }
-  const today = localText(nowMillis).slice(0, 10);
-  const full = CLOCK_TIME.test(text) ? `${today}T${text.replace(/^\d:/, '0$&')}` : text;
-  const [, day] = ISO_TIME.exec(full) ?? [];
-  const millis = Date.parse(full);
-  // Date.parse takes the 30th of February for a day in March.
-  if (day === undefined || !new Date(day).toJSON()?.startsWith(day) || Number.isNaN(millis)) {
-    throw invalid('it must be a time such as 2026-01-31T12:00:00Z, 14:05 (today) or 10m (ago)');
-  }
-  if (!CLOCK_TIME.test(full.slice(11))) return { millis };
-  const asUtc = Date.parse(`${day}T${full.slice(11)}Z`);
-  const readings = [-DAY_MILLIS, DAY_MILLIS]
-    .map((shift) => asUtc - offsetMillis(asUtc + shift))
-    .filter((reading) => reading + offsetMillis(reading) === asUtc);
-  const [first, second = first] = readings;
-  if (first === undefined) throw invalid('the clocks of this time zone skip that time');
-  if (second === undefined || first === second) return { millis };
-  throw invalid(`this time zone has it twice; write ${timeText(first)} or ${timeText(second)}`);
+}
+
+/** Days are given and returned as their start in UTC. */
+function readDay(text: string, today: number): number | string | undefined {
+  const near = ['yesterday', 'today', 'tomorrow'].indexOf(text);
+  if (near >= 0) return today + (near - 1) * DAY_MILLIS;
+  const [, last, word, date] = /^(last[ .])?([a-z]+)(?: (.+))?$/.exec(text) ?? [];
+  const weekday = indexIn(WEEKDAYS, word);
+  if (weekday < 0) return readDate(text, today);
+  const day = date === undefined ? today : readDate(date, today);
+  if (typeof day !== 'number') return day;
+  const daysSince = (new Date(day).getUTCDay() - weekday + 7) % 7;
+  if (date === undefined) return today - (daysSince || (last ? 7 : 0)) * DAY_MILLIS;
+  return daysSince === 0 ? day : 'that date is another day of the week';
+}
+
+/** A date without a year is the latest one; a log of another zone may have tomorrow's. */
+function readDate(text: string, today: number): number | undefined {
+  const thisYear = new Date(today + DAY_MILLIS).getUTCFullYear();
+  const readings = [
+    /^(?<year>\d{4})[-/.](?<month>\d\d?)[-/.](?<day>\d\d?)$/,
+    /^(?<day>\d\d?)[-/.](?<month>\d\d?)[-/.](?<year>\d{4})$/,
+    /^(?<month>\d\d?)[-/.](?<day>\d\d?)[-/.](?<year>\d{4})$/,
+    /^(?<month>[a-z]+) (?<day>\d\d?)(st|nd|rd|th)?( (?<year>\d{4}))?$/,
+    /^(?<day>\d\d?)(st|nd|rd|th)?[-/ ](?<month>[a-z]+)([-/ ](?<year>\d{4}))?$/,
+    // Kubernetes' logs: I0131
+    /^[iwef](?<month>\d\d)(?<day>\d\d)$/,
+  ].flatMap((pattern) => {
+    const { year, month, day } = pattern.exec(text)?.groups ?? {};
+    const index = Number(month) > 0 ? Number(month) - 1 : indexIn(MONTHS, month);
+    const found = (year ? [Number(year)] : [thisYear, thisYear - 1])
+      .map((each) => new Date(0).setUTCFullYear(each, index, Number(day)))
+      .find((at) => new Date(at).getUTCMonth() === index && (year || at <= today + DAY_MILLIS));
+    return found ?? [];
+  });
+  return new Set(readings).size === 1 ? readings[0] : undefined;
+}
+
+/** Finds a name by three or more of its letters. */
+function indexIn(names: string, word = ''): number {
+  return names.split(' ').findIndex((name) => word.length >= 3 && name.startsWith(word));
 }
 
 function offsetMillis(millis: number): number {
