@@ -8,11 +8,15 @@ export function contextNameIn(text: string): string | undefined {
   return /^context:([A-Za-z][\w.-]*)$/.exec(text)?.[1];
 }
 
+/** Whether a text has the form of endpoints or of `context:NAME`. */
+export function namesCluster(text: string): boolean {
+  return ENDPOINT.test(text) || contextNameIn(text) !== undefined;
+}
+
 /**
  * Returns whether `text` names a server: it looks like an endpoint or names a context, and no file
  * has that name.
  */
 export async function isEndpoint(fs: Fs, text: string): Promise<boolean> {
-  const isServer = ENDPOINT.test(text) || contextNameIn(text) !== undefined;
-  return isServer && (await fs.stat(text)) === undefined;
+  return namesCluster(text) && (await fs.stat(text)) === undefined;
 }

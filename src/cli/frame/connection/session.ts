@@ -6,7 +6,7 @@ import { Client, type ClientOptions, type InternalClientOptions } from '../../..
 import { type ConnectionDiagnosis, diagnosisText } from '../../../client/diagnosis.js';
 import { ClientConfigError, diagnosesOf, errorText } from '../../../client/errors.js';
 import type { Connector } from '../../../client/transport/connection-options.js';
-import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
+import { contextNameIn, namesCluster } from '../../../tools/sources/endpoint-text.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../exit.js';
 import { UnsupportedFormatError } from '../../output/printer.js';
 import type { GlobalValues } from '../catalog/global-flags.js';
@@ -53,8 +53,8 @@ export class Session {
   readonly #options: SessionOptions;
   readonly #sharedClients: SharedClients | undefined;
   readonly #clients = new Map<Client, readonly string[]>();
-  /** The sessions for places that are named `context:NAME`. */
-  readonly #ofContexts = new Map<string, Session>();
+  /** The sessions of other clusters, by their endpoints or the name of their context. */
+  readonly #others = new Map<string, Session>();
 
   private constructor(
     values: Readonly<Record<string, unknown>>,
@@ -132,14 +132,35 @@ export class Session {
     }
   }
 
+  /**
+   * Returns the session for the value of `--to`, which is closed with this one.
+   * @param place `context:NAME`, or endpoints that are reached with this session's settings; empty
+   *   for this session's own cluster
+   * @throws CommandFailure
+   */
+  async at(place: string): Promise<Session> {
+    if (place === '') return this;
+    const name = contextNameIn(place);
+    if (name !== undefined) return this.#ofContext(name);
+    if (!namesCluster(place)) {
+      throw badArguments(`--to needs an endpoint (HOST:PORT) or context:NAME, not ${place}`);
+    }
+    const endpoints = place.split(',');
+    const session =
+      this.#others.get(place) ??
+      new Session({ ...this.values, endpoints }, endpoints, this.#shared, this.#options);
+    this.#others.set(place, session);
+    return session;
+  }
+
   /** Of this session's settings, only the limits and the file of contexts apply to the result. */
   async #ofContext(name: string): Promise<Session> {
-    const known = this.#ofContexts.get(name);
+    const known = this.#others.get(name);
     if (known !== undefined) return known;
     const { contextTarget } = await import('./apply-context.js');
     const target = contextTarget(name, this.values, this.#options);
     const session = await Session.#configured(this.#options, target);
-    this.#ofContexts.set(name, session);
+    this.#others.set(name, session);
     return session;
   }
 
@@ -246,7 +267,7 @@ export class Session {
       for (const client of this.#clients.keys()) client.close();
     }
     this.#clients.clear();
-    for (const session of this.#ofContexts.values()) session.close();
+    for (const session of this.#others.values()) session.close();
   }
 }
 
