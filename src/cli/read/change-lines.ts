@@ -33,7 +33,7 @@ export class ChangeLines {
           ? `after ${clock(start)}`
           : [...new Set([start, end])].map(clock).join('..');
     const parts = [
-      when,
+      time.isDoubtful ? `${when} (doubtful)` : when,
       `revision ${revision}`,
       `${action} ${shownKey(key)}`,
       user && `by user ${shownText(user)}`,
@@ -48,7 +48,7 @@ export class ChangeLines {
 function endsOf(time: TimeBounds): [start: string | undefined, end: string | undefined] {
   const { notBefore, notAfter } = time;
   const start = notBefore === undefined ? undefined : timeText(notBefore);
-  if (isExact(time)) return [start, start];
+  if (isExact({ notBefore, notAfter })) return [start, start];
   return [start, notAfter === undefined ? undefined : timeText(Math.ceil(notAfter / 1000) * 1000)];
 }
 
@@ -82,6 +82,7 @@ export function summaryMembers(change: ChangeSummary): Members {
   const members = {
     time_not_before: iso(time.notBefore),
     time_not_after: iso(time.notAfter),
+    time_doubtful: time.isDoubtful,
     field_manager: manager,
     routine,
     fields:

@@ -91,7 +91,7 @@ export class TimedView {
         return [];
       }
       this.#hasShown = true;
-      for (const name of isExact(time) ? [] : (timeline?.evidence ?? []))
+      for (const name of isExact(time) || time.isDoubtful ? [] : (timeline?.evidence ?? []))
         this.#estimatedBy.add(name);
       this.#noteUninstall(summary);
       if (layout === 'lines') return [() => this.#lines.line(summary)];

@@ -25,6 +25,7 @@ export interface RevisionChoice {
 /** Returns the bounds of a time in words. */
 export function boundsText(bounds: TimeBounds): string {
   const { notBefore, notAfter } = bounds;
+  if (bounds.isDoubtful) return `${boundsText({ notBefore, notAfter })} (doubtful)`;
   const start = notBefore === undefined ? undefined : timeText(notBefore);
   const end = notAfter === undefined ? undefined : timeText(Math.ceil(notAfter / 1000) * 1000);
   if (start === undefined) return end === undefined ? 'at an unknown time' : `before ${end}`;
@@ -97,11 +98,11 @@ export class RevisionChooser {
     const low = Math.max(found.low, Math.min(1, found.high));
     const { high } = found;
     if (low < high && timeline.evidence.length === 0) throw this.#noTimes();
-    if (low < timeline.setBackAt - 1) this.notes.add(this.#setBack());
+    if (timeline.hasDoubts(low + 1)) this.notes.add(this.#setBack());
     if (low >= high) return { millis, low, high, estimate: undefined };
     const which =
       low + 1 === high ? `${this.#unit} ${high} was` : `${this.#unit}s ${low + 1} to ${high} were`;
-    const made = `${which} made ${boundsText(this.#doubtful(low, high))}`;
+    const made = `${which} made ${boundsText(timeline.certainBoundsOf(low + 1, high))}`;
     const estimate = `${made}, by ${timeline.evidence.join(' and ')}`;
     return { millis, low, high, estimate };
   }
@@ -122,24 +123,21 @@ export class RevisionChooser {
       });
     }
     const hint = '"etcdkit history --fields" lists the changes; name a revision instead of a time';
-    if (low < this.timeline.setBackAt - 1) {
-      throw new ToolError('failed', `${time} is ambiguous: ${this.#setBack()}`, { hint });
-    }
-    const { notBefore = 0, notAfter = Number.POSITIVE_INFINITY } = this.#doubtful(low, high);
+    const { notBefore = 0, notAfter = Number.POSITIVE_INFINITY } = this.timeline.certainBoundsOf(
+      low + 1,
+      high,
+    );
     const end = high === this.timeline.current ? millis : notAfter;
     if (low >= high || Math.max(millis - notBefore, end - millis) <= MAX_DOUBT_MILLIS)
       return choice;
-    const message = `${this.#name}: the revision of ${time} is not known: ${estimate}`;
+    const message = this.timeline.hasDoubts(low + 1, high)
+      ? `${time} is ambiguous: ${this.#setBack()}; it may mean any ${this.#unit} from ${low} to ${high}`
+      : `${this.#name}: the revision of ${time} is not known: ${estimate}`;
     throw new ToolError('failed', message, { hint });
   }
 
-  #doubtful(low: number, high: number): TimeBounds {
-    const { notBefore } = this.timeline.boundsOf(low + 1);
-    return { notBefore, notAfter: this.timeline.boundsOf(high).notAfter };
-  }
-
   #setBack(): string {
-    return `the clock was set back before ${this.#unit} ${this.timeline.setBackAt}, so earlier times may be wrong`;
+    return `the clock was set back before ${this.#unit} ${this.timeline.setBackAt}, so the times before or after it are wrong`;
   }
 
   #noTimes(): ToolError {

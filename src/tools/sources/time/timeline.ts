@@ -1,14 +1,17 @@
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
 
 /** When a revision was made, in ms since 1970. An undefined bound is unknown. */
 export interface TimeBounds {
   readonly notBefore: number | undefined;
   readonly notAfter: number | undefined;
+  /** Whether the time of another revision contradicts these bounds. */
+  readonly isDoubtful?: boolean;
 }
 
 /** Whether a time is known to a second. Otherwise it is an estimate, or unknown. */
-export function isExact({ notBefore, notAfter }: TimeBounds): boolean {
-  return (notAfter ?? Number.POSITIVE_INFINITY) - (notBefore ?? 0) <= EXACT_MILLIS;
+export function isExact({ notBefore, notAfter, isDoubtful }: TimeBounds): boolean {
+  return !isDoubtful && (notAfter ?? Number.POSITIVE_INFINITY) - (notBefore ?? 0) <= EXACT_MILLIS;
 }
 
 interface Mark {
@@ -27,43 +30,73 @@ export class Timeline {
   readonly setBackAt: number = 0;
   readonly current: number;
   /** Revisions from each mark on are not before its time. Both lists ascend in both fields. */
-  readonly #lower: Mark[] = [];
+  readonly #lower: readonly Mark[];
   /** Revisions up to each mark are not after its time. */
-  readonly #upper: Mark[] = [];
+  readonly #upper: readonly Mark[];
+  /** The spans that others contradict, in order. */
+  readonly #doubtful: TimeSpan[] = [];
 
-  /** @param current the last revision; what the evidence says about later ones is ignored */
-  constructor(evidence: readonly TimeEvidence[], current: number) {
+  /**
+   * @param current the last revision; what the evidence says about later ones is ignored
+   * @param localMillis the present time by this machine's clock
+   */
+  constructor(
+    evidence: readonly TimeEvidence[],
+    current: number,
+    localMillis: number = nodeClock.wallMillis(),
+  ) {
     this.current = current;
     this.notes = evidence.flatMap(({ notes = [] }) => notes);
     this.nowMillis = evidence.find(({ nowMillis }) => nowMillis !== undefined)?.nowMillis;
     const isUseful = ({ first, notBefore }: TimeSpan) => first <= current && notBefore > 0;
     this.evidence = evidence.filter(({ spans }) => spans.some(isUseful)).map(({ name }) => name);
     const spans = evidence.flatMap((each) => each.spans).filter(({ first }) => first <= current);
-    const uppers = spans.map(({ last, notAfter }) => ({
+    spans.sort((a, b) => a.first - b.first);
+    const lowerOf = (span: TimeSpan): Mark => ({ revision: span.first, millis: span.notBefore });
+    const upperOf = ({ last, notAfter }: TimeSpan): Mark => ({
       revision: Math.min(last, current),
       millis: notAfter,
-    }));
+    });
+    const uppers = spans.map(upperOf);
     uppers.push({ revision: current, millis: this.nowMillis ?? Number.POSITIVE_INFINITY });
-    for (const mark of uppers.sort((a, b) => b.revision - a.revision || a.millis - b.millis)) {
-      if (mark.millis < (this.#upper.at(-1)?.millis ?? Number.POSITIVE_INFINITY))
-        this.#upper.push(mark);
+    uppers.sort((a, b) => a.revision - b.revision || b.millis - a.millis);
+
+    // If two readings exclude each other, the clock was ahead at the first or behind at the second.
+    // Neither counts, unless the first is still in the future and so is known to be the wrong one.
+    const now = Math.max(localMillis, this.nowMillis ?? 0) + EXACT_MILLIS;
+    const floors = tightestLower(spans.map(lowerOf).filter(({ millis }) => millis <= now));
+    const ceilings = tightestUpper(uppers);
+    const mayBeBehind = ({ revision, millis }: Mark): boolean =>
+      millis + EXACT_MILLIS < (lowerAt(floors, revision)?.millis ?? 0);
+    this.#upper = tightestUpper(uppers.filter((mark) => !mayBeBehind(mark)));
+    const lowers: Mark[] = [];
+    for (const span of spans) {
+      const { revision, millis } = upperAt(ceilings, span.first) ?? lowerOf(span);
+      const mayBeAhead = span.notBefore > millis + EXACT_MILLIS;
+      if (mayBeAhead) this.setBackAt = Math.max(this.setBackAt, revision);
+      else lowers.push({ revision: span.first, millis: Math.min(span.notBefore, millis) });
+      if (mayBeAhead || mayBeBehind(upperOf(span))) this.#doubtful.push(span);
     }
-    this.#upper.reverse();
-    for (const { first: revision, notBefore } of spans.sort((a, b) => a.first - b.first)) {
-      const ceiling = this.#upperOf(revision);
-      // Of two readings that exclude each other, the later one counts: clocks get corrected.
-      if (ceiling !== undefined && notBefore > ceiling.millis + EXACT_MILLIS) {
-        this.setBackAt = Math.max(this.setBackAt, ceiling.revision);
-        continue;
-      }
-      const millis = Math.min(notBefore, ceiling?.millis ?? notBefore);
-      if (millis > (this.#lower.at(-1)?.millis ?? 0)) this.#lower.push({ revision, millis });
-    }
+    this.#lower = tightestLower(lowers);
   }
 
+  /** Returns the time of a revision. A doubtful one is returned as it was recorded. */
   boundsOf(revision: number): TimeBounds {
-    const lower = this.#lower[firstIndex(this.#lower, (mark) => mark.revision > revision) - 1];
-    return { notBefore: lower?.millis, notAfter: this.#upperOf(revision)?.millis };
+    const span = this.#doubtfulSpanIn(revision, revision);
+    if (span === undefined) return this.certainBoundsOf(revision, revision);
+    const notAfter = Number.isFinite(span.notAfter) ? span.notAfter : undefined;
+    return { notBefore: span.notBefore || undefined, notAfter, isDoubtful: true };
+  }
+
+  /** Returns when some revisions were made, by the readings that nothing contradicts. */
+  certainBoundsOf(first: number, last: number): TimeBounds {
+    const notBefore = lowerAt(this.#lower, first)?.millis;
+    return { notBefore, notAfter: upperAt(this.#upper, last)?.millis };
+  }
+
+  /** Whether the recorded time of one of these revisions is doubtful. */
+  hasDoubts(first: number, last: number = this.current): boolean {
+    return first <= last && this.#doubtfulSpanIn(first, last) !== undefined;
   }
 
   /**
@@ -84,17 +117,42 @@ export class Timeline {
     return ends.every((end) => end <= revision || isExact(this.boundsOf(end)));
   }
 
-  #upperOf(revision: number): Mark | undefined {
-    return this.#upper[firstIndex(this.#upper, (mark) => mark.revision >= revision)];
+  #doubtfulSpanIn(first: number, last: number): TimeSpan | undefined {
+    const span = this.#doubtful[firstIndex(this.#doubtful, (each) => each.first > last) - 1];
+    return span !== undefined && span.last >= first ? span : undefined;
   }
 }
 
+/** Leaves out the lower bounds that follow from earlier ones. The marks ascend by revision. */
+function tightestLower(marks: readonly Mark[]): Mark[] {
+  const kept: Mark[] = [];
+  for (const mark of marks) if (mark.millis > (kept.at(-1)?.millis ?? 0)) kept.push(mark);
+  return kept;
+}
+
+/** Leaves out the upper bounds that follow from later ones. The marks ascend by revision. */
+function tightestUpper(marks: readonly Mark[]): Mark[] {
+  const kept: Mark[] = [];
+  for (const mark of marks.toReversed()) {
+    if (mark.millis < (kept.at(-1)?.millis ?? Number.POSITIVE_INFINITY)) kept.push(mark);
+  }
+  return kept.reverse();
+}
+
+function lowerAt(marks: readonly Mark[], revision: number): Mark | undefined {
+  return marks[firstIndex(marks, (mark) => mark.revision > revision) - 1];
+}
+
+function upperAt(marks: readonly Mark[], revision: number): Mark | undefined {
+  return marks[firstIndex(marks, (mark) => mark.revision >= revision)];
+}
+
 /** Returns where a test begins to hold, or the length. */
-function firstIndex(marks: readonly Mark[], holds: (mark: Mark) => boolean): number {
-  let [low, high] = [0, marks.length];
+function firstIndex<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
+  let [low, high] = [0, items.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (holds(marks[middle] as Mark)) high = middle;
+    if (holds(items[middle] as Item)) high = middle;
     else low = middle + 1;
   }
   return low;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { TimeSpan } from '../../../../src/base/time-span.js';
 import { LeaseClocks } from '../../../../src/tools/decoding/lease-clocks.js';
-import { RevisionChooser } from '../../../../src/tools/sources/time/choose-revision.js';
+import { boundsText, RevisionChooser } from '../../../../src/tools/sources/time/choose-revision.js';
 import { Timeline } from '../../../../src/tools/sources/time/timeline.js';
 import { seededRandom } from '../../../support/seeded-random.js';
 
@@ -103,11 +103,52 @@ describe('a time', () => {
     expect(() => stateAt(4e9, SPANS)).toThrow('is in the future');
   });
 
-  it('goes by the corrected clock after that was set back', () => {
-    const spans = [span(2, 2, 0), span(3, 3, 9000), span(4, 4, 100), span(5, 5, 200)];
+  it('goes by the corrected clock if the earlier reading is still in the future', () => {
+    const spans = [span(2, 2, 0), span(3, 3, 4e9), span(4, 4, 100), span(5, 5, 200)];
     expect(stateAt(150, spans)).toMatchObject({ low: 4, high: 4 });
-    expect(() => stateAt(50, spans)).toThrow(
+    expect(() => stateAt(30, spans)).toThrow(
       'is ambiguous: the clock was set back before revision 4',
     );
+  });
+
+  const ONCE_BEHIND = [-9000, -8000, 0, 100, -3400, 300, 400].map((seconds, index) =>
+    span(index + 2, index + 2, seconds),
+  );
+
+  it('is refused where a clock that was once behind leaves two readings, and only there', () => {
+    expect(() => stateAt(50, ONCE_BEHIND)).toThrow(/is ambiguous.*any revision from 4 to 6/);
+    expect(stateAt(-8500, ONCE_BEHIND)).toMatchObject({ low: 2, high: 2 });
+    expect(stateAt(350, ONCE_BEHIND)).toMatchObject({ low: 7, high: 7 });
+  });
+
+  it('is an estimate where the clock was set back by seconds', () => {
+    const spans = [span(2, 2, 0), span(3, 3, 10), span(4, 4, 7), span(5, 5, 12)];
+    expect(stateAt(8, spans)).toMatchObject({ low: 2, high: 4 });
+  });
+
+  it('stays as it was recorded, and is marked if another contradicts it', () => {
+    const timeline = new Timeline([{ name: 'a record', spans: ONCE_BEHIND }], 8);
+    for (const { first, notBefore, notAfter } of ONCE_BEHIND) {
+      const bounds = timeline.boundsOf(first);
+      expect(bounds).toMatchObject({ notBefore, notAfter });
+      expect(boundsText(bounds).endsWith('(doubtful)')).toBe(first >= 4 && first <= 6);
+    }
+  });
+
+  it.each([-3600, 3600])('includes the true revision after a run that was off by %i s', (off) => {
+    for (let seed = 1; seed <= 50; seed++) {
+      const random = seededRandom(seed);
+      let seconds = 0;
+      const truth = Array.from({ length: 30 }, () => (seconds += 2 + random.integer(100)));
+      const from = 1 + random.integer(20);
+      const to = from + random.integer(8);
+      const spans = truth.map((at, n) => span(n + 2, n + 2, n >= from && n <= to ? at + off : at));
+      const timeline = new Timeline([{ name: 'a record', spans }], truth.length + 1);
+      for (const [index, at] of truth.entries()) {
+        const { low, high } = timeline.revisionsAt(START + (at + 1) * 1000);
+        expect(low).toBeLessThanOrEqual(index + 2);
+        expect(high).toBeGreaterThanOrEqual(index + 2);
+      }
+    }
   });
 });
