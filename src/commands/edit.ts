@@ -2,22 +2,24 @@ import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag } from '../base/flags/declaration.js';
 import { shownKey } from '../base/shown-key.js';
 import { ToolError } from '../base/tool-error.js';
-import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
+import { DECODE_FLAGS } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import type { Session } from '../cli/frame/connection/session.js';
 import { agrees } from '../cli/frame/terminal/prompt.js';
 import { contentDiff } from '../cli/output/change-text.js';
 import { Draft } from '../cli/write/draft.js';
-import { bulkWrite } from '../client/bulk-write.js';
-import type { Client } from '../client/client.js';
+import { requireWritten } from '../cli/write/write-exit.js';
+import { outcomeLine, printReport, runWrite } from '../cli/write/write-keys.js';
+import { type WriteTarget, writeTarget } from '../cli/write/write-target.js';
 import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../tools/decoding/decode-value.js';
+import type { Writer } from '../tools/write/apply-plan.js';
 import type { Editable } from '../tools/write/edit/editable-object.js';
 import { editableValue } from '../tools/write/edit/editable-value.js';
+import type { KeyOutcome } from '../tools/write/write-report.js';
 
 const FLAGS = {
   raw: boolFlag('edit JSON as it is stored, and accept any text'),
@@ -27,7 +29,6 @@ const FLAGS = {
 
 const NOT_WRITTEN = {
   newer: 'was changed or deleted while you edited it',
-  'no-lease': 'had a lease that has ended',
   'too-large': 'would be too large for the server',
 };
 
@@ -48,14 +49,13 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
     const key = argumentBytes(singleArgument(positionals, 'edit needs one key'));
-    this.requireFormat('simple');
+    this.requireFormat('simple', 'json');
     if (this.invocation.batch !== undefined && this.terminal.keyboard === undefined) {
       throw badArguments('edit cannot be part of a batch, except at its prompt');
     }
-    const decoding = await decodeOptions(flags);
     await this.withSession(async (session) => {
-      if (!flags['dry-run']) session.requireWritable();
-      const client = await session.client();
+      const target = await writeTarget(session, input, this.terminal);
+      const { client, decoding } = target;
       const stored = await client.get(key, session.deadline());
       if (stored === undefined) {
         const hint = '"put" creates a key';
@@ -66,19 +66,8 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
       let isNeeded = true;
       try {
         const value = await this.#editedValue(draft, editable);
-        if (value === undefined) await this.write('Nothing was changed.\n');
-        else {
-          const lines = contentDiff(
-            withVisibleReturns(stored),
-            withVisibleReturns({ ...stored, value }),
-            decoding,
-          );
-          await this.write(`${lines.join('\n')}\n`);
-          if (flags['dry-run']) return;
-          const revision = await replace(stored, value, client, session);
-          await this.write(`${shownKey(key)} written at revision ${revision}\n`);
-        }
-        isNeeded = false;
+        await replace(stored, value, target);
+        isNeeded = target.isDryRun && value !== undefined;
       } finally {
         if (isNeeded && (await draft.hasTypedText())) {
           this.terminal.error(`Your text is kept in ${draft.path}\n`);
@@ -115,24 +104,26 @@ function withVisibleReturns(keyValue: KeyValue): KeyValue {
   return { ...keyValue, value: Buffer.from(text, 'latin1') };
 }
 
-/** Returns the revision at which the key has the value. */
+/** @param value undefined if the user has changed nothing */
 async function replace(
-  { key, lease, modRevision }: KeyValue,
-  value: Buffer,
-  client: Client,
-  session: Session,
-): Promise<number> {
-  const write = { key, content: { value, lease }, notAfter: modRevision, isExact: true };
-  const options = { kv: client.kv, lease: client.lease, callOptions: () => session.deadline() };
-  let revision = 0;
-  for await (const outcomes of bulkWrite([[write]], options)) {
-    for (const { result, revision: at } of outcomes) {
-      if (result !== 'written' && result !== 'unchanged') {
-        const message = `nothing was written: ${shownKey(key)} ${NOT_WRITTEN[result]}`;
-        throw new CommandFailure(ExitCode.Error, message);
-      }
-      revision = at;
-    }
+  stored: KeyValue,
+  value: Buffer | undefined,
+  target: WriteTarget,
+): Promise<void> {
+  const { key, lease, modRevision: notAfter } = stored;
+  const writes = value ? [{ key, content: { value, lease }, notAfter, isExact: true }] : [];
+  if (value && !target.isJson) {
+    const [before, after] = [withVisibleReturns(stored), withVisibleReturns({ ...stored, value })];
+    await target.write(`${contentDiff(before, after, target.decoding).join('\n')}\n`);
   }
-  return revision;
+  const lines = value ? [] : ['Nothing was changed.'];
+  const lineOf = (outcome: KeyOutcome): string => {
+    if (outcome.reason) return outcomeLine(outcome);
+    if (!target.isDryRun) lines.push(`${shownKey(key)} written at revision ${outcome.revision}`);
+    return '';
+  };
+  const write = (writer: Writer) => writer.keys([{ writes }], NOT_WRITTEN);
+  const report = await runWrite({ write }, { ...target, lineOf });
+  await printReport(report, { lines, fields: {} }, target);
+  await requireWritten(report, 'edit');
 }

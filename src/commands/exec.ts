@@ -1,6 +1,5 @@
 import { constants } from 'node:os';
 import { valueFlag } from '../base/flags/declaration.js';
-import { quoteGo } from '../base/go-format.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
@@ -123,23 +122,11 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
 
   async #writeKeys(path: string, { members }: TestCluster): Promise<void> {
     const { Client } = await import('../client/client.js');
-    const { bulkWrite } = await import('../client/bulk-write.js');
-    const { readRecordFile } = await import('../cli/write/record-file.js');
+    const { seedKeys } = await import('../cli/write/import-file.js');
     const endpoints = members.map(({ url }) => url);
     const client = new Client({ endpoints, tls: { insecureSkipVerify: true } });
     try {
-      const writes = readRecordFile(path, this.terminal);
-      // The leases of another cluster do not exist here.
-      const options = { kv: client.kv, lease: client.lease, dropsLostLeases: true };
-      let keys = 0;
-      for await (const outcomes of bulkWrite(writes, options)) {
-        const key = outcomes.find(({ result }) => result === 'too-large')?.write.key;
-        if (key)
-          throw new CommandFailure(ExitCode.Error, `${quoteGo(key)} is too large for the server`);
-        keys += outcomes.length;
-      }
-      if (keys === 0)
-        this.terminal.error(`Warning: ${path} has no keys, so the etcd starts empty\n`);
+      await seedKeys(path, client, this.terminal);
     } finally {
       client.close();
     }

@@ -4,17 +4,10 @@ import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import { readRecordFile } from '../cli/write/record-file.js';
-import { withRepeatableInput } from '../cli/write/repeatable-input.js';
-import {
-  countsJson,
-  countsText,
-  listOutcomes,
-  REASONS,
-  requireWritten,
-  WRITE_FLAGS,
-  writeKeys,
-} from '../cli/write/write-keys.js';
+import { withImportPlan } from '../cli/write/import-file.js';
+import { requireWritten } from '../cli/write/write-exit.js';
+import { countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
+import { WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
 import type { RecordOptions } from '../tools/write/import/record-decoder.js';
 
 const ENCODINGS = ['text', 'base64'] as const;
@@ -53,38 +46,23 @@ export default class Import extends ClientCommand<typeof FLAGS> {
 
   protected override async execute({ flags, positionals }: Input): Promise<void> {
     const path = singleArgument(positionals, 'import needs one file, or - for stdin');
-    const asJson = this.requireFormat('simple', 'json') === 'json';
-    const options = recordOptions(flags);
+    this.requireFormat('simple', 'json');
     const { terminal } = this;
-    const { planImport } = await import('../tools/write/import-plan.js');
-    const warn = (message: string): void => terminal.error(`Warning: ${message}\n`);
     const replaces = flags.overwrite ? 'all' : flags['same-cluster'] ? 'same-cluster' : 'nothing';
-    await withRepeatableInput(path, terminal, async (open) => {
-      const plan = await planImport({
-        read: (isCheck) =>
-          readRecordFile(path, terminal, isCheck ? { ...options, warn } : options, open()),
-        replaces,
-        dropsLostLeases: flags['without-leases'],
-      });
-      await this.withSession(async (session) => {
-        const run = {
-          client: await session.client(),
-          session,
-          terminal,
-          isDryRun: flags['dry-run'],
-        };
-        const onOutcomes = listOutcomes(run, { ...REASONS, newer: NEWER });
-        const result = await writeKeys(plan, { ...run, onOutcomes });
-        const done = run.isDryRun ? 'would be written' : 'written';
-        await this.write(asJson ? countsJson(result) : countsText(result, done));
-        if (replaces === 'nothing' && result.counts.newer > 0 && !asJson) terminal.error(KEPT_NOTE);
-        if (!run.isDryRun) requireWritten(result);
-      });
-    });
+    const options = { ...recordOptions(flags), dropsLostLeases: flags['without-leases'] };
+    await withImportPlan(path, terminal, { ...options, replaces }, (plan) =>
+      this.withSession(async (session) => {
+        const target = await writeTarget(session, this.parsedArguments, terminal);
+        const report = await runWrite(plan, target);
+        await printReport(report, countsSummary(report, 'written'), target);
+        if (replaces === 'nothing' && report.count('newer') > 0 && !target.isJson)
+          terminal.error(KEPT_NOTE);
+        await requireWritten(report, 'import');
+      }),
+    );
   }
 }
 
-const NEWER = 'has changed, and stays as it is';
 const KEPT_NOTE =
   'Keys that exist with another value count as changed, because the file may come from another cluster. If it comes from this one, set --same-cluster.\n';
 

@@ -9,8 +9,7 @@ import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { OBJECT_RESTORE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { runsBetween, runsOf } from '../cli/write/revert-span.js';
-import { clusterFlags } from '../cli/write/undo-command.js';
-import { WRITE_FLAGS } from '../cli/write/write-keys.js';
+import { WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
 
 const FLAGS = {
   rev: valueFlag('strings', '', 'take back these revisions: 1200, or 1200..1300,1305'),
@@ -22,6 +21,7 @@ const FLAGS = {
   'all-keys': boolFlag('take back the changes of all keys, in place of a prefix'),
   yes: boolFlag('do not ask'),
   ...WRITE_FLAGS,
+  'take-leased': boolFlag('also take keys from live leases, such as those of locks and leaders'),
   'dry-run': boolFlag('write nothing; show the whole plan'),
   ...OBJECT_RESTORE_FLAGS,
   ...OBJECT_FLAGS,
@@ -68,7 +68,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
       throw badArguments('--all-keys excludes a prefix and a selection');
     if (!isLimited && !flags['all-keys'] && listed.length === 0)
       throw badArguments('revert needs a prefix, Kubernetes objects or --all-keys');
-    const isJson = this.requireFormat('simple', 'json') === 'json';
+    this.requireFormat('simple', 'json');
     const range = keyRange(prefix ?? '', undefined, { prefix: !flags.exact, 'from-key': false });
     const decoding = await decodeOptions(flags);
     const { terminal } = this;
@@ -76,7 +76,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     const scope = selection ? selectionScope(selection) : range;
     await this.withKeys([undefined], scope, async ([source], session) => {
       if (source === undefined) return;
-      if (!flags['dry-run']) session.requireWritable();
+      const target = { ...(await writeTarget(session, input, terminal)), cluster: source };
       let [start, end] = [first, last];
       if (!hasStart && selection) {
         const { lastUninstall } = await import('../tools/kubernetes/objects/last-uninstall.js');
@@ -94,22 +94,8 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
         listed.length > 0
           ? listed
           : await runsBetween(source, { ...period, first: start, last: end }, context);
-      const lostLeases = flags['without-leases'] ? 'drop' : 'skip';
-      await runRevert(
-        { source, runs, range, selection, lostLeases },
-        {
-          cluster: source,
-          client: await session.client(),
-          session,
-          flags,
-          decoding,
-          terminal,
-          isJson,
-          write: (text) => this.write(text),
-          asks: !flags.yes,
-          connection: clusterFlags(input),
-        },
-      );
+      const takesLeased = flags['take-leased'];
+      await runRevert({ source, runs, range, selection, takesLeased, asks: !flags.yes }, target);
     });
   }
 }

@@ -9,8 +9,7 @@ import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import type { Session } from '../cli/frame/connection/session.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
-import type { RestoreTarget } from '../cli/kubernetes/restore-objects.js';
-import { OBJECT_FLAGS, requireDecided, selectionScope } from '../cli/kubernetes/selection-flags.js';
+import { OBJECT_FLAGS, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import {
   stateAt,
@@ -21,18 +20,13 @@ import {
 import { sourceOptions } from '../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { runsBetween } from '../cli/write/revert-span.js';
-import { clusterFlags } from '../cli/write/undo-command.js';
-import {
-  countsJson,
-  countsText,
-  requireWritten,
-  WRITE_FLAGS,
-  writeKeys,
-} from '../cli/write/write-keys.js';
+import { requireWritten } from '../cli/write/write-exit.js';
+import { countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
+import { WRITE_FLAGS, type WriteTarget, writeTarget } from '../cli/write/write-target.js';
 import type { DecodeOptions } from '../tools/decoding/decode-value.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
 import type { SourceOptions } from '../tools/sources/open/open-source.js';
-import { ALL_KEYS, type KeySource, keyAt, type SourceRange } from '../tools/sources/source.js';
+import { ALL_KEYS, type KeySource, type SourceRange } from '../tools/sources/source.js';
 
 const FLAGS = {
   from: valueFlag(
@@ -113,7 +107,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       });
     }
     const decoding = await decodeOptions(flags);
-    const { restoreSelection } = await import('../cli/kubernetes/restore-objects.js');
+    const { restoreSelection } = await import('../cli/write/restore-objects.js');
     const { olderBackups } = await import('../tools/sources/open/stored-history.js');
     const names =
       flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
@@ -137,12 +131,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       const olderSources = flags.from === '' ? [] : olderBackups(flags.from, options);
       const requireSound = (read: KeySource) => this.tellDamage(read);
       const request = { selection: chosen, source, revision, olderSources, requireSound };
-      await restoreSelection(request, await this.#target(cluster, session, flags, decoding));
-      // Only an encrypted object that is gone can be missing from the restore.
-      for (const key of content?.undecided ?? []) {
-        if (await keyAt(cluster, Buffer.from(key))) content?.undecided.delete(key);
-      }
-      requireDecided(selection);
+      await restoreSelection(request, await this.#target(cluster, session));
     });
   }
 
@@ -162,12 +151,8 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     await this.withKeys(names, scope, async ([cluster, source = cluster], session) => {
       if (cluster === undefined || source === undefined) return;
       const runs = await runsBetween(source, period, this.#timeContext(flags, decoding));
-      const lostLeases = flags['with-leases'] ? 'grant' : flags['without-leases'] ? 'drop' : 'skip';
-      const target = await this.#target(cluster, session, flags, decoding);
-      await runRevert(
-        { source, runs, range, selection, lostLeases, onlyDeletions: true },
-        { ...target, asks: false, connection: clusterFlags(this.parsedArguments) },
-      );
+      const request = { source, runs, range, selection, onlyDeletions: true, asks: false };
+      await runRevert(request, await this.#target(cluster, session));
     });
   }
 
@@ -179,7 +164,6 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       });
     }
     const { options, wanted, isChosen } = await this.#sourceOptions(flags);
-    const format = this.requireFormat('simple', 'json');
     if (!isChosen && flags.since === '' && flags.from === '') {
       throw badArguments('undelete needs --rev: the revision before the deletion', {
         hint: TIME_HINT,
@@ -194,7 +178,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     });
     if (flags.since !== '') return this.#restoreSince(flags, range);
     const { planKeyRestore } = await import('../tools/write/restore-plan.js');
-    const kubernetes = await import('../cli/kubernetes/restore-objects.js');
+    const kubernetes = await import('../cli/write/restore-objects.js');
     const decoding = await decodeOptions(flags);
     const names =
       flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
@@ -206,29 +190,29 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
           `${other.name} has none of these keys at revision ${from.revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,
         );
       }
+      const target = await this.#target(cluster, session);
       const plan = await planKeyRestore({
         from,
         into: cluster,
         range,
         replaces: flags.overwrite ? 'all' : 'nothing',
-        lostLeases: flags['with-leases'] ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',
+        lostLeases: target.lostLeases,
+        objects: kubernetes.objectOptions(target),
         objectsIfIn: 'source',
         keepsLeasedObjects: flags['with-leases'] || flags['without-leases'],
         decoding,
       });
-      const isDryRun = flags['dry-run'];
-      const target = await this.#target(cluster, session, flags, decoding);
-      const result = await writeKeys(plan, { ...target, isDryRun });
-      const reports = await kubernetes.restoreTaken(plan.objects, range, target);
-      const objects = kubernetes.restoredCount(reports);
-      await this.write(
-        format === 'json'
-          ? countsJson(result, objects, kubernetes.reportsJson(reports))
-          : countsText(result, isDryRun ? 'would be restored' : 'restored', objects),
+      const report = await runWrite(plan, {
+        ...target,
+        ...kubernetes.objectListeners(target, true),
+      });
+      await printReport(
+        report,
+        countsSummary(report, 'restored', kubernetes.objectsJson(report)),
+        target,
       );
       await this.tellDamage(other);
-      if (!isDryRun) requireWritten(result);
-      kubernetes.requireComplete(reports);
+      await requireWritten(report, 'undelete');
     });
   }
 
@@ -247,21 +231,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     return { options, wanted, isChosen: flags.rev !== 0 || flags.time !== '' };
   }
 
-  async #target(
-    cluster: KeySource,
-    session: Session,
-    flags: Input['flags'],
-    decoding: DecodeOptions,
-  ): Promise<RestoreTarget> {
-    return {
-      cluster,
-      client: await session.client(),
-      session,
-      flags,
-      decoding,
-      terminal: this.terminal,
-      isJson: this.requireFormat('simple', 'json') === 'json',
-      write: (text) => this.write(text),
-    };
+  async #target(cluster: KeySource, session: Session): Promise<WriteTarget> {
+    return { ...(await writeTarget(session, this.parsedArguments, this.terminal)), cluster };
   }
 }

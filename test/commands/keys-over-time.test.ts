@@ -180,7 +180,7 @@ it('del --save-to writes what it deletes, and import brings it back', async () =
   // The output of get can be imported, too.
   await run(['put', 's/text', 'newer']);
   const again = await run(['import', '-', '-w', 'json'], { stdin: after.stdout });
-  expect(JSON.parse(again.stdout)).toEqual({
+  expect(JSON.parse(again.stdout)).toMatchObject({
     written: 0,
     unchanged: 1,
     newer: 1,

@@ -2,32 +2,26 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
-import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
-import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
 import { prefixRange } from '../../tools/sources/source.js';
 import { requireSound } from '../../tools/sources/source-damage.js';
-import type { ApplyResult, KeyOutcome } from '../../tools/write/apply-plan.js';
 import {
   type KeyKind,
   type KeyPlan,
   type PlannedKey,
   planKeyRestore,
 } from '../../tools/write/restore-plan.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import type { KeyOutcome, WriteReport } from '../../tools/write/write-report.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
-import {
-  reportsJson,
-  requireComplete,
-  restoredCount,
-  restoreTaken,
-} from '../kubernetes/restore-objects.js';
 import { objectCount } from '../kubernetes/restore-report.js';
 import { JsonObject } from '../output/go-json.js';
 import { leaseId } from '../output/go-text.js';
 import type { Progress } from '../reading.js';
-import { REASONS, reasonLine, requireWritten, writeKeys } from '../write/write-keys.js';
+import { objectListeners, objectOptions, objectsJson } from '../write/restore-objects.js';
+import { requireWritten } from '../write/write-exit.js';
+import { keyCount, outcomeLine, printReport, runWrite, type Summary } from '../write/write-keys.js';
+import { type WriteTarget, writeTarget } from '../write/write-target.js';
 import type { BackupRestoreFlags } from './restore-flags.js';
 
 const SIGNS: Readonly<Record<KeyKind, string>> = {
@@ -46,10 +40,7 @@ export interface PutBackOptions {
   readonly session: Session;
   /** The source of the snapshot. */
   readonly source: Source;
-  readonly decoding: DecodeOptions;
   readonly terminal: Terminal;
-  readonly isJson: boolean;
-  readonly write: (text: string) => Promise<void>;
   readonly reading: <T>(label: string, work: (onProgress?: Progress) => Promise<T>) => Promise<T>;
 }
 
@@ -61,9 +52,8 @@ export interface PutBackOptions {
 export async function putBackKeys(options: PutBackOptions): Promise<void> {
   const { snapshot, flags, session, source, reading } = options;
   const range = prefixRange(argumentBytes(flags.prefix));
-  const client = await session.client(flags.into.split(','));
-  const callOptions = () => session.deadline();
-  const cluster = new ClusterSource({ client, name: flags.into, callOptions, scope: range });
+  const target = await writeTarget(session, options, options.terminal, range);
+  const { client, cluster, callOptions, isDryRun, isJson, write } = target;
   await reading('reading the backup', async (onProgress) => {
     const backup = await source.keys({
       name: 'the backup',
@@ -82,29 +72,38 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
       deletesCreated: flags['delete-created'],
       lostLeases: grantsLeases ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',
       keepsLeasedObjects: flags['with-leases'] || flags['without-leases'],
-      decoding: options.decoding,
+      objects: objectOptions(target),
+      decoding: target.decoding,
     });
-    await showPlan(plan, options);
+    const summary = await showPlan(plan, target);
     await requireSound(backup);
-    const isDryRun = flags['dry-run'];
-    const onOutcomes = outcomeLister(options, grantsLeases);
-    const result = await writeKeys(plan, { ...options, client, isDryRun, onOutcomes });
-    if (!isDryRun) await options.write(options.isJson ? resultJson(result) : resultText(result));
-    const reports = await restoreTaken(plan.objects, range, { ...options, cluster, client });
-    if (reports.length > 0) {
-      const text = `${objectCount(restoredCount(reports))} ${isDryRun ? 'would be ' : ''}restored\n`;
-      await options.write(options.isJson ? `{"kubernetes":${reportsJson(reports)}}\n` : text);
-    }
+    // The result for the keys comes before the objects, and the last line has the common fields.
+    const keysResult = (report: WriteReport) =>
+      isDryRun ? { lines: [], fields: { summary } } : resultOf(report);
+    const listeners = objectListeners(target, true);
+    const report = await runWrite(plan, {
+      ...target,
+      ...listeners,
+      lineOf: () => '',
+      onOutcomes: (outcomes) =>
+        write(outcomes.map((each) => lineOf(each, isJson, grantsLeases)).join('')),
+      async beforeObjects(planned, soFar) {
+        const { lines, fields } = keysResult(soFar);
+        if (soFar.objects.length === 0)
+          for (const line of isJson ? [JSON.stringify(fields)] : lines) await write(`${line}\n`);
+        await listeners.beforeObjects?.(planned, soFar);
+      },
+    });
+    const kubernetes = objectsJson(report);
+    const lines = [`${objectCount(report.writtenObjects)} ${isDryRun ? 'would be ' : ''}restored`];
+    await printReport(
+      report,
+      kubernetes ? { lines, fields: { kubernetes } } : keysResult(report),
+      target,
+    );
     // The leases are read only while keys are written.
     await requireSound(backup);
-    if (isDryRun) return;
-    requireWritten(result);
-    requireComplete(reports);
-    const { kept, newer, 'no-lease': endedLease } = result.counts;
-    if (kept + newer + endedLease === 0) return;
-    const hint = kept === 0 ? {} : { hint: '--overwrite replaces the conflicting keys, too' };
-    const message = `${kept + newer + endedLease} keys were not put back`;
-    throw new CommandFailure(ExitCode.Error, message, hint);
+    await requireWritten(report, 'restore');
   });
 }
 
@@ -119,44 +118,49 @@ function carriesLeases({ snapshot, flags, given }: PutBackOptions, clusterId: bi
   return manifest.clusterId.padStart(16, '0') !== clusterId.toString(16).padStart(16, '0');
 }
 
-async function showPlan(plan: KeyPlan, { isJson, write }: PutBackOptions): Promise<void> {
+async function showPlan(
+  plan: KeyPlan,
+  { isJson, isDryRun, write }: WriteTarget,
+): Promise<Record<KeyKind, number>> {
   const counts = { added: 0, changed: 0, conflict: 0, created: 0, unchanged: 0 };
-  const lineOf = isJson ? differenceJson : differenceText;
   for await (const keys of plan.keys()) {
     for (const { kind } of keys) counts[kind]++;
     const shown = keys.filter(({ kind }) => kind !== 'unchanged');
-    if (shown.length > 0) await write(`${shown.map(lineOf).join('\n')}\n`);
+    if (shown.length > 0)
+      await write(`${shown.map(isJson ? differenceJson : differenceText).join('\n')}\n`);
   }
   const { added, changed, conflict, created, unchanged } = counts;
-  await write(
-    isJson
-      ? `${JSON.stringify({ summary: counts })}\n`
-      : `${added} added, ${changed} changed, ${conflict} conflicts, ${unchanged} unchanged, ${created} created since the backup\n`,
-  );
+  const text = `${added} added, ${changed} changed, ${conflict} conflicts, ${unchanged} unchanged, ${created} created since the backup`;
+  if (!isJson || !isDryRun) await write(`${isJson ? JSON.stringify({ summary: counts }) : text}\n`);
+  return counts;
 }
 
-/** Lists the keys that are not as wanted, except the conflicts, which the plan has shown. */
-function outcomeLister({ isJson, write }: PutBackOptions, grantsLeases: boolean) {
-  const { kept: _shown, ...reasons } = REASONS;
-  if (!grantsLeases) reasons['no-lease'] += ' or is unknown here (see --with-leases)';
-  const jsonOf = ({ key, result }: KeyOutcome): string =>
-    `${JSON.stringify({ outcome: result, key: key.toString('base64') })}\n`;
-  return async (outcomes: readonly KeyOutcome[]): Promise<void> => {
-    const listed = outcomes.filter(({ result }) => result in reasons);
-    const lines = listed.map((each) => (isJson ? jsonOf(each) : reasonLine(each, reasons)));
-    if (lines.length > 0) await write(lines.join(''));
+/** Names a key that is not as wanted, except a conflict, which the plan has shown. */
+function lineOf(
+  { key, result, reason }: KeyOutcome,
+  isJson: boolean,
+  grantsLeases: boolean,
+): string {
+  if (reason === undefined || result === 'kept') return '';
+  if (isJson) return `${JSON.stringify({ outcome: result, key: key.toString('base64') })}\n`;
+  const more =
+    result === 'no-lease' && !grantsLeases ? ' or is unknown here (see --with-leases)' : '';
+  return outcomeLine({ key, result, reason: reason + more });
+}
+
+function resultOf(report: WriteReport): Summary {
+  const { grantedLeases } = report;
+  const result = {
+    written: report.count('written'),
+    changedMeanwhile: report.count('newer'),
+    endedLease: report.count('no-lease'),
+    ...(grantedLeases !== undefined && { granted_leases: grantedLeases }),
   };
-}
-
-function resultText({ counts: { written }, grantedLeases }: ApplyResult): string {
   const leases = grantedLeases ? `leases granted: ${grantedLeases}\n` : '';
-  return `${leases}${written} ${written === 1 ? 'key' : 'keys'} put back or deleted\n`;
-}
-
-function resultJson({ counts, grantedLeases }: ApplyResult): string {
-  const { written, newer, 'no-lease': endedLease } = counts;
-  const result = { written, changedMeanwhile: newer, endedLease, granted_leases: grantedLeases };
-  return `${JSON.stringify({ result })}\n`;
+  return {
+    lines: [`${leases}${keyCount(result.written)} put back or deleted`],
+    fields: { result },
+  };
 }
 
 function differenceText({ kind, key, stored, current }: PlannedKey): string {

@@ -1,4 +1,4 @@
-import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
 import { badArguments } from '../exit.js';
@@ -18,21 +18,13 @@ export const OBJECT_RESTORE_FLAGS = {
   ...PROVIDER_CONFIG_FLAG,
 };
 
-export type ObjectRestoreFlags = Omit<
-  FlagValues<typeof OBJECT_RESTORE_FLAGS>,
-  keyof SelectionValues
-> & {
-  readonly overwrite: boolean;
-  readonly 'dry-run': boolean;
-};
-
 /**
  * Returns the objects to restore, or undefined if keys are to be restored.
  * @param keyFlags the flags that only make sense for keys
  * @throws CommandFailure
  */
 export function restoredSelection(
-  flags: SelectionValues & Pick<ObjectRestoreFlags, 'settle'>,
+  flags: SelectionValues & { readonly settle: number },
   given: ReadonlySet<string>,
   keyFlags: readonly string[],
 ): Selection | undefined {

@@ -2,7 +2,7 @@ import type { PlainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
 import { addTo } from '../../tools/kubernetes/objects/object-set.js';
 import type { RestoreResult } from '../../tools/kubernetes/objects/object-writer.js';
-import { isComplete, unmetDependencies } from '../../tools/kubernetes/objects/restore-objects.js';
+import { unmetDependencies } from '../../tools/kubernetes/objects/restore-objects.js';
 import {
   CHANGED,
   EXISTS_AGAIN,
@@ -17,14 +17,7 @@ import {
   shownObject,
   summaryOf,
 } from '../../tools/kubernetes/objects/stored-object.js';
-
-export interface RestoreReport {
-  /** The name of the source. */
-  readonly source: string;
-  readonly plan: RestorePlan;
-  /** Undefined for a dry run. */
-  readonly result: RestoreResult | undefined;
-}
+import type { ObjectReport } from '../../tools/write/write-report.js';
 
 /** @param listsAll whether to name every object that is to be written */
 export function planText(source: string, plan: RestorePlan, listsAll: boolean): string {
@@ -101,13 +94,13 @@ export function incompleteHint(plans: readonly RestorePlan[]): string {
   return `${next}\n--overwrite replaces an object that exists again; if you delete it instead, repeat the command with ${flag}, or the new object may come back\ndeleting an object also deletes what it owns or contains, and may erase the volumes of such claims`;
 }
 
-export function reportObject(report: RestoreReport): PlainObject {
+export function reportObject(report: ObjectReport): PlainObject {
   const { source, plan, result } = report;
   const findings = (list: readonly Finding[]) =>
     list.map(({ object, reason }) => ({ ...objectOf(object), reason }));
   return {
     source,
-    complete: isComplete(plan, result),
+    complete: report.isComplete,
     dry_run: result === undefined,
     restored: result?.restored.length ?? 0,
     steps: plan.steps.map((step) => step.flat().map(objectOf)),

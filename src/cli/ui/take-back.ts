@@ -1,7 +1,7 @@
 import { argumentText } from '../../base/argument-bytes.js';
 import { type KeyText, keyBytes } from '../../base/bytes.js';
 import { shellWord } from '../../base/shell-word.js';
-import { revertWords } from '../../tools/write/revert-command.js';
+import { revertWords } from '../../tools/write/undo.js';
 import type { Change, Span, TakeBack } from './page/api.js';
 
 const UNTYPABLE: TakeBack = {

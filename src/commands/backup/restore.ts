@@ -20,18 +20,16 @@ import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
-import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import {
   type Source,
   type SourceOptions,
   withSource,
 } from '../../tools/sources/open/open-source.js';
 
-/** Where the backup came from, and how its values are read. */
+/** Where the backup came from. */
 interface Origin {
   readonly source: Source;
   readonly options: SourceOptions;
-  readonly decoding: DecodeOptions;
 }
 
 /**
@@ -63,7 +61,8 @@ export default class BackupRestore extends RestoreCommand {
     const format = flags.into === '' ? this.format : this.requireFormat('simple', 'json');
     if (flags['if-missing'] && (await this.#keepsMember(flags))) return;
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
-    const decoding = await decodeOptions(flags);
+    // A wrong file shall not cost a download.
+    await decodeOptions(flags);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const isOneMember = flags.into === '' && !flags['all-members'];
     const keptPrefix = isOneMember ? await this.keptPrefix(flags) : undefined;
@@ -72,7 +71,7 @@ export default class BackupRestore extends RestoreCommand {
       if (backup === undefined) throw new Error('the backup was not unpacked');
       try {
         if (flags.into === '') await this.#restore(backup, input, source.isDisposable);
-        else await this.#putBack(backup, flags, { source, options, decoding });
+        else await this.#putBack(backup, flags, { source, options });
       } catch (error) {
         throw backupFailure(error);
       }
@@ -131,7 +130,7 @@ export default class BackupRestore extends RestoreCommand {
   async #putBack(
     snapshot: RecoveredSnapshot,
     flags: BackupRestoreFlags,
-    { source, options: reading, decoding }: Origin,
+    { source, options: reading }: Origin,
   ): Promise<void> {
     const { putBackKeys } = await import('../../cli/backup/partial-restore.js');
     const { putBackSelection } = await import('../../cli/backup/selected-restore.js');
@@ -148,15 +147,12 @@ export default class BackupRestore extends RestoreCommand {
     });
     try {
       const options: PutBackOptions = {
-        decoding,
         terminal: this.terminal,
         snapshot,
         flags,
         given,
         session,
         source,
-        isJson: isJson(this.format),
-        write: (text) => this.write(text),
         reading: (label, work) => this.#reading(label, work),
       };
       const selection = selectionToPutBack(flags, given);

@@ -136,6 +136,8 @@ export interface ApplyOptions extends OperationOptions {
    * restored; see docs/reference/tools.md.
    */
   readonly onKey?: ((key: Buffer, outcome: string) => void) | undefined;
+  /** Gets each key that `overwrite` or `deleteCreated` takes from a live lease. */
+  readonly onTaken?: ((key: Buffer, lease: bigint) => void) | undefined;
 }
 
 export interface RestoreResult {
@@ -198,7 +200,8 @@ export async function applyRestore(
       signal,
       onProgress,
       onOutcomes(outcomes) {
-        for (const { key, result: outcome } of outcomes) {
+        for (const { key, result: outcome, takenFrom } of outcomes) {
+          if (takenFrom !== undefined) options.onTaken?.(key, takenFrom);
           if (outcome === 'unchanged') continue;
           result[outcome === 'written' ? 'written' : 'notRestored']++;
           onKey?.(key, outcome);

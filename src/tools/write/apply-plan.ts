@@ -1,60 +1,50 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { prefixRange } from '../../base/key-range.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
-import {
-  bulkWrite,
-  type GuardedWrite,
-  type WriteOutcome,
-  type WriteResult,
-} from '../../client/bulk-write.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { bulkWrite, type WriteOutcome } from '../../client/bulk-write.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { Packer } from '../../client/packer.js';
-import { operation } from '../../client/transactions.js';
+import { compare, operation } from '../../client/transactions.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
+import type { TxnRequest, TxnResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { Undo } from './undo.js';
+import {
+  type KeyOutcome,
+  type ObjectPlan,
+  type ObjectReport,
+  type PlannedWrite,
+  REASONS,
+  type Reasons,
+  WriteReport,
+} from './write-report.js';
 
 /** The written keys are checked and forgotten when there are this many. */
 const MAX_UNCHECKED_KEYS = 250_000;
 /** Estimated size of a read without its key. */
-const READ_BYTES = 20;
+const READ_BYTES = 40;
 
-/**
- * What has become of a key, besides the results of a write:
- * - `kept`: it differs, and the plan leaves it as it is;
- * - `object`: it is a Kubernetes object, which needs the order of a restore of objects;
- * - `bitmap`: it records what Kubernetes has allocated, and an old one would free what is in use;
- * - `changed-again`, `deleted-again`: it was `written`, but the check has found it otherwise.
- */
-export type KeyResult =
-  | WriteResult
-  | 'kept'
-  | 'object'
-  | 'bitmap'
-  | 'changed-again'
-  | 'deleted-again';
-
-export interface KeyOutcome {
-  readonly key: Buffer;
-  readonly result: KeyResult;
-  /** Only in a dry run, for a key that would be `written`. */
-  readonly change?: 'created' | 'replaced' | 'deleted';
-}
-
-/** A part of a plan. */
 export interface PlanBatch {
-  readonly writes: readonly GuardedWrite[];
-  /** The keys that differ and are not written. */
+  readonly writes: readonly PlannedWrite[];
+  /** The keys that are not written. */
   readonly leftOut?: readonly KeyOutcome[];
 }
 
-/** What is to be written, from a source of keys or from a file. */
+type Batches = AsyncIterable<PlanBatch> | Iterable<PlanBatch>;
+
+/** The changes that a command wants. */
 export interface WritePlan {
-  /** @param current reads a key of the cluster */
-  batches(current: (key: Buffer) => Promise<KeyValue | undefined>): AsyncIterable<PlanBatch>;
+  /** Hands them over in their order, also in a dry run. */
+  write(writer: Writer): Promise<void>;
   /** Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out. */
-  readonly dropsLostLeases: boolean;
+  readonly dropsLostLeases?: boolean | undefined;
   /** Returns the TTL with which a lease that the cluster lacks is granted, if there is one. */
   readonly leaseSeconds?: ((id: bigint) => Promise<number | undefined>) | undefined;
+  /** Whether a key may be taken from a live lease. Otherwise it is `held`. */
+  readonly takesLeased?: boolean | undefined;
   /** Throws if what was read may be wrong. It is called before the first write. */
   readonly requireSound?: (() => Promise<void>) | undefined;
 }
@@ -69,135 +59,257 @@ export interface ApplyOptions extends OperationOptions {
   readonly isDryRun?: boolean | undefined;
   /** Returns the options of a call that starts now. */
   readonly callOptions?: (() => CallOptions) | undefined;
+  /** The time that Kubernetes gets to see each step of a restore of objects. */
+  readonly settleMillis?: number | undefined;
+  /** The words with which the undo reaches the cluster. */
+  readonly connection?: readonly string[] | undefined;
   /** Gets the outcome of every key of the plan, and a second one if the check finds a change. */
   readonly onOutcomes?: ((outcomes: readonly KeyOutcome[]) => void | Promise<void>) | undefined;
-}
-
-export interface ApplyResult {
-  readonly counts: Record<KeyResult, number>;
-  /** Undefined if the plan grants no leases. */
-  readonly grantedLeases: number | undefined;
+  readonly beforeObjects?: ((planned: ObjectPlan, soFar: WriteReport) => Promise<void>) | undefined;
+  readonly afterObjects?: ((report: ObjectReport) => Promise<void>) | undefined;
+  /** Gets what was done before an error. */
+  readonly onFailure?: ((soFar: WriteReport) => void) | undefined;
 }
 
 /**
- * Carries out a plan, and then checks that the written keys are still there. A key that another
- * client has changed since the plan was made is left alone. An interrupted run can be repeated.
- * @throws RpcError, and the errors of the plan's source
+ * The operation behind every command that changes keys. A key that another client has changed since
+ * the plan was made is left alone. An interrupted run can be repeated.
+ * @throws RpcError, and the errors of the plan
  */
-export function applyPlan(plan: WritePlan, options: ApplyOptions): Promise<ApplyResult> {
-  return runStep('writing', options, (report) => new Application(plan, options).run(report));
+export function applyPlan(plan: WritePlan, options: ApplyOptions): Promise<WriteReport> {
+  return runStep('writing', options, async (progress) => {
+    const writer = new Writer(plan, options, progress);
+    await writer.run().catch((error: unknown) => {
+      options.onFailure?.(writer.report);
+      throw error;
+    });
+    return writer.report;
+  });
 }
 
-function outcomeOf({ write: { key, content }, result, exists }: WriteOutcome): KeyOutcome {
-  if (result !== 'written' || exists === undefined) return { key, result };
-  return { key, result, change: content ? (exists ? 'replaced' : 'created') : 'deleted' };
+type Progress = (done: number, total: number) => void;
+
+interface JudgedWrite extends PlannedWrite {
+  /** The lease that the key has now. */
+  readonly holder: bigint | undefined;
 }
 
-class Application {
+/** Applies the rules that hold for every plan. */
+export class Writer {
+  readonly report: WriteReport;
   readonly #plan: WritePlan;
   readonly #options: ApplyOptions;
-  readonly #counts: Record<KeyResult, number> = {
-    written: 0,
-    unchanged: 0,
-    newer: 0,
-    'no-lease': 0,
-    'too-large': 0,
-    kept: 0,
-    object: 0,
-    bitmap: 0,
-    'changed-again': 0,
-    'deleted-again': 0,
-  };
-  /** The mod_revision that each written key should have; 0 if it was deleted. */
-  readonly #unchecked = new Map<KeyText, number>();
-  #grantedLeases = 0;
+  readonly #progress: Progress;
+  readonly #reads = new Packer();
+  readonly #undo = new Undo((prefix) => this.#mayRead(prefix));
 
-  constructor(plan: WritePlan, options: ApplyOptions) {
+  constructor(plan: WritePlan, options: ApplyOptions, progress: Progress) {
     this.#plan = plan;
     this.#options = options;
+    this.#progress = progress;
+    this.report = new WriteReport(options.isDryRun ?? false);
+    this.report.grantedLeases = plan.leaseSeconds && 0;
   }
 
-  async run(report: (done: number, total: number) => void): Promise<ApplyResult> {
-    const { client, isDryRun = false } = this.#options;
-    const { dropsLostLeases, leaseSeconds } = this.#plan;
-    if (!isDryRun) await this.#plan.requireSound?.();
-    const transactions = bulkWrite(this.#writes(), {
-      kv: client.kv,
-      lease: client.lease,
+  async run(): Promise<void> {
+    if (this.report.isDryRun) return this.#plan.write(this);
+    await this.#plan.requireSound?.();
+    await this.#plan.write(this).finally(() => {
+      this.report.undo = this.#undo.command(this.#options.connection);
+    });
+  }
+
+  async read(key: Buffer): Promise<KeyValue | undefined> {
+    return (await this.#options.client.kv.range({ key }, this.#callOptions())).kvs[0];
+  }
+
+  /**
+   * Writes keys, and then checks that they are still there.
+   * @param reasons replace the usual ones
+   */
+  async keys(batches: Batches, reasons?: Reasons): Promise<void> {
+    const { kv, lease } = this.#options.client;
+    const { isDryRun } = this.report;
+    /** The mod_revision that each written key should have; 0 if it was deleted. */
+    const unchecked = new Map<KeyText, number>();
+    const transactions = bulkWrite(this.#allowed(batches, reasons), {
+      kv,
+      lease,
       isDryRun,
-      dropsLostLeases,
+      dropsLostLeases: this.#plan.dropsLostLeases,
       callOptions: () => this.#callOptions(),
       supplyLease: (id) => this.#grant(id),
     });
     for await (const outcomes of transactions) {
-      await this.#tell(outcomes.map(outcomeOf));
-      for (const { write, result, revision } of isDryRun ? [] : outcomes) {
-        if (result === 'written')
-          this.#unchecked.set(keyText(write.key), write.content ? revision : 0);
+      for (const { write, result, revision } of outcomes) {
+        if (isDryRun || result !== 'written') continue;
+        const { key, content, holder } = write;
+        unchecked.set(keyText(key), content ? revision : 0);
+        if (content?.lease && content.lease !== holder) this.#undo.takesLeased = true;
       }
-      report(this.#counts.written, 0);
-      if (this.#unchecked.size >= MAX_UNCHECKED_KEYS) await this.#check();
+      await this.tell(outcomes.map(outcomeOf), reasons);
+      this.#progress(this.report.written, 0);
+      if (unchecked.size >= MAX_UNCHECKED_KEYS) await this.#check(unchecked, reasons);
     }
-    await this.#check();
-    return { counts: this.#counts, grantedLeases: leaseSeconds && this.#grantedLeases };
+    await this.#check(unchecked, reasons);
   }
 
-  async *#writes(): AsyncGenerator<readonly GuardedWrite[]> {
-    const { kv } = this.#options.client;
-    const current = async (key: Buffer) => (await kv.range({ key }, this.#callOptions())).kvs[0];
-    for await (const { writes, leftOut = [] } of this.#plan.batches(current)) {
+  /** Restores Kubernetes objects, in an order that running controllers accept. */
+  async objects({ source, plan }: ObjectPlan): Promise<void> {
+    const { isComplete } = await import('../kubernetes/objects/restore-objects.js');
+    const { report } = this;
+    await this.#options.beforeObjects?.({ source, plan }, report);
+    if (report.isDryRun) report.writtenObjects += plan.writes.size;
+    const result = report.isDryRun ? undefined : await this.#restore(plan);
+    for (const { object, reason } of [...plan.refused, ...(result?.failed ?? [])])
+      report.name({ key: object.keyValue.key, result: 'refused', reason });
+    const done = { source, plan, result, isComplete: isComplete(plan, result) };
+    report.objects.push(done);
+    await this.#options.afterObjects?.(done);
+  }
+
+  /** Records outcomes, also those of keys that the plan refuses or has written by other means. */
+  async tell(outcomes: readonly KeyOutcome[], reasons?: Reasons): Promise<void> {
+    const texts: Reasons = { ...REASONS, ...reasons };
+    const told = outcomes.map((each) => ({ ...each, reason: each.reason ?? texts[each.result] }));
+    for (const outcome of told) this.report.add(outcome);
+    const written = told.filter(({ result }) => result === 'written');
+    await this.#undo.prepare(written);
+    for (const { key, revision } of written) if (revision) this.#undo.add(key, revision);
+    if (told.length > 0) await this.#options.onOutcomes?.(told);
+  }
+
+  async #restore(plan: ObjectPlan['plan']): Promise<ObjectReport['result']> {
+    const { ObjectWriter } = await import('../kubernetes/objects/object-writer.js');
+    await this.#undo.prepare([...plan.writes.keys()].map(({ keyValue }) => keyValue));
+    const txn = async (request: Partial<TxnRequest>): Promise<TxnResponse> => {
+      const response = await this.#txn(request);
+      for (const { request: put } of (response.succeeded && request.success) || []) {
+        if (put?.$case === 'requestPut')
+          this.#undo.add(put.value.key, response.header?.revision ?? 0);
+      }
+      return response;
+    };
+    const writer = new ObjectWriter(plan, {
+      kv: { txn },
+      callOptions: () => this.#callOptions(),
+      wallMillis: () => nodeClock.wallMillis(),
+      pause: () => sleep(this.#options.settleMillis),
+    });
+    return writer.run().finally(() => {
+      this.report.writtenObjects += writer.writtenCount;
+    });
+  }
+
+  /** Yields the writes that no rule forbids. */
+  async *#allowed(batches: Batches, reasons?: Reasons): AsyncGenerator<JudgedWrite[]> {
+    for await (const { writes, leftOut = [] } of batches) {
       this.#options.signal?.throwIfAborted();
-      await this.#tell(leftOut);
-      yield writes;
+      await this.#undo.prepare(writes);
+      const holders = await this.#holdersOf(writes);
+      const [allowed, refused] = [[] as JudgedWrite[], [...leftOut]];
+      for (const each of writes) {
+        const write = { ...each, holder: holders.get(keyText(each.key)) };
+        if (this.#plan.takesLeased || loserOf(write) === undefined) allowed.push(write);
+        else refused.push({ key: write.key, result: 'held' });
+      }
+      await this.tell(refused, reasons);
+      yield allowed;
     }
+  }
+
+  /** Returns the leases of the keys that the writes may replace. A key ends with its lease. */
+  async #holdersOf(writes: readonly PlannedWrite[]): Promise<Map<KeyText, bigint>> {
+    const existing = writes.filter(({ notAfter }) => notAfter !== 0).map(({ key }) => key);
+    // Values are sent only if there is a lease, which `keysOnly` need not show.
+    const found = this.#readAll(existing, (keys) => ({
+      compare: keys.map((key) => compare(key, 'lease', '=', 0n)),
+      failure: keys.map((key) => operation.range({ key })),
+    }));
+    const holders = new Map<KeyText, bigint>();
+    for await (const some of found) {
+      for (const [key, now] of some) if (now?.lease) holders.set(keyText(key), now.lease);
+    }
+    return holders;
   }
 
   /** Finds the written keys that another client, or the end of their lease, has changed since. */
-  async #check(): Promise<void> {
-    const checks = new Packer().results([[...this.#unchecked]], {
-      sizeOf: ([key]) => ({ operations: 1, bytes: READ_BYTES + key.length }),
-      send: async (some) => {
-        this.#options.signal?.throwIfAborted();
-        const success = some.map(([key]) =>
-          operation.range({ key: keyBytes(key), keysOnly: true }),
+  async #check(unchecked: Map<KeyText, number>, reasons?: Reasons): Promise<void> {
+    const found = this.#readAll([...unchecked.keys()].map(keyBytes), (keys) => ({
+      success: keys.map((key) => operation.range({ key, keysOnly: true })),
+    }));
+    for await (const some of found) {
+      const outcomes = some
+        .filter(([key, now]) => (now?.modRevision ?? 0) !== unchecked.get(keyText(key)))
+        .map(
+          ([key, now]): KeyOutcome => ({ key, result: now ? 'changed-again' : 'deleted-again' }),
         );
-        const options = { ...this.#callOptions(), expected: 'any' } as const;
-        const { responses } = await this.#options.client.kv.txn({ success }, options);
-        return some.flatMap(([key, expected], index): KeyOutcome[] => {
+      await this.tell(outcomes, reasons);
+    }
+    unchecked.clear();
+  }
+
+  #readAll(
+    keys: readonly Buffer[],
+    requestFor: (keys: readonly Buffer[]) => Partial<TxnRequest>,
+  ): AsyncGenerator<[Buffer, KeyValue | undefined][]> {
+    return this.#reads.results([keys], {
+      sizeOf: (key) => ({ operations: 1, bytes: READ_BYTES + 2 * key.length }),
+      send: async (some) => {
+        const { responses } = await this.#txn(requestFor(some));
+        return some.map((key, index): [Buffer, KeyValue | undefined] => {
           const read = responses[index]?.response;
-          const found = (read?.$case === 'responseRange' && read.value.kvs[0]?.modRevision) || 0;
-          if (found === expected) return [];
-          const result = found === 0 ? 'deleted-again' : 'changed-again';
-          return [{ key: keyBytes(key), result }];
+          return [key, read?.$case === 'responseRange' ? read.value.kvs[0] : undefined];
         });
       },
     });
-    for await (const outcomes of checks) await this.#tell(outcomes);
-    this.#unchecked.clear();
+  }
+
+  /** The server checks the permissions of a branch that does not run, and so reads no key. */
+  async #mayRead(prefix: Buffer): Promise<boolean> {
+    try {
+      await this.#txn({ failure: [operation.range(prefixRange(prefix))] });
+      return true;
+    } catch (error) {
+      if (isEtcdError(error, 'PermissionDenied')) return false;
+      throw error;
+    }
   }
 
   /** Grants a lease with its id and whole TTL, as the restore of a snapshot does. */
   async #grant(ID: bigint): Promise<boolean> {
-    const { client, isDryRun } = this.#options;
     const TTL = await this.#plan.leaseSeconds?.(ID);
     if (TTL === undefined) return false;
     try {
       const options = { ...this.#callOptions(), expected: 'LeaseExist' } as const;
-      if (!isDryRun) await client.lease.grant({ ID, TTL }, options);
+      if (!this.report.isDryRun) await this.#options.client.lease.grant({ ID, TTL }, options);
     } catch (error) {
       // The client repeats a grant whose answer was lost.
       if (!isEtcdError(error, 'LeaseExist')) throw error;
     }
-    this.#grantedLeases++;
+    this.report.grantedLeases = (this.report.grantedLeases ?? 0) + 1;
     return true;
   }
 
-  async #tell(outcomes: readonly KeyOutcome[]): Promise<void> {
-    for (const { result } of outcomes) this.#counts[result]++;
-    if (outcomes.length > 0) await this.#options.onOutcomes?.(outcomes);
+  #txn(request: Partial<TxnRequest>): Promise<TxnResponse> {
+    this.#options.signal?.throwIfAborted();
+    return this.#options.client.kv.txn(request, { ...this.#callOptions(), expected: 'any' });
   }
 
   #callOptions(): CallOptions {
     return this.#options.callOptions?.() ?? {};
   }
+}
+
+/** Returns the live lease that would lose the key. */
+function loserOf({ holder, content }: JudgedWrite): bigint | undefined {
+  return holder === content?.lease ? undefined : holder;
+}
+
+function outcomeOf({ write, result, revision, exists }: WriteOutcome<JudgedWrite>): KeyOutcome {
+  const { key, content, sides } = write;
+  if (result !== 'written') return { key, result, revision };
+  const change = content ? (exists ? 'replaced' : 'created') : 'deleted';
+  const preview = exists === undefined ? {} : ({ change, sides } as const);
+  return { key, result, revision, takenFrom: loserOf(write), ...preview };
 }

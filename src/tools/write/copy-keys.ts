@@ -9,7 +9,8 @@ import { decodeValue } from '../decoding/decode-value.js';
 import { valueAt } from '../decoding/object-fields.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
-import type { KeyOutcome, PlanBatch, WritePlan } from './apply-plan.js';
+import type { PlanBatch, WritePlan } from './apply-plan.js';
+import type { KeyOutcome } from './write-report.js';
 
 /*
  * A rename copies all keys, and then deletes each original that still equals its copy. So at every
@@ -20,6 +21,12 @@ const BATCH_KEYS = 500;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** Number of keys that a refusal names. */
 const NAMED_KEYS = 5;
+const NOT_DELETED = 'was changed meanwhile, or its copy was, and is not deleted';
+const REMOVAL_REASONS = {
+  kept: NOT_DELETED,
+  newer: NOT_DELETED,
+  'changed-again': 'was deleted, but another client has written it again',
+};
 
 /** The progress counts the keys that were compared. Its total is not known, and therefore 0. */
 export interface CopyOptions extends OperationOptions {
@@ -32,6 +39,12 @@ export interface CopyOptions extends OperationOptions {
   readonly overwrites: boolean;
   /** Whether to copy Kubernetes objects, which then disagree with their keys. */
   readonly allowsObjects: boolean;
+  readonly deletesOriginals: boolean;
+}
+
+export interface CopyPlan extends WritePlan {
+  /** The numbers of keys, after the run. `deleted` is undefined if that step was not reached. */
+  readonly done: { copied: number; deleted?: number };
 }
 
 /**
@@ -39,7 +52,7 @@ export interface CopyOptions extends OperationOptions {
  * any write.
  * @throws ToolError, RpcError
  */
-export async function planCopy(options: CopyOptions): Promise<WritePlan> {
+export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
   const { from, to, isPrefix, overwrites, allowsObjects } = options;
   if (from.equals(to) || (isPrefix && (startsWith(from, to) || startsWith(to, from)))) {
     const hint = isPrefix ? 'go by way of a prefix that lies outside both' : undefined;
@@ -72,52 +85,51 @@ export async function planCopy(options: CopyOptions): Promise<WritePlan> {
       hint: 'nothing was changed; --overwrite replaces existing keys',
     });
   }
-  return planOf(
-    () => pairsAt(revision, options),
-    ({ key, before, after }) =>
-      before && {
-        key: Buffer.concat([to, key]),
-        content: { value: before.value, lease: before.lease },
-        notAfter: after?.modRevision ?? 0,
-      },
-  );
-}
-
-/** Plans to delete the originals that equal their copies now. All others are `kept`. */
-export async function planRemoval(options: CopyOptions): Promise<WritePlan> {
-  const revision = await currentRevision(options);
-  return planOf(
-    () => pairsAt(revision, options),
-    ({ kind, key: rest, before }) => {
-      if (before === undefined) return undefined;
-      const key = Buffer.concat([options.from, rest]);
-      if (kind !== 'equal') return { key, result: 'kept' };
-      return { key, content: undefined, notAfter: before.modRevision };
-    },
-  );
-}
-
-function planOf(
-  pairs: () => AsyncIterable<KeyPair<KeyValue>>,
-  stepFor: (pair: KeyPair<KeyValue>) => GuardedWrite | KeyOutcome | undefined,
-): WritePlan {
+  const copyOf: StepFor = (before, { key, after }) => ({
+    key: Buffer.concat([to, key]),
+    content: { value: before.value, lease: before.lease },
+    notAfter: after?.modRevision ?? 0,
+  });
+  const done: CopyPlan['done'] = { copied: 0 };
   return {
-    dropsLostLeases: false,
-    async *batches(): AsyncGenerator<PlanBatch> {
-      let [writes, leftOut, bytes] = [[] as GuardedWrite[], [] as KeyOutcome[], 0];
-      for await (const pair of pairs()) {
-        const step = stepFor(pair);
-        if (step === undefined) continue;
-        if ('result' in step) leftOut.push(step);
-        else writes.push(step);
-        bytes += pair.before?.value.length ?? 0;
-        if (writes.length + leftOut.length < BATCH_KEYS && bytes < BATCH_BYTES) continue;
-        yield { writes, leftOut };
-        [writes, leftOut, bytes] = [[], [], 0];
-      }
-      yield { writes, leftOut };
+    done,
+    takesLeased: true,
+    async write(writer) {
+      const { report } = writer;
+      await writer.keys(batchesOf(pairsAt(revision, options), copyOf));
+      done.copied = report.count('written', 'unchanged');
+      // The original of a key whose lease has ended is gone too.
+      if (!options.deletesOriginals || report.notWritten.length > report.count('no-lease')) return;
+      const removalOf: StepFor = ({ modRevision }, { kind, key: rest }) => {
+        const key = Buffer.concat([from, rest]);
+        if (kind !== 'equal' && !report.isDryRun) return { key, result: 'kept' };
+        return { key, content: undefined, notAfter: modRevision };
+      };
+      const pairs = pairsAt(await currentRevision(options), options);
+      await writer.keys(batchesOf(pairs, removalOf), REMOVAL_REASONS);
+      done.deleted = report.count('written', 'unchanged') - done.copied;
     },
   };
+}
+
+type StepFor = (original: KeyValue, pair: KeyPair<KeyValue>) => GuardedWrite | KeyOutcome;
+
+async function* batchesOf(
+  pairs: AsyncIterable<KeyPair<KeyValue>>,
+  stepFor: StepFor,
+): AsyncGenerator<PlanBatch> {
+  let [writes, leftOut, bytes] = [[] as GuardedWrite[], [] as KeyOutcome[], 0];
+  for await (const pair of pairs) {
+    if (pair.before === undefined) continue;
+    const step = stepFor(pair.before, pair);
+    if ('result' in step) leftOut.push(step);
+    else writes.push(step);
+    bytes += pair.before.value.length;
+    if (writes.length + leftOut.length < BATCH_KEYS && bytes < BATCH_BYTES) continue;
+    yield { writes, leftOut };
+    [writes, leftOut, bytes] = [[], [], 0];
+  }
+  yield { writes, leftOut };
 }
 
 /** Joins originals and copies by what follows the prefix, which is the `key` of each pair. */

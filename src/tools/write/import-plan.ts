@@ -2,8 +2,7 @@ import { createHash } from 'node:crypto';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { GuardedWrite } from '../../client/bulk-write.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import type { WritePlan } from './apply-plan.js';
+import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { RecordWrite } from './import/record-decoder.js';
 
 /** Number of keys that are read from the cluster at the same time. */
@@ -34,17 +33,20 @@ export async function planImport(options: ImportOptions): Promise<WritePlan> {
   const { read, replaces, dropsLostLeases, signal } = options;
   if (replaces === 'nothing') await refuseContradictions(read(true), signal);
   else for await (const _writes of read(true)) signal?.throwIfAborted();
+  async function* batches(writer: Writer): AsyncGenerator<PlanBatch> {
+    const records = replaces === 'nothing' ? withStrictGuards(read(false), writer) : read(false);
+    for await (const writes of records) {
+      const isForced = replaces === 'all';
+      yield {
+        writes: isForced ? writes.map((each) => ({ ...each, notAfter: undefined })) : writes,
+      };
+    }
+  }
   return {
     dropsLostLeases,
-    async *batches(current) {
-      const records = replaces === 'nothing' ? withStrictGuards(read(false), current) : read(false);
-      for await (const writes of records) {
-        const isForced = replaces === 'all';
-        yield {
-          writes: isForced ? writes.map((each) => ({ ...each, notAfter: undefined })) : writes,
-        };
-      }
-    },
+    // Only a flag or the condition of a record replaces a key.
+    takesLeased: true,
+    write: (writer) => writer.keys(batches(writer), { newer: 'has changed, and stays as it is' }),
   };
 }
 
@@ -54,15 +56,11 @@ export async function planImport(options: ImportOptions): Promise<WritePlan> {
  * - The copy of a stored key is written only if the key does not exist.
  * - A record with only a `mod_revision` states a condition: it replaces exactly that revision.
  * - A difference applies only to the revision and the value that it names.
- * @param read returns the current state of a key
  */
-async function* withStrictGuards(
-  batches: Batches,
-  read: (key: Buffer) => Promise<KeyValue | undefined>,
-): AsyncGenerator<GuardedWrite[]> {
+async function* withStrictGuards(batches: Batches, writer: Writer): AsyncGenerator<GuardedWrite[]> {
   const guarded = async (write: RecordWrite): Promise<GuardedWrite> => {
     if (write.isCopy || write.notAfter === 0) return { ...write, notAfter: 0 };
-    const now = await read(write.key);
+    const now = await writer.read(write.key);
     if (now === undefined) return write.isExact ? write : { ...write, notAfter: 0 };
     const isMeant = now.modRevision === write.notAfter && (write.before?.equals(now.value) ?? true);
     return isMeant ? write : { ...write, notAfter: 0 };
@@ -91,7 +89,7 @@ async function refuseContradictions(batches: Batches, signal?: AbortSignal): Pro
         throw new ToolError(
           'invalid-input',
           `the key ${shownKey(key)} occurs with different values`,
-          { hint: 'remove all but one; with --overwrite, the last one counts' },
+          { hint: 'remove all but one; with "import --overwrite", the last one counts' },
         );
       }
       if (values.size < MAX_REMEMBERED_KEYS) values.set(name, value);

@@ -4,10 +4,12 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import { BITMAPS } from '../kubernetes/objects/allocation-bitmap.js';
 import { RegistryWrites } from '../kubernetes/objects/registry-writes.js';
+import { type ObjectRestoreOptions, planRange } from '../kubernetes/objects/restore-objects.js';
 import { eachKey, type KeySource, keyAt, type SourceRange } from '../sources/source.js';
 import { requireSound } from '../sources/source-damage.js';
 import type { SourceState } from '../sources/source-diff.js';
-import type { KeyOutcome, PlanBatch, WritePlan } from './apply-plan.js';
+import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
+import type { KeyOutcome } from './write-report.js';
 
 /** Maximum number of keys, and about that of bytes, in a batch. */
 const BATCH_KEYS = 500;
@@ -58,6 +60,8 @@ export interface KeyRestoreOptions {
   readonly objectsIfIn?: 'source' | 'cluster' | undefined;
   /** Whether objects with a lease, such as events, count as plain keys. Default: false. */
   readonly keepsLeasedObjects?: boolean | undefined;
+  /** How those objects are restored. Without it they are left out. */
+  readonly objects?: ObjectRestoreOptions | undefined;
   readonly decoding?: DecodeOptions | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -78,24 +82,32 @@ export class KeyPlan implements WritePlan {
   readonly revision: number;
   readonly dropsLostLeases: boolean;
   readonly leaseSeconds: WritePlan['leaseSeconds'];
-  /** The Kubernetes objects that {@link batches} has left out. */
-  readonly objects: RegistryWrites;
+  readonly takesLeased: boolean;
   readonly #options: KeyRestoreOptions;
   readonly #hasLease = new Map<bigint, boolean>();
   #compacted: number | undefined;
 
   constructor(options: KeyRestoreOptions, revision: number) {
-    const { from, into, lostLeases, objectsIfIn, decoding = {} } = options;
+    const { from, lostLeases, replaces, deletesCreated = false } = options;
     this.#options = options;
     this.revision = revision;
     this.dropsLostLeases = lostLeases === 'drop';
     this.leaseSeconds = lostLeases === 'grant' ? (id) => from.source.leaseSeconds(id) : undefined;
-    this.objects = new RegistryWrites({
+    this.takesLeased = replaces === 'all' || deletesCreated;
+  }
+
+  async write(writer: Writer): Promise<void> {
+    const { from, into, range, objects, objectsIfIn, decoding = {} } = this.#options;
+    const taken = new RegistryWrites({
       past: from,
-      witness: objectsIfIn === 'source' ? from : { source: into, revision },
+      witness: objectsIfIn === 'source' ? from : { source: into, revision: this.revision },
       options: decoding,
-      keepsLeased: options.keepsLeasedObjects ?? false,
+      keepsLeased: this.#options.keepsLeasedObjects ?? false,
     });
+    await writer.keys(this.#batches(taken));
+    for await (const planned of objects ? planRange(taken, range, objects) : [])
+      await writer.objects(planned);
+    writer.report.mayLackKeys = Boolean(from.source.missing?.length);
   }
 
   /** Yields every key of the range that either side has, in order. */
@@ -117,7 +129,7 @@ export class KeyPlan implements WritePlan {
     yield batch;
   }
 
-  async *batches(): AsyncGenerator<PlanBatch> {
+  async *#batches(taken: RegistryWrites): AsyncGenerator<PlanBatch> {
     for await (const keys of this.keys()) {
       const wanted: GuardedWrite[] = [];
       const leftOut: KeyOutcome[] = [];
@@ -126,10 +138,11 @@ export class KeyPlan implements WritePlan {
         if (isWritten) wanted.push({ key, content, notAfter: current?.modRevision ?? 0 });
         else if (stored && kind !== 'unchanged') leftOut.push({ key, result: 'kept' });
       }
-      const writes = new Set(await this.objects.others(wanted));
+      const writes = new Set(await taken.others(wanted));
       for (const { key } of wanted.filter((write) => !writes.has(write))) {
         const isBitmap = BITMAPS.some((path) => key.toString().endsWith(`/${path}`));
-        leftOut.push({ key, result: isBitmap ? 'bitmap' : 'object' });
+        if (isBitmap) leftOut.push({ key, result: 'bitmap' });
+        else if (!this.#options.objects) leftOut.push({ key, result: 'object' });
       }
       yield { writes: [...writes], leftOut };
     }

@@ -15,8 +15,6 @@ import { Registry } from '../kubernetes/objects/registry.js';
 import { planRestore, type RestorePlan } from '../kubernetes/objects/restore-plan.js';
 import { isContainer, type StoredObject, VOLUMES } from '../kubernetes/objects/stored-object.js';
 import { type KeySource, keyAt } from '../sources/source.js';
-import { requireSound } from '../sources/source-damage.js';
-import type { PlanBatch, WritePlan } from './apply-plan.js';
 import {
   type ChosenChanges,
   findTouchedKeys,
@@ -37,6 +35,8 @@ export interface RevertOptions extends ChosenChanges {
   readonly into: KeySource;
   /** Whether keys that have changed again are reset too. Default: false. */
   readonly overwrites?: boolean | undefined;
+  /** Whether keys are taken from live leases, as they are with `overwrites`. Default: false. */
+  readonly takesLeased?: boolean | undefined;
   /** The `revision` of a plan that the user has agreed to. A later change is always a conflict. */
   readonly agreedAt?: number | undefined;
   /** What happens to a key whose lease is gone, as in a restore. Default: it is left out. */
@@ -95,58 +95,25 @@ export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
   const touched = await findTouchedKeys(options, revisions);
   const revision = into === source ? current : (await into.revisions()).current;
   const comparison = new Comparison(options, touched, revision);
-  return new RevertPlan(options, touched, comparison, await comparison.planObjects());
+  return {
+    options,
+    revision,
+    keyCount: touched.keys.size,
+    routineCount: touched.routineCount,
+    objects: await comparison.planObjects(),
+    steps: () => comparison.steps(false),
+  };
 }
 
-/** As a `WritePlan` it has the keys that are no Kubernetes objects. It holds no values of them. */
-export class RevertPlan implements WritePlan {
-  readonly dropsLostLeases: boolean;
-  readonly leaseSeconds: WritePlan['leaseSeconds'];
-  readonly objects: ObjectRevert;
+export interface RevertPlan {
+  readonly options: RevertOptions;
   /** The revision of the cluster with which the keys were compared. */
   readonly revision: number;
   readonly keyCount: number;
   readonly routineCount: number;
-  readonly decoding: DecodeOptions;
-  readonly #source: KeySource;
-  readonly #comparison: Comparison;
-
-  constructor(
-    { source, lostLeases, decoding }: RevertOptions,
-    touched: TouchedKeys,
-    comparison: Comparison,
-    objects: ObjectRevert,
-  ) {
-    this.dropsLostLeases = lostLeases === 'drop';
-    this.leaseSeconds = lostLeases === 'grant' ? (id) => source.leaseSeconds(id) : undefined;
-    this.objects = objects;
-    this.revision = comparison.revision;
-    this.keyCount = touched.keys.size;
-    this.routineCount = touched.routineCount;
-    this.decoding = decoding;
-    this.#source = source;
-    this.#comparison = comparison;
-  }
-
-  /** Yields the keys that are no objects, in order. */
-  steps(): AsyncGenerator<RevertStep[]> {
-    return this.#comparison.steps(false);
-  }
-
-  async *batches(): AsyncGenerator<PlanBatch> {
-    for await (const steps of this.steps()) {
-      const writes = steps.flatMap(({ kind, key, wanted, current }) => {
-        const content = wanted && { value: wanted.value, lease: wanted.lease };
-        const notAfter = current?.modRevision ?? 0;
-        return kind === 'write' ? [{ key, content, notAfter, isExact: true }] : [];
-      });
-      yield { writes };
-    }
-  }
-
-  requireSound(): Promise<void> {
-    return requireSound(this.#source);
-  }
+  readonly objects: ObjectRevert;
+  /** Yields the keys that are no objects, in order. The plan holds no values of them. */
+  steps(): AsyncGenerator<RevertStep[]>;
 }
 
 /** Whether two versions of an object differ at most in what Kubernetes notes by itself. */

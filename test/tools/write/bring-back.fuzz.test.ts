@@ -343,7 +343,9 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
   const touched = span
     .flatMap(({ state }, at) => changedKeys(span[at - 1]?.state ?? state, state))
     .filter((key) => key.startsWith(PREFIX));
-  const flags = ['--overwrite', '--without-leases'].filter(() => random.integer(2) === 0);
+  const flags = ['--overwrite', '--without-leases', '--take-leased'].filter(
+    () => random.integer(2) === 0,
+  );
   const patient = [cluster.flag, '--command-timeout=60s', '--yes'];
   const chosen = `--rev=${from.revision + 1}..${to.revision}`;
   const run: Run = (more) => runCommand(Revert, [...patient, PREFIX, chosen, ...flags, ...more]);
@@ -367,7 +369,9 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
       contentOf(was) !== contentOf(to.state.get(key)) && !flags.includes('--overwrite');
     const target = isGone && flags.includes('--without-leases') ? { ...wanted, lease: 0n } : wanted;
     const isWanted = touched.includes(key) && contentOf(was) !== contentOf(target);
-    const isLeft = isWanted && (isConflict || (isGone && target === wanted));
+    const mayTake = flags.includes('--overwrite') || flags.includes('--take-leased');
+    const isHeld = !mayTake && !!was?.lease && was.lease !== wanted?.lease;
+    const isLeft = isWanted && (isConflict || isHeld || (isGone && target === wanted));
     if (isWanted && !isLeft) expect(contentOf(is), tell).toBe(contentOf(target));
     else expect(is, tell).toEqual(was);
     expect(named.has(key), tell).toBe(isLeft);
@@ -382,10 +386,13 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
   ).toEqual([]);
   await run([]);
   expect(await stateOf(client), story).toEqual(after);
-  const undo = /to undo this: etcdkit revert (--rev=\S+)/.exec(result.stdout)?.[1];
+  const undo = /to undo this: etcdkit revert (.*)/.exec(result.stdout)?.[1]?.split(' ');
   expect(undo !== undefined, story).toBe(changed.length > 0);
   if (undo !== undefined)
-    expect((await runCommand(Revert, [...patient, undo])).exitCode, story).toBe(0);
+    expect(
+      (await runCommand(Revert, ['--command-timeout=60s', '--yes', ...undo])).exitCode,
+      story,
+    ).toBe(0);
   const undone = await stateOf(client);
   expect(
     KEYS.map((key) => contentOf(undone.get(key))),

@@ -1,0 +1,68 @@
+import { TextError } from '../../base/decode-text.js';
+import { isSystemError } from '../../base/platform/errno.js';
+import type { Client } from '../../client/client.js';
+import type { WritePlan } from '../../tools/write/apply-plan.js';
+import { RecordError } from '../../tools/write/import/field-values.js';
+import { readRecords } from '../../tools/write/import/read-records.js';
+import type { RecordOptions, RecordWrite } from '../../tools/write/import/record-decoder.js';
+import { type ImportOptions, planImport } from '../../tools/write/import-plan.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { fileFailure } from '../file-failure.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
+import { withRepeatableInput } from './repeatable-input.js';
+import { requireWritten } from './write-exit.js';
+import { runWrite } from './write-keys.js';
+
+/** Stands for stdin. */
+const STDIN = '-';
+
+/**
+ * Checks a file of records, or stdin, and runs `work` with the plan to write them.
+ * @throws CommandFailure, ToolError
+ */
+export function withImportPlan(
+  path: string,
+  terminal: Terminal,
+  options: RecordOptions & Omit<ImportOptions, 'read'>,
+  work: (plan: WritePlan) => Promise<void>,
+): Promise<void> {
+  const warn = (message: string): void => terminal.error(`Warning: ${message}\n`);
+  return withRepeatableInput(path, terminal, async (open) => {
+    const read = (isCheck: boolean) =>
+      recordsOf(path, open(), isCheck ? { ...options, warn } : options);
+    await work(await planImport({ ...options, read }));
+  });
+}
+
+/** Imports a file into a new cluster, which has none of the file's leases. */
+export function seedKeys(path: string, client: Client, terminal: Terminal): Promise<void> {
+  return withImportPlan(
+    path,
+    terminal,
+    { replaces: 'nothing', dropsLostLeases: true },
+    async (plan) => {
+      const report = await runWrite(plan, { client, terminal });
+      await requireWritten(report, 'import');
+      if (report.written === 0)
+        terminal.error(`Warning: ${path} has no keys, so the etcd starts empty\n`);
+    },
+  );
+}
+
+async function* recordsOf(
+  path: string,
+  chunks: AsyncIterable<Buffer>,
+  options: RecordOptions,
+): AsyncGenerator<RecordWrite[]> {
+  try {
+    yield* readRecords(chunks, options);
+  } catch (error) {
+    if (error instanceof RecordError || error instanceof TextError) {
+      const name = path === STDIN ? 'stdin' : path;
+      const separator = error.message.startsWith('line ') ? ',' : ':';
+      throw new CommandFailure(ExitCode.InvalidInput, `${name}${separator} ${error.message}`);
+    }
+    if (!isSystemError(error)) throw error;
+    throw fileFailure(error.syscall ?? 'open', path, error);
+  }
+}

@@ -1,0 +1,80 @@
+import { boolFlag } from '../../base/flags/declaration.js';
+import type { CallOptions } from '../../client/caller.js';
+import type { Client } from '../../client/client.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { ClusterSource } from '../../tools/sources/cluster-source.js';
+import type { KeySource, SourceRange } from '../../tools/sources/source.js';
+import { decodeOptions } from '../decoding/decode-flags.js';
+import type { Session } from '../frame/connection/session.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
+import { clusterFlags } from './undo-command.js';
+
+/** The flags of the commands that write many keys. */
+export const WRITE_FLAGS = {
+  overwrite: boolFlag('also overwrite keys that were changed since'),
+  'without-leases': boolFlag(
+    'write keys whose lease is gone without a lease, so that they stay until they are deleted',
+  ),
+  'dry-run': boolFlag('write nothing; list on stderr what would be written'),
+};
+
+/** The cluster that a command changes, and how the command reports. */
+export interface WriteTarget {
+  readonly client: Client;
+  readonly cluster: KeySource;
+  readonly callOptions: () => CallOptions;
+  /** The flags with which another command reaches the cluster, and decodes its values. */
+  readonly connection: readonly string[];
+  readonly decoding: DecodeOptions;
+  readonly isDryRun: boolean;
+  readonly overwrites: boolean;
+  readonly addsDependencies: boolean;
+  readonly lostLeases: 'skip' | 'drop' | 'grant';
+  readonly settleMillis: number;
+  readonly terminal: Terminal;
+  readonly isJson: boolean;
+  readonly write: (text: string) => Promise<void>;
+}
+
+/**
+ * Reads those flags of the write operation that a command has.
+ * @param scope keys that the user may read
+ * @throws CommandFailure, ToolError if the context is read-only
+ */
+export async function writeTarget(
+  own: Session,
+  input: Parameters<typeof clusterFlags>[0],
+  terminal: Terminal,
+  scope?: SourceRange,
+): Promise<WriteTarget> {
+  const { flags } = input;
+  const place = String(flags.into || flags.to || '');
+  const session = await own.at(place);
+  const isDryRun = flags['dry-run'] === true;
+  if (!isDryRun) session.requireWritable();
+  const client = await session.client();
+  const callOptions = () => session.deadline();
+  return {
+    client,
+    cluster: new ClusterSource({
+      client,
+      callOptions,
+      scope,
+      name: place || session.endpoints.join(),
+    }),
+    callOptions,
+    connection: [...clusterFlags(input), ...(place ? [`--to=${place}`] : [])],
+    decoding: await decodeOptions(flags),
+    isDryRun,
+    overwrites: flags.overwrite === true,
+    addsDependencies: flags['with-dependencies'] === true,
+    lostLeases: flags['with-leases'] ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',
+    settleMillis: Number(flags.settle ?? 0),
+    terminal,
+    isJson: flags['write-out'] === 'json',
+    async write(text) {
+      terminal.out(text);
+      await terminal.outDrained?.();
+    },
+  };
+}
