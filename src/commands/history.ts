@@ -137,7 +137,6 @@ export default class History extends SourceCommand<typeof FLAGS> {
             connection: name === undefined ? clusterFlags(input) : undefined,
           })
         : undefined;
-    const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
     const { HistoryReader } = await import('../tools/read/history.js');
     const reader = new HistoryReader({ range, selection, decoding, compacted });
     const scope = selection === undefined ? range : selectionScope(selection);
@@ -146,6 +145,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
     for (const part of parts) {
       await this.withKeys([part.source], scope, async ([source]) => {
         if (source === undefined) return;
+        const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
         const wanted = (await view?.narrow(source, part, part === all[0])) ?? part;
         for await (const changes of reader.changes(source, wanted)) {
           const entries = view?.entries(changes) ?? changes.map((change) => () => lineOf(change));

@@ -19,21 +19,27 @@ export const DECODE_FLAGS = {
 };
 
 /** The options of each command line. The file is read only once, because it may be a pipe. */
-const known = new WeakMap<object, DecodeOptions>();
+const known = new WeakMap<
+  object,
+  { showSecrets: boolean; decryption?: DecodeOptions['decryption'] }
+>();
 
 /**
  * Reads those of {@link DECODE_FLAGS} that the command has.
+ * @param keysOfCluster supplies keys if the flag names none. They are known only once a session is
+ *   open, so the result of an earlier call gets them too.
  * @throws CommandFailure if the configuration cannot be read
  */
 export async function decodeOptions(
   flags: Readonly<Record<string, unknown>>,
+  keysOfCluster?: () => Promise<DecodeOptions['decryption']>,
 ): Promise<DecodeOptions> {
-  const showSecrets = flags['show-secrets'] === true;
-  const path = flags['encryption-provider-config'];
-  if (typeof path !== 'string' || path === '') return { showSecrets };
-  const { readEncryptionConfig } = await import('./encryption-file.js');
-  const options = known.get(flags) ?? { showSecrets, decryption: await readEncryptionConfig(path) };
+  const options = known.get(flags) ?? { showSecrets: flags['show-secrets'] === true };
   known.set(flags, options);
+  const path = flags['encryption-provider-config'];
+  if (options.decryption !== undefined || typeof path !== 'string') return options;
+  if (path === '') options.decryption = await keysOfCluster?.();
+  else options.decryption = await (await import('./encryption-file.js')).readEncryptionConfig(path);
   return options;
 }
 

@@ -64,7 +64,8 @@ export function byteOptions(
     const text = `--${first} cannot be used with -w ${format}, only with ${WITH_ENCODINGS.join(', ')}`;
     throw new CommandFailure(ExitCode.BadArguments, text);
   }
-  const decrypts = decoding.decryption !== undefined && 'value-encoding' in values;
+  // The keys of a static pod change no format.
+  const decrypts = Boolean(values['encryption-provider-config']) && 'value-encoding' in values;
   if (decrypts && !WITH_DECRYPTION.includes(format)) {
     throw badArguments(
       `--encryption-provider-config cannot be used with -w ${format}, only with ${WITH_DECRYPTION.join(', ')}`,

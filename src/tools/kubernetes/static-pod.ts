@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
-import type { PlainValue } from '../../base/plain-value.js';
-import { listAt, textAt } from '../decoding/object-fields.js';
+import { isPlainList, type PlainValue } from '../../base/plain-value.js';
+import { listAt, objectAt, textAt } from '../decoding/object-fields.js';
 
 /** How a client on the same machine reaches the etcd that a static pod runs or uses. */
 export interface PodConnection {
@@ -13,60 +13,121 @@ export interface PodConnection {
   readonly isServerCertificate: boolean;
 }
 
-const ANY_ADDRESS = /^(https?:\/\/)(0\.0\.0\.0|\[::\])(?=:)/;
-const LOOPBACK = /^https?:\/\/(127\.0\.0\.1|\[::1\]|localhost):/;
-
-/** Reads the pod of etcd or of an API server. Returns undefined if no container names endpoints. */
-export function connectionOfPod(pod: PlainValue): PodConnection | undefined {
-  for (const container of listAt(pod, 'spec', 'containers')) {
-    const flags = flagsOf(container);
-    const file = (name: string) => hostPath(pod, container, flags.get(name) ?? '');
-    const servers = flags.get('etcd-servers');
-    if (servers !== undefined) {
-      return {
-        endpoints: servers.split(','),
-        caFile: file('etcd-cafile'),
-        certFile: file('etcd-certfile'),
-        keyFile: file('etcd-keyfile'),
-        isServerCertificate: false,
-      };
-    }
-    const urls = (flags.get('listen-client-urls') ?? flags.get('advertise-client-urls'))
-      ?.split(',')
-      .map((url) => url.replace(ANY_ADDRESS, (_, scheme: string) => `${scheme}127.0.0.1`));
-    if (urls === undefined) continue;
-    // All URLs lead to one member, which commands must not take for several.
-    const endpoint = urls.find((url) => LOOPBACK.test(url)) ?? urls[0] ?? '';
-    return {
-      endpoints: [endpoint],
-      caFile: file('trusted-ca-file'),
-      certFile: file('cert-file'),
-      keyFile: file('key-file'),
-      isServerCertificate: true,
-    };
-  }
-  return undefined;
+/** What a container is told by its flags, its variables and its configuration file. */
+export interface ProgramSettings {
+  /** By the names of flags and of variables. */
+  readonly values: ReadonlyMap<string, string>;
+  /** Returns the path on the machine of the file that a setting names, or ''. */
+  file(name: string): string;
 }
 
-/** Returns the flags of a container, including those that etcd takes from `ETCD_*` variables. */
+const ANY_ADDRESS = /^(https?:\/\/)(0\.0\.0\.0|\[::\])(?=:)/;
+const LOOPBACK = /^https?:\/\/(127\.0\.0\.1|\[::1\]|localhost):/;
+/** The flags with which etcd and OpenShift's API server name a configuration file. */
+const FILE_FLAGS = ['config-file', 'openshift-config'];
+
+/**
+ * Returns the settings of each container of a pod.
+ * @param document a pod, or etcd's configuration file, which is all that k3s has
+ * @param read reads a YAML file of the machine
+ */
+export async function settingsOf(
+  document: PlainValue,
+  read: (path: string) => Promise<PlainValue>,
+): Promise<ProgramSettings[]> {
+  const containers = listAt(document, 'spec', 'containers');
+  const programs: ProgramSettings[] = [];
+  for (const container of containers.length === 0 ? [null] : containers) {
+    const values = container === null ? configured(document) : flagsOf(container);
+    const file = (name: string) => hostPath(document, container, values.get(name) ?? '');
+    for (const path of FILE_FLAGS.map(file).filter(Boolean)) {
+      for (const [name, value] of configured(await read(path))) values.set(name, value);
+    }
+    programs.push({ values, file });
+  }
+  return programs;
+}
+
+/** Returns undefined if no program names endpoints. */
+export function connectionOf(programs: readonly ProgramSettings[]): PodConnection | undefined {
+  const connections = [
+    ...programs.map(
+      (program) =>
+        ofClient(program, ['etcd-servers', 'etcd-cafile', 'etcd-certfile', 'etcd-keyfile']) ??
+        ofMember(program),
+    ),
+    ...programs.map((program) =>
+      ofClient(program, ['ETCDCTL_ENDPOINTS', 'ETCDCTL_CACERT', 'ETCDCTL_CERT', 'ETCDCTL_KEY']),
+    ),
+  ];
+  return connections.find((connection) => connection !== undefined);
+}
+
+function ofClient(
+  { values, file }: ProgramSettings,
+  [servers, ca, cert, key]: readonly [string, string, string, string],
+): PodConnection | undefined {
+  const endpoints = values.get(servers)?.split(',');
+  const files = { caFile: file(ca), certFile: file(cert), keyFile: file(key) };
+  return endpoints && { endpoints, ...files, isServerCertificate: false };
+}
+
+function ofMember({ values, file }: ProgramSettings): PodConnection | undefined {
+  const urls = (values.get('listen-client-urls') ?? values.get('advertise-client-urls') ?? '')
+    .split(',')
+    .filter((url) => url !== '' && !url.includes('$'))
+    .map((url) => url.replace(ANY_ADDRESS, (_, scheme: string) => `${scheme}127.0.0.1`));
+  // All URLs lead to one member, which commands must not take for several.
+  const endpoint = urls.find((url) => LOOPBACK.test(url)) ?? urls[0];
+  if (endpoint === undefined) return undefined;
+  const hasClient = values.has('ETCDCTL_CERT') && values.has('ETCDCTL_KEY');
+  return {
+    endpoints: [endpoint],
+    caFile: file('ETCDCTL_CACERT') || file('trusted-ca-file'),
+    certFile: file(hasClient ? 'ETCDCTL_CERT' : 'cert-file'),
+    keyFile: file(hasClient ? 'ETCDCTL_KEY' : 'key-file'),
+    isServerCertificate: !hasClient,
+  };
+}
+
+/** Returns the settings of a configuration file by the names of their flags. */
+function configured(document: PlainValue): Map<string, string> {
+  const values = new Map<string, string>();
+  for (const section of [[], ['client-transport-security'], ['apiServerArguments']]) {
+    for (const [name, value] of Object.entries(objectAt(document, ...section))) {
+      if (typeof value === 'string' || isPlainList(value)) values.set(name, String(value));
+    }
+  }
+  return values;
+}
+
+/** Returns the variables and flags of a container. etcd also takes flags from `ETCD_*` variables. */
 function flagsOf(container: PlainValue): Map<string, string> {
   const flags = new Map<string, string>();
-  const variables = new Map<string, string>();
   for (const variable of listAt(container, 'env')) {
     const [name, value] = [textAt(variable, 'name'), textAt(variable, 'value')];
     if (name === undefined || value === undefined) continue;
-    variables.set(name, value);
+    flags.set(name, value);
     if (name.startsWith('ETCD_'))
       flags.set(name.slice(5).toLowerCase().replaceAll('_', '-'), value);
   }
-  const words = [...listAt(container, 'command'), ...listAt(container, 'args')].map((word) =>
-    String(word).replace(/\$\((\w+)\)/g, (text, name: string) => variables.get(name) ?? text),
+  const given = [...listAt(container, 'command'), ...listAt(container, 'args')].map(String);
+  const isScript = /(^|\/)(ba|da|a)?sh$/.test(given[0] ?? '');
+  const reference = isScript ? /\$[({]?(\w+)[)}]?/g : /\$\((\w+)\)/g;
+  const words = (isScript ? given.flatMap(wordsOfScript) : given).map((word) =>
+    word.replace(reference, (text, name: string) => flags.get(name) ?? text),
   );
   for (const [index, word] of words.entries()) {
     const [, name, value = words[index + 1]] = /^--?([a-z-]+)(?:=(.*))?$/s.exec(word) ?? [];
     if (name !== undefined && value !== undefined) flags.set(name, value);
   }
   return flags;
+}
+
+/** OpenShift starts its programs from shell scripts, which are only searched for flags. */
+function wordsOfScript(script: string): string[] {
+  const words = script.replace(/(^|\s)#.*/g, '').match(/(?:"[^"\n]*"|'[^'\n]*'|[^\s\\;])+/g) ?? [];
+  return words.map((word) => word.replace(/["']/g, ''));
 }
 
 /** Translates a path in a container by the innermost volume that holds it. */

@@ -1,8 +1,10 @@
+import { createCipheriv, randomBytes } from 'node:crypto';
 import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import Get from '../../../src/commands/get.js';
+import History from '../../../src/commands/history.js';
 import Put from '../../../src/commands/put.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
 import { type LeafFiles, TestAuthority } from '../../support/certificates.js';
@@ -111,4 +113,126 @@ it('a missing or other manifest is an error, and no default endpoint is used', a
     expect(stderr).toMatch(message);
     expect(exitCode).not.toBe(0);
   }
+});
+
+/** Writes YAML files into a new directory, for which `ROOT` stands in them. */
+async function node(files: Readonly<Record<string, object>>): Promise<string> {
+  const root = await tempDir();
+  for (const [name, content] of Object.entries(files)) {
+    await mkdir(dirname(join(root, name)), { recursive: true });
+    await writeFile(join(root, name), stringify(content).replaceAll('ROOT', root));
+  }
+  return root;
+}
+
+/** Its containers see the directory as `/host`. */
+function podOf(...containers: object[]): object {
+  const volumeMounts = [{ name: 'all', mountPath: '/host' }];
+  const volumes = [{ name: 'all', hostPath: { path: 'ROOT' } }];
+  return { spec: { containers: containers.map((one) => ({ ...one, volumeMounts })), volumes } };
+}
+
+const SECRET = randomBytes(32);
+const keysNamed = (name: string) => ({
+  apiVersion: 'apiserver.config.k8s.io/v1',
+  kind: 'EncryptionConfiguration',
+  resources: [
+    {
+      resources: ['secrets'],
+      providers: [{ aescbc: { keys: [{ name, secret: SECRET.toString('base64') }] } }],
+    },
+  ],
+});
+const etcdConfig = () => ({
+  'listen-client-urls': url,
+  'client-transport-security': {
+    'trusted-ca-file': authority.caFile,
+    'cert-file': client.certFile,
+    'key-file': client.keyFile,
+  },
+  'peer-transport-security': { 'cert-file': '/missing' },
+});
+const rke2 = () => ({
+  'etcd.yaml': podOf({ command: ['etcd'], args: ['--config-file=/host/member.yaml'] }),
+  'member.yaml': etcdConfig(),
+  'kube-apiserver.yaml': podOf({ args: ['--encryption-provider-config=/host/keys'] }),
+});
+
+function openShift(script: string): Record<string, object> {
+  const env = Object.entries({
+    ETCDCTL_ENDPOINTS: script.includes('listen') ? 'https://127.0.0.1:0' : url,
+    ETCDCTL_CACERT: authority.caFile,
+    ETCDCTL_CERT: client.certFile,
+    ETCDCTL_KEY: client.keyFile,
+    URL: url,
+  }).map(([name, value]) => ({ name, value }));
+  return {
+    'etcd-pod.yaml': podOf({ env }, { env, command: ['/bin/sh', '-c', script] }),
+    'kube-apiserver-pod.yaml': podOf({
+      command: ['/bin/bash', '-ec'],
+      args: ['exec kube-apiserver --openshift-config=/host/api.yaml -v=2'],
+    }),
+    'api.yaml': { apiServerArguments: { 'encryption-provider-config': ['/host/keys'] } },
+    keys: keysNamed('one'),
+  };
+}
+
+async function putSecret(root: string): Promise<string> {
+  const [key, iv] = ['/registry/secrets/shop/login', randomBytes(16)];
+  const cipher = createCipheriv('aes-256-cbc', SECRET, iv);
+  const plain = '{"apiVersion":"v1","kind":"Secret","data":{"watchword":"dGVh"}}';
+  const stdin = Buffer.concat([
+    Buffer.from('k8s:enc:aescbc:v1:one:'),
+    iv,
+    cipher.update(plain),
+    cipher.final(),
+  ]);
+  expect(await runCommand(Put, [key, `--static-pod=${root}`], { stdin })).toMatchObject({
+    stdout: 'OK\n',
+    stderr: '',
+  });
+  return key;
+}
+
+it.each<[string, () => Record<string, object>]>([
+  ['RKE2', () => ({ ...rke2(), keys: keysNamed('one') })],
+  [
+    'k3s',
+    () => ({
+      'server/db/etcd/config': etcdConfig(),
+      'server/cred/encryption-config.json': keysNamed('one'),
+    }),
+  ],
+  [
+    'OpenShift',
+    () =>
+      openShift(
+        `# it's a script\nexec etcd \\\n --listen-client-urls="\${URL}" \\\n --cert-file=/missing`,
+      ),
+  ],
+  ['a pod with only the variables of etcdctl', () => openShift('exec /start')],
+])('connects and decrypts on %s', async (_, files) => {
+  const root = await node(files());
+  const key = await putSecret(root);
+  const options = { environment: { ETCDCTL_STATIC_POD: root }, program: 'etcdkit' } as const;
+  const results = [
+    await runCommand(Get, [key, '-w=k8s'], options),
+    await runCommand(History, [key], options),
+  ];
+  for (const { stdout, stderr } of results) {
+    expect(stdout, stderr).toContain('watchword');
+    expect(stdout).not.toContain('dGVh');
+  }
+  expect((await runCommand(Get, [key], options)).stdout).toContain('k8s:enc:aescbc');
+  expect((await runCommand(Get, [key, '-w=json'], options)).exitCode).toBe(0);
+});
+
+it.each([
+  [{}, /^Warning: .*keys: no such file/],
+  [{ keys: keysNamed('other') }, /lacks the aescbc key one/],
+])("a read does not fail for the API server's keys: %#", async (keys, message) => {
+  const root = await node({ ...rke2(), ...keys });
+  const argv = [await putSecret(root), '-w=k8s', `--static-pod=${root}`];
+  const { stdout, stderr, exitCode } = await runCommand(Get, argv, { program: 'etcdkit' });
+  expect([exitCode, stderr + stdout]).toEqual([0, expect.stringMatching(message)]);
 });

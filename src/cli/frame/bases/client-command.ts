@@ -67,7 +67,11 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
     try {
       // As in etcdctl, ETCDCTL_WRITE_OUT can choose the printer too.
       const format = outputFormat(session.flags['write-out']);
-      const decoding = await decodeOptions(flags);
+      const decoding = await decodeOptions(flags, async () => {
+        const { kubeadm, 'static-pod': path } = session.flags;
+        if (!kubeadm && !path) return undefined;
+        return (await import('../connection/static-pod.js')).keysOfStaticPod(path, this.terminal);
+      });
       const options = {
         bytes: byteOptions(session.values, given, format, decoding),
         isTerminal: this.terminal.outIsTerminal,

@@ -78,7 +78,7 @@ export const GLOBAL_FLAGS = {
   'static-pod': valueFlag(
     'string',
     '',
-    'like --kubeadm, with this manifest of etcd or kube-apiserver, or this directory',
+    'like --kubeadm, with this manifest of etcd or kube-apiserver, or this directory, such as /var/lib/rancher/k3s',
     { mayBeEmpty: false },
   ),
 };

@@ -1,20 +1,32 @@
 import { existsSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { connectionOfPod, type PodConnection } from '../../../tools/kubernetes/static-pod.js';
+import { basename, dirname, join } from 'node:path';
+import type { DecryptionKeys } from '../../../tools/decoding/encrypted-value.js';
+import {
+  connectionOf,
+  type PodConnection,
+  settingsOf,
+} from '../../../tools/kubernetes/static-pod.js';
 import { readConfigFile } from '../../decoding/config-file.js';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import { EMPTY_HINT } from '../args/empty-values.js';
+import type { Terminal } from '../terminal/terminal.js';
 import type { EnvironmentTarget } from './environment.js';
 
 const KUBEADM_MANIFESTS = '/etc/kubernetes/manifests';
-/** A node whose etcd is external has only the second one. */
-const MANIFESTS = ['etcd.yaml', 'kube-apiserver.yaml'];
+/** As kubeadm and RKE2 name it, and as OpenShift does. */
+const API_SERVERS = ['kube-apiserver.yaml', 'kube-apiserver-pod.yaml'];
+/** Where k3s and RKE2 keep etcd's configuration, seen from each directory on the way. */
+const RANCHER_CONFIGS = ['server/db/etcd/config', 'db/etcd/config', 'etcd/config', 'config'];
+/** Their EncryptionConfiguration, seen from the directory of that file. */
+const RANCHER_KEYS = '../../cred/encryption-config.json';
+/** A node whose etcd is external has only the API server. */
+const MANIFESTS = ['etcd.yaml', 'etcd-pod.yaml', ...API_SERVERS, ...RANCHER_CONFIGS];
 /** The client certificate that kubeadm puts beside etcd's own. */
 const KUBEADM_CLIENT = 'healthcheck-client';
 
 /**
  * Sets those of the endpoints and certificates that the user has not given from a static pod.
- * @param path a manifest, or a directory of them
+ * @param path a manifest, etcd's configuration file, or a directory with one of them
  * @throws CommandFailure
  */
 export async function applyStaticPod(
@@ -22,28 +34,87 @@ export async function applyStaticPod(
   path: string = KUBEADM_MANIFESTS,
 ): Promise<void> {
   if (path === '') throw badArguments('--static-pod must not be empty', { hint: EMPTY_HINT });
-  const file = manifestAt(path);
-  const pod = await readConfigFile(file).catch((error: unknown) => {
-    if (!(error instanceof CommandFailure) || error.cause === undefined) throw error;
-    const hint = 'static pods are on the nodes of a control plane, and only root may read them';
-    throw new CommandFailure(error.exitCode, error.message, { hint });
-  });
-  const connection = connectionOfPod(pod);
-  if (connection === undefined) {
-    const message = `${file} has no pod with --listen-client-urls or --etcd-servers`;
-    throw new CommandFailure(ExitCode.Error, message);
-  }
+  const connection = await connectionAt(path);
   if (!given.has('endpoints')) values.endpoints = connection.endpoints;
   if (!given.has('cacert')) values.cacert = connection.caFile;
   if (!given.has('cert') && !given.has('key')) Object.assign(values, clientPair(connection));
 }
 
-function manifestAt(path: string): string {
+/**
+ * Returns the keys of the API server at or beside a static pod. The user has not asked for them, so
+ * neither an unusable file nor a missing key is an error.
+ * @param path empty for that of kubeadm
+ */
+export async function keysOfStaticPod(
+  path: string,
+  terminal: Terminal,
+): Promise<DecryptionKeys | undefined> {
+  try {
+    const file = await encryptionFileAt(path);
+    if (file === undefined) return undefined;
+    const keys = await (await import('../../decoding/encryption-file.js')).readEncryptionConfig(
+      file,
+    );
+    return { decrypt: keys.decrypt.bind(keys), firstFailure: undefined };
+  } catch (error) {
+    if (!(error instanceof CommandFailure)) throw error;
+    terminal.error(`Warning: the API server's encryption keys are not used: ${error.message}\n`);
+    return undefined;
+  }
+}
+
+async function encryptionFileAt(path: string): Promise<string | undefined> {
+  const [first = path] = manifestsAt(path || KUBEADM_MANIFESTS);
+  const beside = (name: string): string => join(dirname(first), name);
+  if (basename(first) === 'config' && isFile(beside(RANCHER_KEYS))) return beside(RANCHER_KEYS);
+  const own = basename(first).startsWith('etcd') ? [] : [first];
+  // A pipe has been read already.
+  for (const manifest of [...own, ...API_SERVERS.map(beside)].filter(isFile)) {
+    for (const { file } of await settingsOf(await read(manifest), read)) {
+      const found = file('encryption-provider-config');
+      if (found !== '') return found;
+    }
+  }
+  return undefined;
+}
+
+/** @throws CommandFailure for the first manifest, if none leads to etcd */
+async function connectionAt(path: string): Promise<PodConnection> {
+  let failure: CommandFailure | undefined;
+  for (const file of manifestsAt(path)) {
+    try {
+      const connection = connectionOf(await settingsOf(await read(file), read));
+      if (connection !== undefined) return connection;
+      const message = `${file} has no pod with --listen-client-urls or --etcd-servers`;
+      failure ??= new CommandFailure(ExitCode.Error, message);
+    } catch (error) {
+      if (!(error instanceof CommandFailure)) throw error;
+      failure ??= error;
+    }
+  }
+  throw failure;
+}
+
+function read(file: string): ReturnType<typeof readConfigFile> {
+  return readConfigFile(file).catch((error: unknown) => {
+    if (!(error instanceof CommandFailure) || error.cause === undefined) throw error;
+    const hint =
+      'static pods are on the nodes of a control plane, and only root may read them; on k3s and RKE2, use --static-pod /var/lib/rancher/k3s or /var/lib/rancher/rke2';
+    throw new CommandFailure(error.exitCode, error.message, { hint });
+  });
+}
+
+/** Returns at least one file, which may not exist. */
+function manifestsAt(path: string): string[] {
   const isDirectory =
     path === KUBEADM_MANIFESTS || (existsSync(path) && statSync(path).isDirectory());
-  if (!isDirectory) return path;
+  if (!isDirectory) return [path];
   const files = MANIFESTS.map((name) => join(path, name));
-  return files.find((file) => existsSync(file)) ?? files[0] ?? path;
+  return files.some(isFile) ? files.filter(isFile) : files.slice(0, 1);
+}
+
+function isFile(path: string): boolean {
+  return existsSync(path) && statSync(path).isFile();
 }
 
 function clientPair({ certFile, keyFile, isServerCertificate }: PodConnection): {
