@@ -30,6 +30,18 @@ export function isPlainList(value: PlainValue | undefined): value is readonly Pl
   return Array.isArray(value);
 }
 
+/** Whether two values are equal, whatever the order of their members. */
+export function isSameValue(one: PlainValue | undefined, other: PlainValue | undefined): boolean {
+  if (isPlainList(one) && isPlainList(other)) {
+    return one.length === other.length && one.every((item, at) => isSameValue(item, other[at]));
+  }
+  if (!isPlainObject(one) || !isPlainObject(other)) return one === other;
+  const names = Object.keys(one);
+  const isSame = (name: string) =>
+    Object.hasOwn(other, name) && isSameValue(one[name], other[name]);
+  return names.length === Object.keys(other).length && names.every(isSame);
+}
+
 /**
  * Characters that JSON allows in strings, but that can change what a terminal shows: delete, C1
  * control characters, line separators, and characters that reverse the direction of writing.

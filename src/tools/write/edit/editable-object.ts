@@ -2,9 +2,9 @@ import { LineCounter, parseDocument, visit } from 'yaml';
 import { EMPTY_BYTES } from '../../../base/bytes.js';
 import {
   isPlainObject,
+  isSameValue,
   type PlainObject,
   type PlainValue,
-  plainJson,
   plainObject,
 } from '../../../base/plain-value.js';
 import { shownText } from '../../../base/shown-key.js';
@@ -12,15 +12,10 @@ import { ToolError } from '../../../base/tool-error.js';
 import { toYaml } from '../../../base/yaml.js';
 import { plainScalar } from '../../../base/yaml-scalar.js';
 import { decodeValue } from '../../decoding/decode-value.js';
+import { encodeMessage, encodeObject } from '../../decoding/encode-message.js';
 import { objectAt, valueAt } from '../../decoding/object-fields.js';
 import { typeOfKind } from '../../decoding/schema.js';
-import { Damage, readFields } from '../../decoding/wire-fields.js';
-import { encodeFields, encodeMessage, isSameValue } from './encode-message.js';
 
-/** Length of `k8s\0`, which precedes the envelope of an object that is stored as protobuf. */
-const MAGIC_BYTES = 4;
-/** The field of the envelope that has the object. */
-const RAW = 2;
 const METADATA = 'meta/v1.ObjectMeta';
 /** They must agree with the key, or with other objects. */
 const FIXED_FIELDS = [
@@ -76,16 +71,7 @@ export function editableObject(key: Buffer, value: Buffer): Editable | undefined
       }
       const wanted = withNextGeneration(parsed, object);
       if (storage === 'json') checkJson(type, wanted, object);
-      const bytes = Buffer.from(`${plainJson(wanted)}\n`);
-      if (value[0] === bytes[0]) return bytes;
-      const envelope = readFields(value.subarray(MAGIC_BYTES), new Damage(value));
-      const stored = envelope.get(RAW)?.at(-1) as Buffer | undefined;
-      const raw =
-        storage === 'json'
-          ? bytes
-          : encodeMessage(type ?? '', bodyOf(wanted), stored ?? EMPTY_BYTES);
-      const fields = new Map(envelope).set(RAW, [raw]);
-      return Buffer.concat([value.subarray(0, MAGIC_BYTES), encodeFields([...fields])]);
+      return encodeObject(wanted, value);
     },
   };
 }

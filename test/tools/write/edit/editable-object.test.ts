@@ -3,11 +3,11 @@ import { EMPTY_BYTES } from '../../../../src/base/bytes.js';
 import { toYaml } from '../../../../src/base/yaml.js';
 import { decodeValue } from '../../../../src/tools/decoding/decode-value.js';
 import { ProviderKeys } from '../../../../src/tools/decoding/decryption-keys.js';
+import { encodeMessage } from '../../../../src/tools/decoding/encode-message.js';
 import { typeOfKind } from '../../../../src/tools/decoding/schema.js';
 import { typedMessage } from '../../../../src/tools/decoding/typed-message.js';
 import { Damage } from '../../../../src/tools/decoding/wire-fields.js';
 import { editableValue } from '../../../../src/tools/write/edit/editable-value.js';
-import { encodeMessage } from '../../../../src/tools/write/edit/encode-message.js';
 import { encrypted, SECRET, stored } from '../../../commands/kubernetes/support.js';
 import { kubernetesObjects } from '../../../support/kubernetes-objects.js';
 

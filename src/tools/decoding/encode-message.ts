@@ -1,18 +1,20 @@
-import { EMPTY_BYTES } from '../../../base/bytes.js';
-import { parseGoDuration } from '../../../base/go-format.js';
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import { parseGoDuration } from '../../base/go-format.js';
 import {
   isPlainList,
   isPlainObject,
+  isSameValue,
   type PlainObject,
   type PlainValue,
   plainJson,
-} from '../../../base/plain-value.js';
-import { shownText } from '../../../base/shown-key.js';
-import { ToolError } from '../../../base/tool-error.js';
-import { BinaryWriter } from '../../../protocol/proto/wire/writer.js';
-import { fieldsOf } from '../../decoding/schema.js';
-import { typedMessage } from '../../decoding/typed-message.js';
-import { Damage, readFields, type WireValue } from '../../decoding/wire-fields.js';
+} from '../../base/plain-value.js';
+import { shownText } from '../../base/shown-key.js';
+import { ToolError } from '../../base/tool-error.js';
+import { BinaryWriter } from '../../protocol/proto/wire/writer.js';
+import { decodeValue } from './decode-value.js';
+import { fieldsOf, typeOfKind } from './schema.js';
+import { typedMessage } from './typed-message.js';
+import { Damage, readFields, type WireValue } from './wire-fields.js';
 
 /*
  * The reverse of `typedMessage`. Whatever is equal to the stored message keeps its stored bytes, so
@@ -27,6 +29,11 @@ const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d:\d\d(?:\.(\d{1,6}))?Z$/;
 const QUANTITY = /^[+-]?(\d+\.?\d*|\.\d+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$/;
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
+/** Length of `k8s\0`, which precedes the envelope of an object that is stored as protobuf. */
+const MAGIC_BYTES = 4;
+/** The field of the envelope that has the object. */
+const RAW = 2;
+
 /** A field's number and values, and whether they are doubles. */
 type WireField = readonly [number: number, values: readonly WireValue[], isDouble?: boolean];
 
@@ -37,6 +44,38 @@ interface Stored {
 }
 
 const NOTHING: Stored = { value: undefined, wire: [] };
+
+/**
+ * Encodes an object in the format of another version, or as JSON in place of CBOR.
+ * @param stored that version, which is not encrypted
+ * @param other a version whose `spec`, `status` and so on are copied where the object has the same,
+ *   with any unknown fields in them
+ * @throws ToolError that names an invalid field
+ */
+export function encodeObject(object: PlainObject, stored: Buffer, other?: Buffer): Buffer {
+  const json = Buffer.from(`${plainJson(object)}\n`);
+  const { storage, apiVersion = '', kind = '' } = decodeValue(EMPTY_BYTES, stored) ?? {};
+  if (storage === 'cbor' || stored[0] === json[0]) return json;
+  const envelopeOf = (value: Buffer) => readFields(value.subarray(MAGIC_BYTES), new Damage(value));
+  const wrapped = (raw: Buffer): Buffer =>
+    Buffer.concat([
+      stored.subarray(0, MAGIC_BYTES),
+      encodeFields([...new Map(envelopeOf(stored)).set(RAW, [raw])]),
+    ]);
+  if (storage === 'json') return wrapped(json);
+  const membersOf = (value: Buffer) =>
+    readFields(lastBytes(envelopeOf(value).get(RAW) ?? []), new Damage(value));
+  const [type = '', members] = [typeOfKind(apiVersion, kind), new Map(membersOf(stored))];
+  const second = other && decodeValue(EMPTY_BYTES, other, { showSecrets: true });
+  if (other && second?.storage === 'protobuf' && second.apiVersion === apiVersion) {
+    for (const { name, number } of fieldsOf(type)) {
+      if (name !== '' && isSameValue(object[name], second.object[name]))
+        members.set(number, membersOf(other).get(number) ?? []);
+    }
+  }
+  const { apiVersion: _, kind: __, ...body } = object;
+  return wrapped(encodeMessage(type, body, encodeFields([...members])));
+}
 
 /**
  * Encodes the JSON form of a message.
@@ -53,19 +92,7 @@ export function encodeMessage(type: string, object: PlainValue, stored: Buffer, 
   return encodeMembers(type, object, stored, path);
 }
 
-/** Whether two values are equal, whatever the order of their members. */
-export function isSameValue(one: PlainValue | undefined, other: PlainValue | undefined): boolean {
-  if (isPlainList(one) && isPlainList(other)) {
-    return one.length === other.length && one.every((item, at) => isSameValue(item, other[at]));
-  }
-  if (!isPlainObject(one) || !isPlainObject(other)) return one === other;
-  const names = Object.keys(one);
-  const isSame = (name: string) =>
-    Object.hasOwn(other, name) && isSameValue(one[name], other[name]);
-  return names.length === Object.keys(other).length && names.every(isSame);
-}
-
-export function encodeFields(fields: readonly WireField[]): Buffer {
+function encodeFields(fields: readonly WireField[]): Buffer {
   const writer = new BinaryWriter();
   for (const [number, values, isDouble] of fields.toSorted(([a], [b]) => a - b)) {
     for (const value of values) {
