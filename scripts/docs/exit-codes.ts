@@ -9,7 +9,7 @@ export const COMMON_EXIT_CODES: ExitCodes = {
   3: 'invalid input, such as a transaction, a file to import or a wrong key for a backup',
   4: 'an unsupported feature or output format',
   5: 'interrupted: a download or a watch ended early',
-  6: 'a file, directory or bucket cannot be used',
+  6: 'a file, directory or bucket is missing or cannot be used',
   128: 'wrong arguments, including an empty value for a flag that etcdkit adds',
   141: 'the program that read the output has ended',
 };
@@ -29,10 +29,10 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     6: 'the directory or bucket cannot be written',
   },
   'backup list': {
-    1: 'there are no backups, and the directory or bucket is missing or holds other things',
+    1: 'there are no backups, and the place holds other things or is an unused prefix of a bucket',
   },
   'backup restore': {
-    1: 'the backup is missing or damaged; with `--into`, a key was not put back',
+    1: 'there is no such backup, or it is damaged; with `--into`, a key was not put back',
     3: 'the backup is encrypted, and the key is missing or wrong',
     7: INCOMPLETE,
   },
@@ -50,12 +50,17 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     6: 'a file cannot be read, or there is no space for temporary files',
   },
   batch: { other: 'the code of the first command that failed' },
+  'cert inspect': { 1: 'there is no certificate, or the handshake got no answer' },
   'check perf': { 1: 'the cluster is too slow for the load, or an error' },
   conformance: { 0: 'nothing is missing', 1: 'a feature is missing, or a check got no answer' },
   cp: { 7: 'another client changed a copy meanwhile' },
   'db verify': SOUND,
   diff: LIKE_DIFF,
-  doctor: { 0: 'no problem was found', 1: 'there is a verdict, or an answer did not arrive' },
+  doctor: {
+    0: 'no problem was found',
+    1: 'there is a verdict, or an answer did not arrive',
+    128: 'a data directory is missing',
+  },
   'dump-logs': { 7: PARTIAL_LOG },
   edit: {
     1: 'the editor failed, the key was changed meanwhile, or an error',
@@ -84,7 +89,9 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   'maintain recover-space': { 1: 'a step failed, or the database stays full' },
   mv: { 7: 'another client changed a key meanwhile, which is not deleted' },
   'make-mirror': { 1: 'an error; with `--verify`, keys differ', 2: 'with `--verify`, an error' },
-  'pick-survivor': { 1: 'none of the members can start with its data' },
+  'pick-survivor': {
+    1: 'none of the members can start with its data, or every directory is missing',
+  },
   revert: {
     1: 'there is nothing to take back, the plan was not agreed to, or an error',
     7: 'a part was not taken back, such as a key that has changed again',
@@ -94,6 +101,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     1: 'there is no result: nothing is left, a server uses the directory, or the target cannot be written',
     3: 'the backup is damaged, or belongs to another cluster',
     7: 'the result was written, but something is or may be lost',
+    128: 'the data directory is missing, or other wrong arguments',
   },
   'snapshot diff': LIKE_DIFF,
   'snapshot save': { 5: 'any failure after the arguments were checked' },

@@ -5,7 +5,7 @@ import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
-import { abortedBySignals } from '../cli/frame/terminal/interruption.js';
+import { abortedBySignals, ETCD_SIGNALS } from '../cli/frame/terminal/interruption.js';
 import {
   CANDIDACY_LOST,
   Election,
@@ -79,7 +79,7 @@ export default class Elect extends ClientCommand<typeof FLAGS> {
 
   /** Prints each leader and each value that it proclaims, until a signal arrives. */
   async #observe(name: Buffer, { client, printer }: ClientContext): Promise<void> {
-    const signal = abortedBySignals();
+    const signal = abortedBySignals(ETCD_SIGNALS);
     let cause: unknown;
     try {
       for await (const { header, kv } of observeLeaders(client, name, { signal })) {

@@ -9,7 +9,7 @@ import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
-import { ignoringSignals } from '../cli/frame/terminal/interruption.js';
+import { ETCD_SIGNALS, ignoringSignals } from '../cli/frame/terminal/interruption.js';
 import { ToolLogger } from '../cli/frame/terminal/tool-log.js';
 import { heldAt, isLostBefore } from '../client/concurrency/key-loss.js';
 import { Lock, LockError } from '../client/concurrency/lock.js';
@@ -131,7 +131,10 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
       ...this.terminal.environment,
     };
     const stop = stops ? { signal: loss.signal, graceMillis } : undefined;
-    const failure = await ignoringSignals(() => runProgram(words, environment, { stop }));
+    const failure = await ignoringSignals(
+      () => runProgram(words, environment, { stop }),
+      ETCD_SIGNALS,
+    );
     running.abort();
     const isStopped = stops && loss.signal.aborted;
     // Only the cluster knows whether the key was there all the time.

@@ -1,4 +1,5 @@
 import type { Logger } from '../base/logger.js';
+import { readPipe } from '../base/platform/files/pipes.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { Limits, LimitsParts } from './limits/enforce-limits.js';
 import type { ServerPlatform } from './platform.js';
@@ -24,7 +25,7 @@ export async function openLimits(setup: {
   const { enforceLimits } = await import('./limits/enforce-limits.js');
   const file = await LimitsFile.open({
     path: config.limitsFile,
-    readFile: platform.readConfigFile,
+    readFile: async (path) => (await readPipe(path)) ?? platform.readConfigFile(path),
     clock: platform.clock,
     logger: logger.at('limits/limits-file.ts'),
   });

@@ -24,7 +24,7 @@ import { Restarts } from './restarts.js';
 import { type EtcdServer, startServer } from './server.js';
 
 /** Signals that stop a server. */
-export type StopSignal = 'SIGINT' | 'SIGTERM';
+export type StopSignal = 'SIGHUP' | 'SIGINT' | 'SIGTERM';
 
 /** The interface between a server and the process in which it runs. */
 export interface ServeHost {
@@ -64,6 +64,7 @@ export type ServeEnd =
   | { readonly kind: 'signal'; readonly signal: StopSignal };
 
 const SIGNAL_NAMES: Readonly<Record<StopSignal, string>> = {
+  SIGHUP: 'hangup',
   SIGINT: 'interrupt',
   SIGTERM: 'terminated',
 };

@@ -86,7 +86,7 @@ describe('etcdkit exec', () => {
     [['--', 'no-such-program'], 127, /executable file not found/],
     [['--', process.execPath, '-e', 'process.kill(process.pid, "SIGKILL")'], 137, /^$/],
     [['--members=9', '--', 'true'], 128, /a cluster has 1 to 7 members, not 9/],
-    [['--seed=/no/file', '--', 'true'], 1, /open \/no\/file: no such file or directory/],
+    [['--seed=/no/file', '--', 'true'], 6, /open \/no\/file: no such file or directory/],
     [
       ['--server-flags=--no-flag', '--', 'true'],
       1,

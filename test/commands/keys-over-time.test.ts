@@ -198,7 +198,7 @@ it('import writes nothing if the file contains an error', async () => {
   expect(exitCode).toBe(3);
   expect((await run(['get', '--prefix', 'i/'])).stdout).toBe('');
   const missing = await run(['import', join(directory.path, 'none')]);
-  expect(missing).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('no such file') });
+  expect(missing).toMatchObject({ exitCode: 6, stderr: expect.stringContaining('no such file') });
 });
 
 it('diff compares revisions and files, and import applies the output of diff', async () => {

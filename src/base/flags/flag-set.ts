@@ -43,6 +43,13 @@ export function assignFlag(
   given.add(name);
 }
 
+/** Whether a flag says what is saved, where, when or for whom, so that no value may be dropped. */
+export function refusesSecondValue(name: string): boolean {
+  return /^(backup-|save-|in)?(to|keep|schedule|recipients-file|passphrase-file)$|^(backup|seed)$/.test(
+    name,
+  );
+}
+
 /** The values of declared flags while a command line, variables or a file set them. */
 export class FlagSet<Declared extends Flags> {
   readonly declared: Declared;
@@ -53,6 +60,8 @@ export class FlagSet<Declared extends Flags> {
   readonly givenEmpty = new Set<string>();
   /** Names of the flags with `mayBeSwitch` that had no value. They are not in {@link given}. */
   readonly switches = new Set<string>();
+  /** Names of the flags for one text that were given two. The last one counts, as in Go. */
+  readonly replaced = new Set<string>();
   readonly #spellings = new Map<string, string>();
 
   constructor(declared: Declared) {
@@ -89,6 +98,8 @@ export class FlagSet<Declared extends Flags> {
     if (other !== spelling && flag.kind !== 'strings' && this.values[name] !== earlier) {
       throw new Error(`--${other} is the same flag, and is set to ${earlier}`);
     }
+    const isReplaced = flag.kind === 'string' && this.values[name] !== earlier;
+    if (isReplaced && this.#spellings.has(name)) this.replaced.add(name);
     this.#spellings.set(name, spelling);
     const value = this.values[name];
     const hasEmptyItem = Array.isArray(value) && value.some((item) => item.trim() === '');

@@ -6,7 +6,7 @@ import type { Session as Lease } from '../../client/concurrency/session.js';
 import { deadlineError } from '../../client/errors.js';
 import type { RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { CommandFailure, ExitCode } from '../exit.js';
-import { abortedBySignals } from '../frame/terminal/interruption.js';
+import { abortedBySignals, ETCD_SIGNALS } from '../frame/terminal/interruption.js';
 
 /**
  * Waits for the requests of `lock` and `elect`, and fails if the lease is lost first. After a
@@ -15,7 +15,7 @@ import { abortedBySignals } from '../frame/terminal/interruption.js';
  */
 export class LeasedWork {
   /** Aborted when the user asks the command to end. */
-  readonly interrupted: AbortSignal = abortedBySignals();
+  readonly interrupted: AbortSignal = abortedBySignals(ETCD_SIGNALS);
   readonly #client: Client;
   readonly #lease: Lease;
   readonly #limitMillis: number;

@@ -3,6 +3,7 @@ import { buffer } from 'node:stream/consumers';
 import { LineCounter, parseDocument } from 'yaml';
 import { toUtf8 } from '../../base/decode-text.js';
 import type { PlainValue } from '../../base/plain-value.js';
+import { readPipe } from '../../base/platform/files/pipes.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 
@@ -14,11 +15,11 @@ const MAX_CONFIG_BYTES = 1024 * 1024;
  * @throws CommandFailure
  */
 export async function readConfigFile(path: string): Promise<PlainValue> {
-  const bytes = await buffer(createReadStream(path, { end: MAX_CONFIG_BYTES })).catch(
-    (error: unknown) => {
+  const bytes = await readPipe(path)
+    .then((piped) => piped ?? buffer(createReadStream(path, { end: MAX_CONFIG_BYTES })))
+    .catch((error: unknown) => {
       throw fileFailure('open', path, error);
-    },
-  );
+    });
   const invalid = (reason: string) => new CommandFailure(ExitCode.Error, `${path}: ${reason}`);
   if (bytes.length > MAX_CONFIG_BYTES) throw invalid('a configuration has at most 1 MiB');
   const lineCounter = new LineCounter();

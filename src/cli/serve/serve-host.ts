@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { isUnderNohup } from '../../base/platform/process/nohup.js';
 import type { NotifyServiceManager } from '../../base/platform/process/service-manager.js';
 import { raise } from '../../base/platform/process/signals.js';
 import { SYSTEM_NAME } from '../../base/platform/process/system-name.js';
@@ -7,7 +8,7 @@ import type { ServeEnd, ServeHost, StopSignal } from '../../server/serve.js';
 import type { ProgramName } from '../frame/catalog/programs.js';
 
 /** Signals that stop a server. */
-const SIGNALS: readonly StopSignal[] = ['SIGINT', 'SIGTERM'];
+const SIGNALS: readonly StopSignal[] = ['SIGHUP', 'SIGINT', 'SIGTERM'];
 
 /**
  * Whether the log on stderr is written for a person. Under the name `etcd` it never is: programs
@@ -39,6 +40,7 @@ export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
     onStopSignal(callback) {
       let signalled = false;
       for (const signal of SIGNALS) {
+        if (signal === 'SIGHUP' && (program === 'etcd' || isUnderNohup())) continue;
         process.on(signal, () => {
           if (!signalled) callback(signal);
           signalled = true;

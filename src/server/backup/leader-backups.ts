@@ -2,6 +2,7 @@ import { errorMessage } from '../../base/errors.js';
 import { formatGoMillis } from '../../base/go-format.js';
 import type { Logger } from '../../base/logger.js';
 import type { MetricRegistry } from '../../base/metrics/registry.js';
+import { readPipe } from '../../base/platform/files/pipes.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
 import type { BackgroundJob } from '../../member/background-job.js';
 import type { LocalMember } from '../../member/local-member.js';
@@ -57,6 +58,9 @@ export class LeaderBackups {
     await openStore(to).catch((error: unknown) => {
       if (!(error instanceof StoreError)) throw error;
     });
+    // Each backup has a new thread, which would find a pipe empty.
+    await readPipe(options.config.recipientsFile);
+    await readPipe(options.config.passphraseFile);
     return new LeaderBackups(options, Schedule.parse(schedule));
   }
 

@@ -4,6 +4,7 @@ import { errorMessage } from '../../base/errors.js';
 import { isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { readWhole } from '../../base/platform/files/whole-file.js';
 import { StoreError } from './store.js';
 
 /** Size limit of a key file. Real key files are much smaller. */
@@ -217,13 +218,8 @@ async function readText(fs: Fs, path: string): Promise<string> {
 
 async function readBytes(fs: Fs, path: string): Promise<Buffer> {
   try {
-    const file = await fs.open(path, { read: true });
-    try {
-      const content = await file.read(0, MAX_KEY_FILE_BYTES + 1);
-      if (content.length <= MAX_KEY_FILE_BYTES) return content;
-    } finally {
-      await file.close();
-    }
+    const content = await readWhole(fs, path, MAX_KEY_FILE_BYTES + 1);
+    if (content.length <= MAX_KEY_FILE_BYTES) return content;
   } catch (error) {
     if (!isSystemError(error)) throw error;
     throw new StoreError(fileErrorText('open', path, error), error);

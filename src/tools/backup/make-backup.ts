@@ -115,6 +115,7 @@ async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: b
   // it has finished checking a large snapshot. The file may be open, or already be gone.
   const remove = (): void => void nodeFs.remove(`${temporaryPath}.part`).catch(() => {});
   signal.addEventListener('abort', remove, { once: true });
+  const keepAtExit = nodeFs.removeAtExit?.(`${temporaryPath}.part`);
   try {
     const manifest = await runBackup({
       fs: nodeFs,
@@ -133,5 +134,6 @@ async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: b
     return { manifest, isNew: true };
   } finally {
     signal.removeEventListener('abort', remove);
+    keepAtExit?.();
   }
 }

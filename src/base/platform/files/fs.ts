@@ -108,6 +108,10 @@ export interface Fs {
    * a pipe or a device. A file system that has only regular files does not have this method.
    */
   placeOf?(path: string): Promise<FilePlace>;
+  /** Returns the content of a small file if it is a pipe, as often as it is asked for. */
+  readPipe?(path: string): Promise<Buffer | undefined>;
+  /** If this is root, gives new paths in or below `directory` to its owner, with their content. */
+  giveToOwner?(directory: string, paths: readonly string[], isParent: boolean): Promise<void>;
   /** Removes a path when this process ends. Returns a function that cancels this. */
   removeAtExit?(path: string): () => void;
   /**

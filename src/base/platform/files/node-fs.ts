@@ -3,7 +3,9 @@ import * as fsPromises from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { isErrno } from '../errno.js';
 import { IS_LINUX, IS_WINDOWS } from '../system.js';
+import { giveToOwner } from './directory-owner.js';
 import type { FileAccess, FileHandle, FileStat, Fs, OpenOptions } from './fs.js';
+import { readPipe } from './pipes.js';
 import { placeOf, setAccess } from './places.js';
 import { removeAtExit } from './removal-at-exit.js';
 import { readFully } from './sync-file.js';
@@ -46,6 +48,8 @@ export const nodeFs: Fs = {
 
   rename: (from, to) => whenUnused(() => fsPromises.rename(from, to)),
   placeOf,
+  readPipe,
+  giveToOwner,
   removeAtExit,
   link: (from, to) => fsPromises.link(from, to),
   remove: (path) => whenUnused(() => fsPromises.unlink(path)),

@@ -3,11 +3,13 @@ import { errnoError, isErrno, isSystemError } from '../errno.js';
 import type { FileAccess, FileHandle, Fs } from './fs.js';
 import { newPartPath, removeAbandonedParts } from './part-files.js';
 
-/** Reads a small file. */
-export async function readWhole(fs: Fs, path: string): Promise<Buffer> {
+/** Reads a small file, which may be a pipe, or its first `maxBytes`. */
+export async function readWhole(fs: Fs, path: string, maxBytes?: number): Promise<Buffer> {
+  const piped = fs.readPipe && (await fs.readPipe(path));
+  if (piped !== undefined) return piped;
   const file = await fs.open(path, { read: true });
   try {
-    return await file.read(0, await file.size());
+    return await file.read(0, maxBytes ?? (await file.size()));
   } finally {
     await file.close();
   }

@@ -1,5 +1,6 @@
 import { constants } from 'node:os';
 import { IS_WINDOWS } from '../system.js';
+import { isUnderNohup } from './nohup.js';
 
 /** A shell reports 128 + N as the exit code of a process that signal N has ended. */
 const EXIT_BY_SIGNAL = 128;
@@ -26,7 +27,9 @@ export function suspendProcessGroup(): void {
  */
 export function forwardEndingSignals(child: { kill(signal: NodeJS.Signals): unknown }): () => void {
   const signals = IS_WINDOWS ? [] : (['SIGTERM', 'SIGHUP', 'SIGQUIT'] as const);
-  const forward = (signal: NodeJS.Signals): void => void child.kill(signal);
+  const forward = (signal: NodeJS.Signals): void => {
+    if (signal !== 'SIGHUP' || !isUnderNohup()) child.kill(signal);
+  };
   for (const signal of signals) process.on(signal, forward);
   return () => {
     for (const signal of signals) process.off(signal, forward);

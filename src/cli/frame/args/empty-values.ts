@@ -12,6 +12,11 @@ export interface CommandDeclaration {
   argumentMayBeEmpty(index: number, input: ParsedArguments<Flags>): boolean;
 }
 
+/** Whether a command is etcdkit's own, so that it need not behave as etcd's tools do. */
+export function isOwnCommand({ isOwn, programs }: CommandDeclaration): boolean {
+  return isOwn ?? programs.every((program) => program === 'etcdkit');
+}
+
 /**
  * A script whose variable is not set passes an empty value. A command would take it for "off", "the
  * default", "all keys" or "the current directory". So etcdkit's own commands refuse empty flags and
@@ -25,7 +30,7 @@ export function refuseEmptyValues(
   flags: Flags,
   input: ParsedArguments<Flags>,
 ): void {
-  const isOwn = command.isOwn ?? command.programs.every((program) => program === 'etcdkit');
+  const isOwn = isOwnCommand(command);
   for (const name of input.givenEmpty) {
     const flag = flags[name];
     if (flag === undefined || (flag.mayBeEmpty ?? !isOwn)) continue;

@@ -18,6 +18,8 @@ export interface ParsedArguments<Declared extends Flags> {
   readonly givenEmpty: ReadonlySet<string>;
   /** Names of the flags with `mayBeSwitch` that had no value. They are not in `given`. */
   readonly switches: ReadonlySet<string>;
+  /** Names of the flags for one text that were given two. */
+  readonly replaced: ReadonlySet<string>;
   readonly positionals: readonly string[];
   /** Number of positionals before `--`; undefined if there is no `--`. */
   readonly beforeDash: number | undefined;
@@ -25,12 +27,12 @@ export interface ParsedArguments<Declared extends Flags> {
 
 /** Returns what a parser has found. */
 export function parsedArguments<Declared extends Flags>(
-  { values, given, givenEmpty, switches }: FlagSet<Declared>,
+  { values, given, givenEmpty, switches, replaced }: FlagSet<Declared>,
   positionals: readonly string[],
   beforeDash: number | undefined,
 ): ParsedArguments<Declared> {
   const flags = values as FlagValues<Declared>;
-  return { flags, given, givenEmpty, switches, positionals, beforeDash };
+  return { flags, given, givenEmpty, switches, replaced, positionals, beforeDash };
 }
 
 /**

@@ -5,7 +5,7 @@ import type { LoadOptions } from '@oclif/core/interfaces';
 import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
 import { HelpRequested } from '../../exit.js';
 import { OUTPUT_FORMATS, type OutputFormat, supportedFormat } from '../../output/output-format.js';
-import { refuseEmptyValues } from '../args/empty-values.js';
+import { isOwnCommand, refuseEmptyValues } from '../args/empty-values.js';
 import { type ParsedArguments, parseArguments } from '../args/flag-set.js';
 import { parseGoArguments } from '../args/go-flag-set.js';
 import { CONNECTION_FLAGS } from '../catalog/global-flags.js';
@@ -129,9 +129,20 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
    */
   override async run(): Promise<void> {
     const input = this.#parse();
-    refuseEmptyValues(this.constructor as typeof BaseCommand, this.ownFlags(), input);
+    const command = this.constructor as typeof BaseCommand;
+    refuseEmptyValues(command, this.ownFlags(), input);
+    const isOwn = isOwnCommand(command);
+    if (input.replaced.size > 0) {
+      const { checkReplaced } = await import('./command-rules.js');
+      checkReplaced(input.replaced, this.ownFlags(), isOwn, this.invocation.terminal);
+    }
     this.#parsed = input;
-    await this.execute(input as unknown as ParsedArguments<Declared>);
+    try {
+      await this.execute(input as unknown as ParsedArguments<Declared>);
+    } catch (error) {
+      if (!isOwn && !input.given.has('from')) throw error;
+      throw (await import('./command-rules.js')).withDocumentedCode(error, command.usage);
+    }
   }
 
   /** @throws ParseError, HelpRequested */

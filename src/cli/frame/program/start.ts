@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { CodeLoader, type Require } from '../../../base/platform/process/code-loader.js';
+import { honourNohup } from '../../../base/platform/process/nohup.js';
 import { programArguments } from '../../../base/platform/process/program-arguments.js';
 import { SYSTEM_NAME } from '../../../base/platform/process/system-name.js';
 import { widenThreadPool } from '../../../base/platform/process/thread-pool.js';
@@ -49,6 +50,7 @@ export async function start(program: ProgramName): Promise<void> {
   // ended. Otherwise the exit code of the command replaces this one.
   process.exitCode = 13;
   endBySignals(process);
+  honourNohup();
   const argv = programArguments();
   const plugins = process.env.ETCDKIT_PLUGINS ?? '';
   if (wantsDebug(argv)) process.setSourceMapsEnabled(true);
@@ -79,6 +81,7 @@ export async function start(program: ProgramName): Promise<void> {
 /** Loads the server, with the compiled code of an earlier start. */
 export function loadServer(): typeof serverProgram {
   isServer = true;
+  honourNohup();
   const entry = join(__dirname, 'server.cjs');
   if (process.sourceMapsEnabled) return require(entry);
   // Damaged code would keep a member from starting, or make it store wrong data.

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { fstatSync, writeSync } from 'node:fs';
 import type { Readable } from 'node:stream';
-import { isSystemError } from '../../../base/platform/errno.js';
+import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { EXIT_BROKEN_PIPE, ExitCode } from '../../exit.js';
 import { StatusLineWriter } from './status-line.js';
@@ -62,9 +62,19 @@ function use(name: StreamName): NodeJS.WriteStream {
   const stream = process[name];
   // oclif has a listener that throws most errors, so this one must run first.
   stream.prependListener('error', exitForStreamError);
+  if (stream.isTTY) outliveHangUp(stream);
   if (name === 'stdout') completeWrites(process.stdout);
   used.set(name, stream);
   return stream;
+}
+
+/** A closed terminal refuses writes. That must not end a command that is cleaning up after it. */
+function outliveHangUp(stream: NodeJS.WriteStream): void {
+  const write = stream._write.bind(stream);
+  stream._write = (chunk, encoding, done) =>
+    write(chunk, encoding, (error) =>
+      done(isErrno(error, 'EIO') && process.emit('SIGHUP', 'SIGHUP') ? null : error),
+    );
 }
 
 /**

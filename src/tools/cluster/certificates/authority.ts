@@ -113,8 +113,8 @@ export function newAuthority(
 
 /** @throws ToolError unless the first certificate is that of an authority and has the key */
 export async function readAuthority(files: AuthorityFiles): Promise<SigningAuthority> {
-  const { name, pem, certificates } = await readPemFile(files.certFile);
-  const keyFile = await readPemFile(files.keyFile);
+  const { name, pem, certificates } = await readPemFile(files.certFile, true);
+  const keyFile = await readPemFile(files.keyFile, true);
   try {
     loadKeyPair(pem, keyFile.pem);
   } catch (error) {

@@ -6,6 +6,7 @@ import { toUtf8 } from '../../../base/decode-text.js';
 import { errorMessage } from '../../../base/errors.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { readPipe } from '../../../base/platform/files/pipes.js';
 import { replaceFile } from '../../../base/platform/files/whole-file.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
@@ -47,14 +48,15 @@ async function opening<Result>(path: string, work: Promise<Result>): Promise<Res
 }
 
 /** @throws ToolError if the file cannot be read or a certificate in it is damaged */
-export async function readPemFile(path: string): Promise<PemFile> {
+export async function readPemFile(path: string, mayBePipe = false): Promise<PemFile> {
   const name = shownText(path);
   const stats = await opening(path, stat(path));
   const refusal = (problem: string): ToolError => new ToolError('failed', `${name}: ${problem}`);
-  if (!stats.isFile()) throw refusal('not a regular file');
+  const piped = mayBePipe ? await opening(path, readPipe(path)) : undefined;
+  if (!piped && !stats.isFile()) throw refusal('not a regular file');
   if (stats.size > MAX_FILE_BYTES) throw refusal('larger than 1 MiB, so not a certificate or key');
-  const bytes = await opening(path, readFile(path));
-  const realPath = await opening(path, realpath(path));
+  const bytes = piped ?? (await opening(path, readFile(path)));
+  const realPath = piped ? path : await opening(path, realpath(path));
   try {
     const pem = toUtf8(bytes);
     const certificates = certificatesIn(pem);

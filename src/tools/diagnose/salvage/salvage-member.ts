@@ -1,9 +1,10 @@
-import { isAbsolute, join, relative, sep } from 'node:path';
+import { dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { CleanupStack } from '../../../base/cleanup-stack.js';
 import { humanizeBytes } from '../../../base/go-format.js';
 import { silentLogger } from '../../../base/logger.js';
 import { type OperationOptions, runStep } from '../../../base/operation.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { missingDirectories } from '../../../base/platform/files/paths.js';
 import { publishFile } from '../../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../../base/platform/locks/directory-lock.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
@@ -163,6 +164,8 @@ async function requireSpace({ fs, to }: SalvageOptions, scratch: string, { sound
 async function scratchDirectory({ fs, to }: SalvageOptions, cleanups: CleanupStack) {
   const exists = (await fs.stat(to)) !== undefined;
   const root = exists ? join(to, SCRATCH_SUFFIX) : `${join(to, '.')}${SCRATCH_SUFFIX}`;
+  const top = (await missingDirectories(fs, dirname(root))).at(-1);
+  if (top) cleanups.add(async () => fs.giveToOwner?.(dirname(top), [top], true));
   await fs.makeDirectory(root, { recursive: true, mode: 0o700 });
   const lock = await acquireDirectoryLock(root);
   cleanups.add(() => fs.removeTree(root));

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Logger } from '../../../base/logger.js';
+import { errnoError } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { BackendSnapshot } from '../../../storage/backend/backend.js';
@@ -73,6 +74,7 @@ export async function exportDataDirectory(options: ExportOptions): Promise<Expor
   if ((await fs.stat(join(snapDirectory, LMDB_FILE_NAME))) === undefined) {
     throw new ExportError(
       `${dataDirectory} is not a data directory of etcdkit: there is no ${join('member', 'snap', LMDB_FILE_NAME)}`,
+      (await fs.stat(dataDirectory)) ? {} : { cause: errnoError('ENOENT', 'open', dataDirectory) },
     );
   }
   if (!(await haveWal(fs, walDirectory))) {

@@ -41,12 +41,14 @@ export class RestoreTarget {
   readonly #stages: StagePlan['stages'];
   /** The renames that complete the restore, in this order. */
   readonly #moves: readonly Move[];
+  readonly #handOver: StagePlan['handOver'];
   readonly #lock: { release(): Promise<void> } | undefined;
 
   private constructor(fs: Fs, plan: StagePlan, lock: { release(): Promise<void> } | undefined) {
     this.#fs = fs;
     this.#stages = plan.stages;
     this.#moves = plan.moves;
+    this.#handOver = plan.handOver;
     this.#lock = lock;
     this.snapDirectory = plan.snapDirectory;
     this.walDirectory = plan.walDirectory;
@@ -113,6 +115,7 @@ export class RestoreTarget {
       throw new RestoreError(fileErrorText('rename', failed?.from ?? '', error), error);
     }
     await this.discard();
+    await this.#handOver();
   }
 
   /** Removes all temporary directories. */
@@ -133,6 +136,8 @@ interface StagePlan {
   readonly snapDirectory: string;
   readonly walDirectory: string;
   readonly moves: readonly Move[];
+  /** Gives the result to the user who runs the member. */
+  readonly handOver: () => Promise<void>;
 }
 
 async function planStage(fs: Fs, data: string, wal: string): Promise<StagePlan> {
@@ -141,13 +146,16 @@ async function planStage(fs: Fs, data: string, wal: string): Promise<StagePlan> 
     ? join(data, STAGE_SUFFIX)
     : `${withoutEndingSeparators(data)}${STAGE_SUFFIX}`;
   const root = exists ? join(data, 'member') : data;
+  const topOf = async (path: string) => (await missingDirectories(fs, path)).at(-1) ?? path;
+  const tops = [await topOf(root), await topOf(wal)] as const;
+  const handOver = async () => fs.giveToOwner?.(dirname(tops[0]), tops, !exists);
   const made = join(stage, 'made');
   const member = exists ? made : join(made, 'member');
   const snapDirectory = join(member, 'snap');
   const below = relative(root, wal);
   if (below !== '' && !below.startsWith('..') && !isAbsolute(below)) {
     const moves = [{ from: made, to: root }];
-    return { stages: [stage], snapDirectory, walDirectory: join(made, below), moves };
+    return { stages: [stage], snapDirectory, walDirectory: join(made, below), moves, handOver };
   }
   const walStage = `${withoutEndingSeparators(wal)}${STAGE_SUFFIX}`;
   const walDirectory = join(walStage, 'made');
@@ -155,7 +163,7 @@ async function planStage(fs: Fs, data: string, wal: string): Promise<StagePlan> 
     { from: walDirectory, to: wal },
     { from: made, to: root },
   ];
-  return { stages: [stage, walStage], snapDirectory, walDirectory, moves };
+  return { stages: [stage, walStage], snapDirectory, walDirectory, moves, handOver };
 }
 
 /** Whether a server has run in a data directory, or a restore into it is complete. */

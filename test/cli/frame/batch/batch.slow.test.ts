@@ -215,6 +215,6 @@ describe('batch', () => {
     expect((await batch([], file)).stdout).toBe('OK\nh\n1\n');
     const missing = await batch([], join(directory, 'missing'));
     expect(missing.stderr).toContain('no such file or directory');
-    expect(missing.exitCode).toBe(1);
+    expect(missing.exitCode).toBe(6);
   });
 });

@@ -73,7 +73,7 @@ describe('cert inspect', () => {
 
   it.each([
     [[], 128, 'Error: cert inspect command needs a file or an endpoint as its argument\n'],
-    [['/absent.pem'], 1, 'Error: open /absent.pem: no such file or directory\n'],
+    [['/absent.pem'], 6, 'Error: open /absent.pem: no such file or directory\n'],
   ])('%j fails with a one-line message', async (argv, exitCode, stderr) => {
     expect(await inspect(...argv)).toMatchObject({ exitCode, stderr });
   });
