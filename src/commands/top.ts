@@ -237,7 +237,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   async #printKeys(source: KeySource, flags: Values): Promise<void> {
-    const { KeyListing } = await import('../tools/read/key-listing.js');
+    const { KeyListing } = await import('../cli/top/key-listing.js');
     const { listingReport } = await import('../cli/top/reports.js');
     const prefix = latin1(flags.prefix);
     const listing = new KeyListing({ source, prefix, separator: latin1(flags.separator) });

@@ -1,9 +1,10 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { KeyActivity } from '../../tools/diagnose/top/key-activity.js';
-import { KeyListing, type ListingEntry } from '../../tools/read/key-listing.js';
+import type { LevelEntry } from '../../tools/read/list-level.js';
 import { prefixRange } from '../../tools/sources/source.js';
 import { shownKey } from '../output/shown-value.js';
+import { KeyListing } from './key-listing.js';
 import { changesPage, type KeyPagesContext, valuePage } from './key-pages.js';
 import { ListCursor } from './list-cursor.js';
 import type { Page } from './page.js';
@@ -30,7 +31,7 @@ export class ListingPage implements Page {
   readonly #earlyWork = new Work(() => {});
   readonly #activity: KeyActivity | undefined;
   /** The entries found so far during the first read of the source. */
-  #early: readonly ListingEntry[] = [];
+  #early: readonly LevelEntry[] = [];
   /** Aborts the read that `#goToEnd` started. */
   #hurry: AbortController | undefined;
   /** What the user types after `/`. */
@@ -121,7 +122,7 @@ export class ListingPage implements Page {
     return this.#isEarly() ? this.#early.length : this.#listing.length;
   }
 
-  #entry(position: number): ListingEntry | undefined {
+  #entry(position: number): LevelEntry | undefined {
     return this.#isEarly() ? this.#early[position] : this.#listing.at(position);
   }
 

@@ -1,8 +1,9 @@
 import { keyBytes } from '../../base/bytes.js';
 import { type PlainValue, plainJson, plainObject } from '../../base/plain-value.js';
 import type { ClusterState, MemberState } from '../../tools/diagnose/top/cluster-state.js';
-import type { KeyListing, ListingEntry } from '../../tools/read/key-listing.js';
+import type { LevelEntry } from '../../tools/read/list-level.js';
 import { recordFields } from '../output/key-records.js';
+import type { KeyListing } from './key-listing.js';
 import { plainLine } from './terminal/ansi.js';
 import { activityHeading, activityText, allKeysText, clusterLines } from './view/cluster-view.js';
 import { entryText, listingHeadings } from './view/listing-view.js';
@@ -73,7 +74,7 @@ export async function* listingReport(
   format: 'simple' | 'json',
 ): AsyncGenerator<string> {
   if (format === 'simple') yield `${listingHeadings()}\n`;
-  const lineOf = (entry: ListingEntry) =>
+  const lineOf = (entry: LevelEntry) =>
     format === 'json' ? entryRecord(entry) : plainLine(entryText(entry, listing.directory));
   for (let start = 0; ; start += CHUNK_ENTRIES) {
     await listing.load(start, start + CHUNK_ENTRIES);
@@ -88,7 +89,7 @@ export async function* listingReport(
 }
 
 /** Encodes a key without its value, or the prefix of a directory. */
-function entryRecord({ name, keyValue }: ListingEntry): string {
+function entryRecord({ name, keyValue }: LevelEntry): string {
   const key = keyBytes(name);
   if (keyValue !== undefined) {
     const fields = recordFields({ ...keyValue, key }, 'jsonl');

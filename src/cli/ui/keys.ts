@@ -1,6 +1,5 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
-import { directoryOf, subdirectoryOf } from '../../tools/read/key-listing.js';
-import { listLevel } from '../../tools/read/list-level.js';
+import { directoryOf, listLevel, subdirectoryOf } from '../../tools/read/list-level.js';
 import { searchKeys } from '../../tools/read/search-keys.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
 import { leaseId } from '../output/go-text.js';

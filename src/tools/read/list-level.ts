@@ -1,8 +1,9 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { type KeyPage, type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
-import { directoryOf, subdirectoryOf } from './key-listing.js';
 
 const DEFAULT_ENTRIES = 1_000;
 /** A cluster tells sizes only by sending the values. Up to these amounts, all are fetched. */
@@ -10,6 +11,9 @@ const MAX_EXACT_KEYS = 20_000;
 const MAX_EXACT_BYTES = 32 * 1024 * 1024;
 /** Number of keys of a file between two reports of progress. */
 const REPORT_KEYS = 10_000;
+/** With `keysOnly`: the keys of a read after a skipped directory, and the reads for one result. */
+const FIRST_KEYS = 50;
+const MAX_READS = 30;
 
 /** The progress counts keys. Its total is 0 for a file. */
 export interface LevelOptions extends OperationOptions {
@@ -20,10 +24,14 @@ export interface LevelOptions extends OperationOptions {
   readonly revision?: number | undefined;
   /** The `next` of an earlier result. */
   readonly from?: KeyText | undefined;
+  /** The entries end before this name. */
+  readonly to?: KeyText | undefined;
   /** Maximum number of entries. Default: 1000. */
   readonly limit?: number | undefined;
   /** Whether to fetch all values from a cluster, so that no size is an estimate. */
   readonly exact?: boolean | undefined;
+  /** Whether to skip the keys inside of directories. Numbers and sizes then mean nothing. */
+  readonly keysOnly?: boolean | undefined;
 }
 
 export interface LevelEntry {
@@ -38,12 +46,14 @@ export interface LevelEntry {
   /** Undefined for a directory. */
   readonly modRevision: number | undefined;
   readonly lease: bigint | undefined;
+  /** Only with `keysOnly`, and not for a directory. */
+  readonly keyValue?: KeyValue | undefined;
 }
 
 export interface Level {
   readonly revision: number;
   readonly entries: LevelEntry[];
-  /** The name of the first entry that the limit left out. */
+  /** Where the entries that were left out begin. */
   readonly next: KeyText | undefined;
 }
 
@@ -52,14 +62,38 @@ export interface Level {
  * @throws the errors of the source
  */
 export function listLevel(source: KeySource, options: LevelOptions): Promise<Level> {
-  const { prefix, from = '' } = options;
-  const whole = prefixRange(keyBytes(prefix));
-  const range = from > prefix ? { ...whole, key: keyBytes(from) } : whole;
-  const list = source.kind === 'cluster' ? listCluster : listFile;
+  const { prefix, from = '', to, keysOnly } = options;
+  const { key, rangeEnd } = prefixRange(keyBytes(prefix));
+  const range = {
+    key: from > prefix ? keyBytes(from) : key,
+    rangeEnd: to ? keyBytes(to) : rangeEnd,
+  };
+  const list = keysOnly ? listNames : source.kind === 'cluster' ? listCluster : listFile;
   return runStep('listing', options, (report) => list(source, range, options, report));
 }
 
 type Report = (done: number, total: number) => void;
+
+async function listNames(
+  source: KeySource,
+  range: SourceRange,
+  options: LevelOptions,
+): Promise<Level> {
+  const tally = new Tally(options);
+  const { rangeEnd } = range;
+  for (let reads = 1, limit = FIRST_KEYS, { key } = range; ; reads++) {
+    const request = { range: { key, rangeEnd }, revision: options.revision, limit, keysOnly: true };
+    const { keyValues, revision, rest } = await source.page(request);
+    const fits = keyValues.every((each) => tally.add(keyText(each.key), 0, each, each));
+    const directory = tally.directoryOf(keyText(keyValues.at(-1)?.key ?? FROM_KEY_END));
+    if (!fits || rest === undefined) return tally.level(revision);
+    key = directory ? prefixEnd(keyBytes(directory)) : rest.key;
+    limit = directory ? FIRST_KEYS : (options.limit ?? DEFAULT_ENTRIES);
+    const isEnd = key === FROM_KEY_END || (rangeEnd !== FROM_KEY_END && key.compare(rangeEnd) >= 0);
+    if (isEnd || reads === MAX_READS)
+      return tally.level(revision, isEnd ? undefined : keyText(key));
+  }
+}
 
 async function listFile(
   source: KeySource,
@@ -69,8 +103,8 @@ async function listFile(
 ): Promise<Level> {
   const revision = options.revision ?? (await source.revisions()).current;
   const tally = new Tally(options);
-  for await (const { key, valueBytes, modRevision, lease } of source.summaries(range, revision)) {
-    if (!tally.add(key, valueBytes, modRevision, lease)) break;
+  for await (const each of source.summaries(range, revision)) {
+    if (!tally.add(each.key, each.valueBytes, each)) break;
     if (tally.keys % REPORT_KEYS === 0) report(tally.keys, 0);
   }
   return tally.level(revision);
@@ -91,8 +125,8 @@ async function listCluster(
   let revision = 0;
   for await (const page of narrowPages(source, { range, revision: options.revision, skip })) {
     revision = page.revision;
-    for (const { key, value, modRevision, lease } of page.keyValues) {
-      if (!tally.add(keyText(key), value.length, modRevision, lease)) return tally.level(revision);
+    for (const each of page.keyValues) {
+      if (!tally.add(keyText(each.key), each.value.length, each)) return tally.level(revision);
     }
     tally.addUnread(page.skipped);
     report(tally.keys, page.total);
@@ -100,7 +134,9 @@ async function listCluster(
   return tally.level(revision);
 }
 
-interface Counted extends Pick<LevelEntry, 'name' | 'isDirectory' | 'modRevision' | 'lease'> {
+type Facts = Pick<KeyValue, 'modRevision' | 'lease'>;
+
+interface Counted extends Omit<LevelEntry, 'keys' | 'bytes' | 'isEstimate'> {
   read: number;
   unread: number;
   bytes: number;
@@ -128,7 +164,12 @@ class Tally {
   }
 
   /** Returns false if the key begins an entry beyond the limit. */
-  add(key: KeyText, valueBytes: number, modRevision: number, lease: bigint): boolean {
+  add(
+    key: KeyText,
+    valueBytes: number,
+    { modRevision, lease }: Facts,
+    keyValue?: KeyValue,
+  ): boolean {
     const directory = this.directoryOf(key);
     const name = directory ?? key;
     let entry = this.#entries.at(-1);
@@ -139,7 +180,7 @@ class Tally {
       }
       const kind =
         directory === undefined
-          ? { isDirectory: false, modRevision, lease }
+          ? { isDirectory: false, modRevision, lease, keyValue }
           : { isDirectory: true, modRevision: undefined, lease: undefined };
       entry = { name, ...kind, read: 0, unread: 0, bytes: 0 };
       this.#entries.push(entry);
@@ -158,13 +199,32 @@ class Tally {
     this.keys += keys;
   }
 
-  level(revision: number): Level {
+  level(revision: number, next = this.#next): Level {
     const entries = this.#entries.map(({ read, unread, bytes, ...entry }) => ({
       ...entry,
       keys: read + unread,
       bytes: bytes + Math.round((bytes * unread) / read),
       isEstimate: unread > 0,
     }));
-    return { revision, entries, next: this.#next };
+    return { revision, entries, next };
   }
+}
+
+/** Returns a prefix up to its last separator. */
+export function directoryOf(prefix: KeyText, separator: string): KeyText {
+  const end = prefix.lastIndexOf(separator);
+  return end < 0 ? '' : prefix.slice(0, end + separator.length);
+}
+
+/** Returns the directory right below `parent` that contains a key, if there is one. */
+export function subdirectoryOf(
+  key: KeyText,
+  parent: KeyText,
+  separator: string,
+): KeyText | undefined {
+  const start = parent.length;
+  // A separator at the beginning belongs to the first part.
+  const from = key.startsWith(separator, start) ? start + separator.length : start;
+  const end = key.indexOf(separator, from);
+  return end < 0 ? undefined : key.slice(0, end + separator.length);
 }

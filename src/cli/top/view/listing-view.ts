@@ -1,5 +1,5 @@
 import { type KeyText, keyBytes } from '../../../base/bytes.js';
-import type { ListingEntry } from '../../../tools/read/key-listing.js';
+import type { LevelEntry } from '../../../tools/read/list-level.js';
 import { shownKey } from '../../output/shown-value.js';
 import { padded } from './line.js';
 import { countText, rateText } from './numbers.js';
@@ -16,7 +16,7 @@ export function listingHeadings(rates?: ChangeRates): string {
  * @param directory the prefix that is omitted from the entry's name
  */
 export function entryText(
-  { name, keyValue }: ListingEntry,
+  { name, keyValue }: LevelEntry,
   directory: KeyText,
   rates?: ChangeRates,
 ): string {

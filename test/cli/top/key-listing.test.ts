@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { keyBytes } from '../../../src/base/bytes.js';
 import { boundsOf, isWithin } from '../../../src/base/range-bounds.js';
-import { KeyListing } from '../../../src/tools/read/key-listing.js';
+import { KeyListing } from '../../../src/cli/top/key-listing.js';
 import type { KeyPage, KeySource, PageRequest } from '../../../src/tools/sources/source.js';
 
 /** A source whose keys can be changed. Counts the keys that were read. */
