@@ -1,5 +1,4 @@
 import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
-import { decodeOptions } from '../cli/decoding/decode-flags.js';
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { EMPTY_HINT } from '../cli/frame/args/empty-values.js';
@@ -7,26 +6,28 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
-import type { Session } from '../cli/frame/connection/session.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
+import { stateAt } from '../cli/sources/chosen-time.js';
+import { SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { stateRequest } from '../cli/sources/state-request.js';
 import {
-  stateAt,
-  type TimeContext,
-  type WantedState,
-  wantedState,
-} from '../cli/sources/chosen-time.js';
-import { sourceOptions } from '../cli/sources/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+  objectListeners,
+  objectOptions,
+  objectsJson,
+  restoreSelection,
+} from '../cli/write/restore-objects.js';
 import { runsBetween } from '../cli/write/revert-span.js';
 import { requireWritten } from '../cli/write/write-exit.js';
 import { countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
 import { WRITE_FLAGS, type WriteTarget, writeTarget } from '../cli/write/write-target.js';
-import type { DecodeOptions } from '../tools/decoding/decode-value.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
-import type { SourceOptions } from '../tools/sources/open/open-source.js';
+import { lastUninstall } from '../tools/kubernetes/objects/last-uninstall.js';
+import { olderBackups } from '../tools/sources/open/stored-history.js';
 import { ALL_KEYS, type KeySource, type SourceRange } from '../tools/sources/source.js';
+import type { SourceState } from '../tools/sources/source-diff.js';
+import { planKeyRestore } from '../tools/write/restore-plan.js';
 
 const FLAGS = {
   from: valueFlag(
@@ -83,155 +84,108 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     throw badArguments(message, { hint });
   }
 
-  protected override async execute({ flags, positionals, given }: Input): Promise<void> {
+  protected override async execute(input: Input): Promise<void> {
+    const { flags, given } = input;
+    const { terminal } = this;
     requireAtMostOne(given, ['since', 'rev'], ['since', 'time']);
     if (flags.until !== '' && flags.since === '') throw badArguments('--until needs --since');
     const selection = restoredSelection(flags, given, KEY_FLAGS);
-    if (selection === undefined) return this.#restoreKeys(flags, positionals);
-    if (positionals.length > 0) {
-      throw badArguments('--namespace, --kind and --name exclude a prefix');
-    }
-    return this.#restoreObjects(flags, selection);
-  }
-
-  async #restoreObjects(flags: Input['flags'], selection: Selection): Promise<void> {
-    if (flags.since !== '') return this.#restoreSince(flags, ALL_KEYS, selection);
-    const { options, wanted, isChosen } = await this.#sourceOptions(flags);
-    const { namespaces, names: named, content } = selection;
-    const isRelease = (content?.releases.length ?? 0) > 0;
-    const isNamed = isRelease || (content === undefined ? namespaces.length : 0) + named.length > 0;
-    if (!isNamed && !isChosen && flags.from === '') {
-      const flag = content === undefined ? '--kind' : '--selector';
-      throw badArguments(`${flag} needs --name, or --rev: the revision before the deletion`, {
-        hint: TIME_HINT,
-      });
-    }
-    const decoding = await decodeOptions(flags);
-    const { restoreSelection } = await import('../cli/write/restore-objects.js');
-    const { olderBackups } = await import('../tools/sources/open/stored-history.js');
-    const names =
-      flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
-    const scope = selectionScope(selection);
-    await this.withKeys(names, scope, async ([cluster, source = cluster], session) => {
-      if (cluster === undefined || source === undefined) return;
-      const past = await stateAt(source, wanted, this.#timeContext(flags, decoding));
-      let revision = wanted.moment ? past.revision : wanted.state.revision;
-      let chosen = selection;
-      if (isRelease && !isChosen) {
-        const { lastUninstall } = await import('../tools/kubernetes/objects/last-uninstall.js');
-        const uninstall = await lastUninstall(source, selection, decoding);
-        if (uninstall !== undefined)
-          [revision, chosen] = [uninstall.first - 1, uninstall.selection];
-        else if (source === cluster) {
-          throw new CommandFailure(ExitCode.Error, 'the history has no uninstall of this release', {
-            hint: '--rev and --time take a state that had its objects, and --from a backup',
-          });
-        }
-      }
-      const olderSources = flags.from === '' ? [] : olderBackups(flags.from, options);
-      const requireSound = (read: KeySource) => this.tellDamage(read);
-      const request = { selection: chosen, source, revision, olderSources, requireSound };
-      await restoreSelection(request, await this.#target(cluster, session));
-    });
-  }
-
-  /** Takes back the last deletion of each key in a period. */
-  async #restoreSince(
-    flags: Input['flags'],
-    range: SourceRange,
-    selection?: Selection,
-  ): Promise<void> {
     const period = periodOf(flags);
-    const { options } = await this.#sourceOptions(flags);
-    const decoding = await decodeOptions(flags);
-    const { runRevert } = await import('../cli/write/run-revert.js');
-    const names =
-      flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
-    const scope = selection === undefined ? range : selectionScope(selection);
-    await this.withKeys(names, scope, async ([cluster, source = cluster], session) => {
+    const format = this.requireFormat('simple', 'json');
+    const { request, wanted } = await stateRequest(flags.from || undefined, {
+      terminal,
+      flags,
+      format,
+    });
+    const isChosen = flags.rev !== 0 || flags.time !== '';
+    const range = rangeOf(input, selection, isChosen || flags.since !== '' || flags.from !== '');
+    const scope = selection ? selectionScope(selection) : range;
+    const requests = request ? [undefined, request] : [undefined];
+    await this.withKeys(requests, scope, async ([cluster, source = cluster], session) => {
       if (cluster === undefined || source === undefined) return;
-      const runs = await runsBetween(source, period, this.#timeContext(flags, decoding));
-      const request = { source, runs, range, selection, onlyDeletions: true, asks: false };
-      await runRevert(request, await this.#target(cluster, session));
-    });
-  }
-
-  async #restoreKeys(flags: Input['flags'], positionals: readonly string[]): Promise<void> {
-    const [key, end] = positionals;
-    if (key === undefined || positionals.length > 2) {
-      throw badArguments('undelete needs a prefix and an optional range_end', {
-        hint: '--namespace, --kind and --name select Kubernetes objects instead',
-      });
-    }
-    const { options, wanted, isChosen } = await this.#sourceOptions(flags);
-    if (!isChosen && flags.since === '' && flags.from === '') {
-      throw badArguments('undelete needs --rev: the revision before the deletion', {
-        hint: TIME_HINT,
-      });
-    }
-    if (flags['with-leases'] && (flags.from === '' || flags['without-leases'])) {
-      throw badArguments('--with-leases needs --from, and excludes --without-leases');
-    }
-    const range = keyRange(key, end, {
-      prefix: end === undefined && !flags.exact && !flags['from-key'],
-      'from-key': flags['from-key'],
-    });
-    if (flags.since !== '') return this.#restoreSince(flags, range);
-    const { planKeyRestore } = await import('../tools/write/restore-plan.js');
-    const kubernetes = await import('../cli/write/restore-objects.js');
-    const decoding = await decodeOptions(flags);
-    const names =
-      flags.from === '' ? [undefined] : [undefined, { ...options, location: flags.from }];
-    await this.withKeys(names, range, async ([cluster, other = cluster], session) => {
-      if (cluster === undefined || other === undefined) return;
-      const from = await stateAt(other, wanted, this.#timeContext(flags, decoding));
-      if (flags.from !== '' && (await other.count(range, from.revision)) === 0) {
-        this.terminal.error(
-          `${other.name} has none of these keys at revision ${from.revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,
+      const target = { ...(await writeTarget(session, input, terminal)), cluster };
+      const context = { ...target, registryPrefix: selection?.registryPrefix, writes: true };
+      if (period.since) {
+        const { runRevert } = await import('../cli/write/run-revert.js');
+        const runs = await runsBetween(source, period, context);
+        return runRevert(
+          { source, runs, range, selection, onlyDeletions: true, asks: false },
+          target,
         );
       }
-      const target = await this.#target(cluster, session);
-      const plan = await planKeyRestore({
-        from,
-        into: cluster,
-        range,
-        replaces: flags.overwrite ? 'all' : 'nothing',
-        lostLeases: target.lostLeases,
-        objects: kubernetes.objectOptions(target),
-        objectsIfIn: 'source',
-        keepsLeasedObjects: flags['with-leases'] || flags['without-leases'],
-        decoding,
-      });
-      const report = await runWrite(plan, {
-        ...target,
-        ...kubernetes.objectListeners(target, true),
-      });
-      await printReport(
-        report,
-        countsSummary(report, 'restored', kubernetes.objectsJson(report)),
-        target,
-      );
-      await this.tellDamage(other);
-      await requireWritten(report, 'undelete');
+      const past = await stateAt(source, wanted, context);
+      if (selection === undefined) return this.#restoreKeys(past, range, target);
+      const isRelease = flags.release.length > 0 && !isChosen;
+      const uninstall = isRelease
+        ? await lastUninstall(source, selection, target.decoding)
+        : undefined;
+      if (isRelease && uninstall === undefined && source === cluster) {
+        throw new CommandFailure(ExitCode.Error, 'the history has no uninstall of this release', {
+          hint: '--rev and --time take a state that had its objects, and --from a backup',
+        });
+      }
+      const revision = wanted.moment ? past.revision : wanted.state.revision;
+      const objects = {
+        source,
+        selection: uninstall?.selection ?? selection,
+        revision: uninstall ? uninstall.first - 1 : revision,
+        olderSources: request ? olderBackups(flags.from, request) : [],
+        requireSound: (read: KeySource) => this.tellDamage(read),
+      };
+      await restoreSelection(objects, target);
     });
   }
 
-  #timeContext(flags: Input['flags'], decoding: DecodeOptions): TimeContext {
-    const registryPrefix = flags['registry-prefix'] || undefined;
-    return { terminal: this.terminal, decoding, registryPrefix, writes: true };
+  async #restoreKeys(from: SourceState, range: SourceRange, target: WriteTarget): Promise<void> {
+    const { source, revision } = from;
+    if (source !== target.cluster && (await source.count(range, revision)) === 0) {
+      this.terminal.error(
+        `${source.name} has none of these keys at revision ${revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,
+      );
+    }
+    const plan = await planKeyRestore({
+      ...target,
+      from,
+      into: target.cluster,
+      range,
+      replaces: target.overwrites ? 'all' : 'nothing',
+      objects: objectOptions(target),
+      objectsIfIn: 'source',
+      keepsLeasedObjects: target.lostLeases !== 'skip',
+    });
+    const report = await runWrite(plan, { ...target, ...objectListeners(target, true) });
+    await printReport(report, countsSummary(report, 'restored', objectsJson(report)), target);
+    await this.tellDamage(source);
+    await requireWritten(report, 'undelete');
   }
+}
 
-  async #sourceOptions(
-    flags: Input['flags'],
-  ): Promise<{ options: SourceOptions; wanted: WantedState; isChosen: boolean }> {
-    const wanted = await wantedState(flags.from || undefined, chosenState(flags));
-    const format = this.requireFormat('simple', 'json');
-    const input = { terminal: this.terminal, flags, format, readsRevisions: true };
-    const options = { ...sourceOptions(input), state: wanted.state };
-    return { options, wanted, isChosen: flags.rev !== 0 || flags.time !== '' };
+/** @throws CommandFailure if the command line does not say what to bring back */
+function rangeOf(
+  { flags, positionals }: Input,
+  selection: Selection | undefined,
+  hasState: boolean,
+): SourceRange {
+  const [key, end, surplus] = positionals;
+  const hint = TIME_HINT;
+  if (selection !== undefined) {
+    if (key !== undefined) throw badArguments('--namespace, --kind and --name exclude a prefix');
+    const { namespaces, names, content } = selection;
+    if (hasState || names.length + (content?.releases ?? namespaces).length > 0) return ALL_KEYS;
+    const flag = content === undefined ? '--kind' : '--selector';
+    throw badArguments(`${flag} needs --name, or --rev: the revision before the deletion`, {
+      hint,
+    });
   }
-
-  async #target(cluster: KeySource, session: Session): Promise<WriteTarget> {
-    return { ...(await writeTarget(session, this.parsedArguments, this.terminal)), cluster };
+  if (key === undefined || surplus !== undefined) {
+    throw badArguments('undelete needs a prefix and an optional range_end', {
+      hint: '--namespace, --kind and --name select Kubernetes objects instead',
+    });
   }
+  if (!hasState)
+    throw badArguments('undelete needs --rev: the revision before the deletion', { hint });
+  if (flags['with-leases'] && (flags.from === '' || flags['without-leases']))
+    throw badArguments('--with-leases needs --from, and excludes --without-leases');
+  const prefix = end === undefined && !flags.exact && !flags['from-key'];
+  return keyRange(key, end, { prefix, 'from-key': flags['from-key'] });
 }

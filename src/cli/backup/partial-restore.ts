@@ -2,7 +2,8 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
-import type { Source } from '../../tools/sources/open/open-source.js';
+import type { Source, SourceOptions } from '../../tools/sources/open/open-source.js';
+import { olderBackups } from '../../tools/sources/open/stored-history.js';
 import { prefixRange } from '../../tools/sources/source.js';
 import { requireSound } from '../../tools/sources/source-damage.js';
 import {
@@ -15,14 +16,21 @@ import type { KeyOutcome, WriteReport } from '../../tools/write/write-report.js'
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { objectCount } from '../kubernetes/restore-report.js';
+import { selectionScope } from '../kubernetes/selection-flags.js';
 import { JsonObject } from '../output/go-json.js';
 import { leaseId } from '../output/go-text.js';
-import type { Progress } from '../reading.js';
-import { objectListeners, objectOptions, objectsJson } from '../write/restore-objects.js';
+import { withProgress } from '../reading.js';
+import {
+  objectListeners,
+  objectOptions,
+  objectsJson,
+  restoreSelection,
+} from '../write/restore-objects.js';
 import { requireWritten } from '../write/write-exit.js';
 import { keyCount, outcomeLine, printReport, runWrite, type Summary } from '../write/write-keys.js';
 import { type WriteTarget, writeTarget } from '../write/write-target.js';
 import type { BackupRestoreFlags } from './restore-flags.js';
+import { selectionToPutBack } from './restore-flags.js';
 
 const SIGNS: Readonly<Record<KeyKind, string>> = {
   added: '+',
@@ -32,7 +40,7 @@ const SIGNS: Readonly<Record<KeyKind, string>> = {
   unchanged: '=',
 };
 
-export interface PutBackOptions {
+interface PutBackOptions {
   readonly snapshot: RecoveredSnapshot;
   readonly flags: BackupRestoreFlags;
   /** The names of the flags on the command line. */
@@ -41,70 +49,84 @@ export interface PutBackOptions {
   /** The source of the snapshot. */
   readonly source: Source;
   readonly terminal: Terminal;
-  readonly reading: <T>(label: string, work: (onProgress?: Progress) => Promise<T>) => Promise<T>;
+  readonly sourceOptions: SourceOptions;
 }
 
 /**
  * Shows how the keys with a prefix differ between a backup and a cluster, and then restores those
- * keys, unless `--dry-run` is set.
+ * keys, unless `--dry-run` is set. A selection of objects takes the place of the prefix.
  * @throws CommandFailure for errors, including keys that were not restored
  */
 export async function putBackKeys(options: PutBackOptions): Promise<void> {
-  const { snapshot, flags, session, source, reading } = options;
-  const range = prefixRange(argumentBytes(flags.prefix));
-  const target = await writeTarget(session, options, options.terminal, range);
+  const { snapshot, flags, session, source, terminal, sourceOptions } = options;
+  const selection = selectionToPutBack(flags, options.given);
+  const range = selection ? selectionScope(selection) : prefixRange(argumentBytes(flags.prefix));
+  const target = await writeTarget(session, options, terminal, range);
   const { client, cluster, callOptions, isDryRun, isJson, write } = target;
-  await reading('reading the backup', async (onProgress) => {
-    const backup = await source.keys({
-      name: 'the backup',
-      scope: range,
-      onProgress,
-      // Unpacking has compared the file with the hash in its manifest.
-      checksHash: snapshot.manifest === undefined,
-    });
-    const { header } = await client.kv.range({ key: range.key, countOnly: true }, callOptions());
-    const grantsLeases = carriesLeases(options, header?.clusterId ?? 0n);
-    const plan = await planKeyRestore({
-      from: { source: backup, revision: (await backup.revisions()).current },
-      into: cluster,
-      range,
-      replaces: flags.overwrite ? 'all' : 'older',
-      deletesCreated: flags['delete-created'],
-      lostLeases: grantsLeases ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',
-      keepsLeasedObjects: flags['with-leases'] || flags['without-leases'],
-      objects: objectOptions(target),
-      decoding: target.decoding,
-    });
-    const summary = await showPlan(plan, target);
-    await requireSound(backup);
-    // The result for the keys comes before the objects, and the last line has the common fields.
-    const keysResult = (report: WriteReport) =>
-      isDryRun ? { lines: [], fields: { summary } } : resultOf(report);
-    const listeners = objectListeners(target, true);
-    const report = await runWrite(plan, {
-      ...target,
-      ...listeners,
-      lineOf: () => '',
-      onOutcomes: (outcomes) =>
-        write(outcomes.map((each) => lineOf(each, isJson, grantsLeases)).join('')),
-      async beforeObjects(planned, soFar) {
-        const { lines, fields } = keysResult(soFar);
-        if (soFar.objects.length === 0)
-          for (const line of isJson ? [JSON.stringify(fields)] : lines) await write(`${line}\n`);
-        await listeners.beforeObjects?.(planned, soFar);
-      },
-    });
-    const kubernetes = objectsJson(report);
-    const lines = [`${objectCount(report.writtenObjects)} ${isDryRun ? 'would be ' : ''}restored`];
-    await printReport(
-      report,
-      kubernetes ? { lines, fields: { kubernetes } } : keysResult(report),
-      target,
-    );
-    // The leases are read only while keys are written.
-    await requireSound(backup);
-    await requireWritten(report, 'restore');
-  });
+  const name = snapshot.isChosen ? `the backup ${snapshot.manifest?.name}` : source.name;
+  await withProgress(
+    terminal,
+    isJson ? 'json' : 'simple',
+    'reading the backup',
+    async (onProgress) => {
+      const backup = await source.keys({
+        name: selection ? name : 'the backup',
+        scope: range,
+        onProgress,
+        // Unpacking has compared the file with the hash in its manifest.
+        checksHash: snapshot.manifest === undefined,
+      });
+      if (selection !== undefined) {
+        const olderSources = olderBackups(source.name, sourceOptions);
+        const state = { source: backup, revision: sourceOptions.state?.revision };
+        return restoreSelection({ ...state, selection, olderSources, requireSound }, target);
+      }
+      const { header } = await client.kv.range({ key: range.key, countOnly: true }, callOptions());
+      const grantsLeases = carriesLeases(options, header?.clusterId ?? 0n);
+      const plan = await planKeyRestore({
+        from: { source: backup, revision: (await backup.revisions()).current },
+        into: cluster,
+        range,
+        replaces: flags.overwrite ? 'all' : 'older',
+        deletesCreated: flags['delete-created'],
+        lostLeases: grantsLeases ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',
+        keepsLeasedObjects: flags['with-leases'] || flags['without-leases'],
+        objects: objectOptions(target),
+        decoding: target.decoding,
+      });
+      const summary = await showPlan(plan, target);
+      await requireSound(backup);
+      // The result for the keys comes before the objects, and the last line has the common fields.
+      const keysResult = (report: WriteReport) =>
+        isDryRun ? { lines: [], fields: { summary } } : resultOf(report);
+      const listeners = objectListeners(target, true);
+      const report = await runWrite(plan, {
+        ...target,
+        ...listeners,
+        lineOf: () => '',
+        onOutcomes: (outcomes) =>
+          write(outcomes.map((each) => lineOf(each, isJson, grantsLeases)).join('')),
+        async beforeObjects(planned, soFar) {
+          const { lines, fields } = keysResult(soFar);
+          if (soFar.objects.length === 0)
+            for (const line of isJson ? [JSON.stringify(fields)] : lines) await write(`${line}\n`);
+          await listeners.beforeObjects?.(planned, soFar);
+        },
+      });
+      const kubernetes = objectsJson(report);
+      const lines = [
+        `${objectCount(report.writtenObjects)} ${isDryRun ? 'would be ' : ''}restored`,
+      ];
+      await printReport(
+        report,
+        kubernetes ? { lines, fields: { kubernetes } } : keysResult(report),
+        target,
+      );
+      // The leases are read only while keys are written.
+      await requireSound(backup);
+      await requireWritten(report, 'restore');
+    },
+  );
 }
 
 /**

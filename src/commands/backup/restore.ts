@@ -2,12 +2,10 @@ import type { LogLevel } from '../../base/logger.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shellWord } from '../../base/shell-word.js';
-import type { PutBackOptions } from '../../cli/backup/partial-restore.js';
 import {
   type BackupRestoreFlags,
   checkRestoreFlags,
   BACKUP_RESTORE_FLAGS as FLAGS,
-  selectionToPutBack,
 } from '../../cli/backup/restore-flags.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
@@ -15,7 +13,7 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { dataDirectoryOf, RestoreCommand } from '../../cli/frame/bases/restore-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { undoneBySignals } from '../../cli/frame/terminal/interruption.js';
-import { isJson, withProgress } from '../../cli/reading.js';
+import { isJson } from '../../cli/reading.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState } from '../../cli/sources/source-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
@@ -25,12 +23,6 @@ import {
   type SourceOptions,
   withSource,
 } from '../../tools/sources/open/open-source.js';
-
-/** Where the backup came from. */
-interface Origin {
-  readonly source: Source;
-  readonly options: SourceOptions;
-}
 
 /**
  * `backup restore`, which only etcdkit has: creates data directories from a backup, or puts some of
@@ -71,7 +63,7 @@ export default class BackupRestore extends RestoreCommand {
       if (backup === undefined) throw new Error('the backup was not unpacked');
       try {
         if (flags.into === '') await this.#restore(backup, input, source.isDisposable);
-        else await this.#putBack(backup, flags, { source, options });
+        else await this.#putBack(backup, flags, source, options);
       } catch (error) {
         throw backupFailure(error);
       }
@@ -130,10 +122,10 @@ export default class BackupRestore extends RestoreCommand {
   async #putBack(
     snapshot: RecoveredSnapshot,
     flags: BackupRestoreFlags,
-    { source, options: reading }: Origin,
+    source: Source,
+    sourceOptions: SourceOptions,
   ): Promise<void> {
     const { putBackKeys } = await import('../../cli/backup/partial-restore.js');
-    const { putBackSelection } = await import('../../cli/backup/selected-restore.js');
     const { callFailure, Session } = await import('../../cli/frame/connection/session.js');
     const { PROGRAMS } = await import('../../cli/frame/catalog/programs.js');
     const { flags: values, given } = this.parsedArguments;
@@ -146,27 +138,13 @@ export default class BackupRestore extends RestoreCommand {
       loggerName: 'etcd-client',
     });
     try {
-      const options: PutBackOptions = {
-        terminal: this.terminal,
-        snapshot,
-        flags,
-        given,
-        session,
-        source,
-        reading: (label, work) => this.#reading(label, work),
-      };
-      const selection = selectionToPutBack(flags, given);
-      if (selection === undefined) await putBackKeys(options);
-      else await putBackSelection(selection, reading, options);
+      const { terminal } = this;
+      await putBackKeys({ terminal, snapshot, flags, given, session, source, sourceOptions });
     } catch (error) {
       throw error instanceof RpcError ? await session.explained(callFailure(error)) : error;
     } finally {
       session.close();
     }
-  }
-
-  #reading<T>(label: string, work: Parameters<typeof withProgress<T>>[3]): Promise<T> {
-    return withProgress(this.terminal, this.format, label, work);
   }
 }
 
