@@ -1,12 +1,55 @@
-import { CopyCommand } from '../cli/write/copy-command.js';
+import { valueFlag } from '../base/flags/declaration.js';
+import { keyRange } from '../cli/etcdctl/kv/key-range.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
+import { stateAt } from '../cli/sources/chosen-time.js';
+import { SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { stateRequest } from '../cli/sources/state-request.js';
+import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
+import { writeTarget } from '../cli/write/write-target.js';
+
+const FLAGS = {
+  ...COPY_FLAGS,
+  from: valueFlag('string', '', 'source to read the keys from'),
+  ...SOURCE_FLAGS,
+  ...LOG_FLAGS,
+  rev: { ...SOURCE_FLAGS.rev, description: 'take the keys as they were at this revision' },
+};
 
 /** `cp`, which only etcdkit has. */
-export default class Cp extends CopyCommand {
+export default class Cp extends SourceCommand<typeof FLAGS> {
   static override summary = 'Copies a key, or all keys with a prefix';
   static override description =
-    'The copies get the values and leases of the originals. If a new name is taken by another value, nothing is written. It can be repeated after an interruption. The exit code is 7 if another client changed a copy meanwhile.';
-  static override usage = 'cp [options] <key or prefix> <key or prefix>';
-  static override examples = ['<%= config.bin %> cp /app/ /app-test/ --prefix'];
+    'The copies get the values and leases of the originals. A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a new name is taken by another value, nothing is written. It can be repeated after an interruption. The exit code is 7 if another client changed a copy meanwhile, or the target lacks a lease.';
+  static override usage = 'cp [options] <key> [new key]';
+  static override examples = [
+    '<%= config.bin %> cp /app/ /app-test/ --prefix',
+    '# To another cluster\n<%= config.bin %> cp /app/ --prefix --to context:staging',
+    '# Old values, beside the present ones\n<%= config.bin %> cp /app/ /app-old/ --prefix --from backup.db',
+  ];
+  static override section: Section = 'Key-value commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
 
-  protected override readonly deletesOriginals = false;
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { flags, given } = input;
+    const { terminal } = this;
+    const names = copyNames(input, terminal);
+    const format = this.requireFormat('simple', 'json');
+    const { request, wanted } = await stateRequest(flags.from || undefined, {
+      terminal,
+      flags,
+      format,
+    });
+    const isLocal = !names.place && !['from', 'rev', 'time'].some((name) => given.has(name));
+    const scope = keyRange(input.positionals[0] ?? '', undefined, { ...flags, 'from-key': false });
+    await this.withKeys(isLocal ? [] : [request], scope, async ([source], session) => {
+      const named = { given, flags: { ...flags, to: names.place } };
+      const target = await writeTarget(await session.at(names.place), named, terminal);
+      const state = source && (await stateAt(source, wanted, { ...target, writes: true }));
+      await runCopy({ ...names, ...state, deletesOriginals: false }, target);
+    });
+  }
 }

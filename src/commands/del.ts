@@ -2,6 +2,7 @@ import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { DEL_FLAGS, DEL_USAGE, deleteRequest } from '../cli/etcdctl/kv/del.js';
 import { warnBeforeRangeDelete } from '../cli/etcdctl/kv/range-warning.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
 import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { writeOutput } from '../cli/output/output.js';
@@ -12,6 +13,7 @@ import type {
 
 const FLAGS = {
   ...DEL_FLAGS,
+  ...CONFIRM_FLAGS,
   'dry-run': boolFlag('delete nothing; show how many keys would be deleted, and the first ones'),
   'save-to': valueFlag(
     'string',
@@ -31,6 +33,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
   ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
+  static override etcdkitFlags = ['yes'];
   static override hasShortcut = true;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {

@@ -6,6 +6,7 @@ import { DECODE_FLAGS } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { CONFIRM_FLAGS, TO_FLAG } from '../cli/frame/args/grammar.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { agrees } from '../cli/frame/terminal/prompt.js';
@@ -23,6 +24,8 @@ import type { KeyOutcome } from '../tools/write/write-report.js';
 
 const FLAGS = {
   raw: boolFlag('edit JSON as it is stored, and accept any text'),
+  ...TO_FLAG,
+  ...CONFIRM_FLAGS,
   'dry-run': boolFlag('show the difference, but write nothing'),
   ...DECODE_FLAGS,
 };
@@ -54,9 +57,9 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
       throw badArguments('edit cannot be part of a batch, except at its prompt');
     }
     await this.withSession(async (session) => {
-      const target = await writeTarget(session, input, this.terminal);
+      const target = await writeTarget(await session.at(flags.to), input, this.terminal);
       const { client, decoding } = target;
-      const stored = await client.get(key, session.deadline());
+      const stored = await client.get(key, target.callOptions());
       if (stored === undefined) {
         const hint = '"put" creates a key';
         throw new CommandFailure(ExitCode.Error, `${shownKey(key)} does not exist`, { hint });

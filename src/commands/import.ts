@@ -38,7 +38,7 @@ export default class Import extends ClientCommand<typeof FLAGS> {
   static override examples = [
     '<%= config.bin %> import app.jsonl',
     '# A plain map\necho \'{"/app/color": "green", "/app/port": 8080}\' | <%= config.bin %> import -',
-    '# Copy keys to another cluster\n<%= config.bin %> get /app/ --prefix -w jsonl | <%= config.bin %> import - --endpoints other:2379',
+    '# Copy keys to another cluster\n<%= config.bin %> get /app/ --prefix -w jsonl | <%= config.bin %> import - --to other:2379',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -52,7 +52,11 @@ export default class Import extends ClientCommand<typeof FLAGS> {
     const options = { ...recordOptions(flags), dropsLostLeases: flags['without-leases'] };
     await withImportPlan(path, terminal, { ...options, replaces }, (plan) =>
       this.withSession(async (session) => {
-        const target = await writeTarget(session, this.parsedArguments, terminal);
+        const target = await writeTarget(
+          await session.at(flags.to),
+          this.parsedArguments,
+          terminal,
+        );
         const report = await runWrite(plan, target);
         await printReport(report, countsSummary(report, 'written'), target);
         if (replaces === 'nothing' && report.count('newer') > 0 && !target.isJson)

@@ -1,12 +1,51 @@
-import { CopyCommand } from '../cli/write/copy-command.js';
+import { valueFlag } from '../base/flags/declaration.js';
+import { badArguments } from '../cli/exit.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
+import { writeTarget } from '../cli/write/write-target.js';
+import { namesCluster } from '../tools/sources/endpoint-text.js';
+
+const FLAGS = {
+  ...COPY_FLAGS,
+  from: valueFlag(
+    'string',
+    '',
+    'take the keys from this endpoint or context:NAME (default: the cluster)',
+  ),
+};
 
 /** `mv`, which only etcdkit has. */
-export default class Mv extends CopyCommand {
+export default class Mv extends ClientCommand<typeof FLAGS> {
   static override summary = 'Renames a key, or all keys with a prefix';
   static override description =
     'Copies all keys as "cp" does, and then deletes each old key that still equals its copy. For a moment both names exist; never does neither. It can be repeated after an interruption. The exit code is 7 if another client changed a key meanwhile; that key is named and not deleted.';
-  static override usage = 'mv [options] <key or prefix> <key or prefix>';
-  static override examples = ['<%= config.bin %> mv /app/old/ /app/new/ --prefix --dry-run'];
+  static override usage = 'mv [options] <key> [new key]';
+  static override examples = [
+    '<%= config.bin %> mv /app/old/ /app/new/ --prefix --dry-run',
+    '# To another cluster\n<%= config.bin %> mv /app/ --prefix --to context:staging',
+  ];
+  static override section: Section = 'Key-value commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
 
-  protected override readonly deletesOriginals = true;
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { flags, given } = input;
+    const { terminal } = this;
+    const names = copyNames(input, terminal);
+    this.requireFormat('simple', 'json');
+    if (flags.from !== '' && !namesCluster(flags.from)) {
+      throw badArguments('mv deletes the old keys, so --from needs an endpoint or context:NAME', {
+        hint: '"cp --from" also reads snapshots and backups',
+      });
+    }
+    await this.withSession(async (session) => {
+      const open = async (to: string) =>
+        writeTarget(await session.at(to), { given, flags: { ...flags, to } }, terminal);
+      const target = await open(names.place);
+      const origin = flags.from === names.place ? undefined : await open(flags.from);
+      await runCopy({ ...names, source: origin?.cluster, origin, deletesOriginals: true }, target);
+    });
+  }
 }

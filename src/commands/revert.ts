@@ -3,23 +3,29 @@ import { decodeOptions } from '../cli/decoding/decode-flags.js';
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
 import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import type { Session } from '../cli/frame/connection/session.js';
 import { OBJECT_RESTORE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
+import type { Printer } from '../cli/output/printer.js';
 import { runsBetween, runsOf } from '../cli/write/revert-span.js';
+import { bareKeyOf } from '../cli/write/write-keys.js';
 import { WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
+import { lastChange } from '../tools/write/last-change.js';
 
 const FLAGS = {
   rev: valueFlag('strings', '', 'take back these revisions: 1200, or 1200..1300,1305'),
   since: timeFlag('take back the changes after this time'),
+  time: timeFlag('go back to the state at this time, as --since does'),
   until: timeFlag('take back no changes after this time'),
   'start-rev': valueFlag('uint', '0', 'take back the changes from this revision on'),
   'end-rev': valueFlag('uint', '0', 'take back no changes after this revision'),
+  ...PREFIX_SWITCH,
   exact: boolFlag('take back only this key, not all keys with this prefix'),
   'all-keys': boolFlag('take back the changes of all keys, in place of a prefix'),
-  yes: boolFlag('do not ask'),
   ...WRITE_FLAGS,
   'take-leased': boolFlag('also take keys from live leases, such as those of locks and leaders'),
   'dry-run': boolFlag('write nothing; show the whole plan'),
@@ -31,11 +37,12 @@ const FLAGS = {
 export default class Revert extends SourceCommand<typeof FLAGS> {
   static override summary = 'Takes back a revision, or all changes of some keys since a time';
   static override description =
-    'Gives each changed key the value and lease that it had before, and deletes the keys that were created. Shows the plan and asks first. A key that was changed again afterwards is a conflict and stays as it is, unless --overwrite is set. Prints the command that undoes the revert. Kubernetes objects return as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes, and so is the deletion of an object that needs cleaning up. --release alone takes back the last "helm uninstall" of that release. The exit code is 1 if there is nothing to take back, and 7 if a part was not taken back.';
-  static override usage = 'revert [options] [prefix] --rev <revision> | --since <time>';
+    'Gives each changed key the value and lease that it had before, and deletes the keys that were created. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last change of the key. Shows the plan and asks first. A key that was changed again afterwards is a conflict and stays as it is, unless --overwrite is set; so does a key that a live lease holds. Prints the command that undoes the revert. Kubernetes objects return as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes, and so is the deletion of an object that needs cleaning up. --release alone takes back the last "helm uninstall" of that release. The exit code is 1 if there is nothing to take back, and 7 if a part was not taken back.';
+  static override usage = 'revert [options] [key]';
   static override examples = [
     '# One revision, as "history --since 10m" shows it\n<%= config.bin %> revert --rev 1200',
-    '<%= config.bin %> revert /app/ --since 10m',
+    '# The last change of a key\n<%= config.bin %> revert /app/color',
+    '<%= config.bin %> revert /app/ --prefix --since 10m',
     '# Kubernetes objects\n<%= config.bin %> revert --namespace shop --since 14:05 --dry-run',
     '# A "helm uninstall"\n<%= config.bin %> revert --release web --namespace shop',
   ];
@@ -47,8 +54,13 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     const { flags, positionals, given } = input;
     const [prefix, surplus] = positionals;
     let selection = selectionOf(flags);
-    requireAtMostOne(given, ['rev', 'since', 'start-rev'], ['rev', 'until', 'end-rev']);
-    const period = periodOf(flags);
+    requireAtMostOne(
+      given,
+      ['rev', 'since', 'time', 'start-rev'],
+      ['rev', 'until', 'end-rev'],
+      ['prefix', 'exact'],
+    );
+    const period = periodOf({ ...flags, since: flags.since || flags.time });
     const [first, last] = [flags['start-rev'], flags['end-rev']].map(
       (at) => Number(at) || undefined,
     );
@@ -56,11 +68,13 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     const hasStart = listed.length > 0 || period.since !== undefined || first !== undefined;
     if (surplus !== undefined) throw badArguments('revert takes one prefix');
     if (flags.settle < 0) throw badArguments('--settle must not be negative');
-    if (flags.exact && prefix === undefined) throw badArguments('--exact needs a key');
+    if ((flags.exact || flags.prefix) && prefix === undefined)
+      throw badArguments(`--${flags.exact ? 'exact' : 'prefix'} needs a key`);
     if ((last ?? Infinity) < (first ?? 0))
       throw badArguments('--end-rev must not be below --start-rev');
-    if (!hasStart && flags.release.length === 0)
-      throw badArguments('revert needs --rev, --since or --start-rev', {
+    const isLast = !hasStart && prefix !== undefined && !selection && !period.until && !last;
+    if (!hasStart && !isLast && flags.release.length === 0)
+      throw badArguments('revert needs --rev, --since or --start-rev, or only a key', {
         hint: '"etcdkit history --since 10m" shows what has changed',
       });
     const isLimited = prefix !== undefined || selection !== undefined;
@@ -90,12 +104,21 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
         end ??= uninstall.last;
       }
       const context = { terminal, decoding, registryPrefix: selection?.registryPrefix };
-      const runs =
-        listed.length > 0
-          ? listed
-          : await runsBetween(source, { ...period, first: start, last: end }, context);
-      const takesLeased = flags['take-leased'];
-      await runRevert({ source, runs, range, selection, takesLeased, asks: !flags.yes }, target);
+      const bareKey = bareKeyOf(input);
+      const ends = { ...period, first: start, last: end };
+      const chosen = isLast
+        ? await lastChange({ source, range, decoding, isBare: bareKey !== undefined })
+        : { range, runs: listed.length > 0 ? listed : await runsBetween(source, ends, context) };
+      const settings = { takesLeased: flags['take-leased'], asks: !flags.yes, bareKey };
+      await runRevert({ ...chosen, ...settings, source, selection }, target);
     });
+  }
+
+  /** Only a cluster's own changes can be taken back, so `--to` also chooses the history. */
+  protected override withSession<T>(
+    work: (session: Session, printer: Printer) => Promise<T>,
+  ): Promise<T> {
+    const place = String(this.parsedArguments.flags.to);
+    return super.withSession(async (session, printer) => work(await session.at(place), printer));
   }
 }

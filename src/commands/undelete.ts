@@ -3,6 +3,7 @@ import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { EMPTY_HINT } from '../cli/frame/args/empty-values.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
 import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -19,14 +20,16 @@ import {
   restoreSelection,
 } from '../cli/write/restore-objects.js';
 import { runsBetween } from '../cli/write/revert-span.js';
+import { runRevert } from '../cli/write/run-revert.js';
 import { requireWritten } from '../cli/write/write-exit.js';
-import { countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
+import { bareKeyOf, countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
 import { WRITE_FLAGS, type WriteTarget, writeTarget } from '../cli/write/write-target.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
 import { lastUninstall } from '../tools/kubernetes/objects/last-uninstall.js';
 import { olderBackups } from '../tools/sources/open/stored-history.js';
 import { ALL_KEYS, type KeySource, type SourceRange } from '../tools/sources/source.js';
 import type { SourceState } from '../tools/sources/source-diff.js';
+import { lastChange } from '../tools/write/last-change.js';
 import { planKeyRestore } from '../tools/write/restore-plan.js';
 
 const FLAGS = {
@@ -35,6 +38,7 @@ const FLAGS = {
     '',
     'snapshot, directory or bucket of backups, data directory or endpoint to read the keys from, if the cluster has them no longer',
   ),
+  ...PREFIX_SWITCH,
   exact: boolFlag('bring back only this key, not all keys with this prefix'),
   'from-key': boolFlag('bring back all keys from this one on'),
   since: timeFlag('bring back what was deleted after this time, with its last value'),
@@ -53,7 +57,7 @@ const FLAGS = {
 };
 
 const TIME_HINT = '--time takes a time before it, and --since a period such as 10m';
-const KEY_FLAGS = ['exact', 'from-key', 'with-leases', 'without-leases'];
+const KEY_FLAGS = ['prefix', 'exact', 'from-key', 'with-leases', 'without-leases'];
 
 type Input = ParsedArguments<typeof FLAGS>;
 
@@ -61,13 +65,14 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override summary = 'Brings back deleted keys or Kubernetes objects';
   static override description =
-    'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
-  static override usage = 'undelete [options] <prefix> [range_end] --rev <revision>';
+    'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last deletion of the key. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
+  static override usage = 'undelete [options] [key] [range_end]';
   static override examples = [
-    '<%= config.bin %> undelete /app/ --rev 1200',
-    '<%= config.bin %> undelete /app/ --since 10m',
+    '# The last deletion of a key\n<%= config.bin %> undelete /app/color',
+    '<%= config.bin %> undelete /app/ --prefix --rev 1200',
+    '<%= config.bin %> undelete /app/ --prefix --since 10m',
     '# After "helm uninstall"\n<%= config.bin %> undelete --release web --namespace shop',
-    '# Older than the last compaction\n<%= config.bin %> undelete /app/ --from backup.db',
+    '# Older than the last compaction\n<%= config.bin %> undelete /app/ --prefix --from backup.db',
     '# A Kubernetes namespace, as it was before its deletion began\n<%= config.bin %> undelete --namespace shop',
     '<%= config.bin %> undelete --namespace shop --kind deployment --name web --dry-run',
   ];
@@ -87,7 +92,13 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
   protected override async execute(input: Input): Promise<void> {
     const { flags, given } = input;
     const { terminal } = this;
-    requireAtMostOne(given, ['since', 'rev'], ['since', 'time']);
+    requireAtMostOne(
+      given,
+      ['since', 'rev'],
+      ['since', 'time'],
+      ['prefix', 'exact'],
+      ['prefix', 'from-key'],
+    );
     if (flags.until !== '' && flags.since === '') throw badArguments('--until needs --since');
     const selection = restoredSelection(flags, given, KEY_FLAGS);
     const period = periodOf(flags);
@@ -100,18 +111,22 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const isChosen = flags.rev !== 0 || flags.time !== '';
     const range = rangeOf(input, selection, isChosen || flags.since !== '' || flags.from !== '');
     const scope = selection ? selectionScope(selection) : range;
-    const requests = request ? [undefined, request] : [undefined];
-    await this.withKeys(requests, scope, async ([cluster, source = cluster], session) => {
-      if (cluster === undefined || source === undefined) return;
-      const target = { ...(await writeTarget(session, input, terminal)), cluster };
+    await this.withKeys([request], scope, async ([source], session) => {
+      if (source === undefined) return;
+      const opened = await writeTarget(await session.at(flags.to), input, terminal, scope);
+      const cluster = request || flags.to ? opened.cluster : source;
+      const target = { ...opened, cluster };
       const context = { ...target, registryPrefix: selection?.registryPrefix, writes: true };
-      if (period.since) {
-        const { runRevert } = await import('../cli/write/run-revert.js');
-        const runs = await runsBetween(source, period, context);
+      const bareKey = bareKeyOf(input);
+      const deletions = { source, range, selection, bareKey, onlyDeletions: true, asks: false };
+      if (period.since)
         return runRevert(
-          { source, runs, range, selection, onlyDeletions: true, asks: false },
+          { ...deletions, runs: await runsBetween(source, period, context) },
           target,
         );
+      if (!selection && !isChosen && !request) {
+        const last = await lastChange({ ...target, ...deletions, isBare: bareKey !== undefined });
+        return runRevert({ ...deletions, ...last }, target);
       }
       const past = await stateAt(source, wanted, context);
       if (selection === undefined) return this.#restoreKeys(past, range, target);
@@ -138,7 +153,13 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
 
   async #restoreKeys(from: SourceState, range: SourceRange, target: WriteTarget): Promise<void> {
     const { source, revision } = from;
-    if (source !== target.cluster && (await source.count(range, revision)) === 0) {
+    const count = await source.count(range, revision);
+    const hasEarlier = revision > Math.max(1, (await source.revisions()).compacted);
+    if (hasEarlier && (await source.count(range, revision - 1)) > count) {
+      this.terminal.error(
+        `Warning: revision ${revision} has itself deleted keys, and its state lacks them; --rev ${revision - 1} brings them back\n`,
+      );
+    } else if (count === 0) {
       this.terminal.error(
         `${source.name} has none of these keys at revision ${revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,
       );
@@ -153,7 +174,8 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       objectsIfIn: 'source',
       keepsLeasedObjects: target.lostLeases !== 'skip',
     });
-    const report = await runWrite(plan, { ...target, ...objectListeners(target, true) });
+    const bareKey = bareKeyOf(this.parsedArguments);
+    const report = await runWrite(plan, { ...target, bareKey, ...objectListeners(target, true) });
     await printReport(report, countsSummary(report, 'restored', objectsJson(report)), target);
     await this.tellDamage(source);
     await requireWritten(report, 'undelete');
@@ -182,10 +204,10 @@ function rangeOf(
       hint: '--namespace, --kind and --name select Kubernetes objects instead',
     });
   }
-  if (!hasState)
+  if (!hasState && key === '')
     throw badArguments('undelete needs --rev: the revision before the deletion', { hint });
-  if (flags['with-leases'] && (flags.from === '' || flags['without-leases']))
-    throw badArguments('--with-leases needs --from, and excludes --without-leases');
-  const prefix = end === undefined && !flags.exact && !flags['from-key'];
+  if (flags['with-leases'] && ((flags.from === '' && !flags.to) || flags['without-leases']))
+    throw badArguments('--with-leases needs --from or --to, and excludes --without-leases');
+  const prefix = flags.prefix || (end === undefined && !flags.exact && !flags['from-key']);
   return keyRange(key, end, { prefix, 'from-key': flags['from-key'] });
 }

@@ -1,66 +1,79 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { boolFlag } from '../../base/flags/declaration.js';
 import { shownKey } from '../../base/shown-key.js';
-import { planCopy } from '../../tools/write/copy-keys.js';
+import { contextNameIn } from '../../tools/sources/endpoint-text.js';
+import { type CopyOptions, planCopy } from '../../tools/write/copy-keys.js';
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { ClientCommand } from '../frame/bases/client-command.js';
-import type { ProgramName, Section } from '../frame/catalog/programs.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
 import { keyProgress } from '../reading.js';
 import { requireWritten } from './write-exit.js';
 import { keyCount, printReport, runWrite } from './write-keys.js';
-import { WRITE_FLAGS, writeTarget } from './write-target.js';
+import { WRITE_FLAGS, type WriteTarget } from './write-target.js';
 
-const FLAGS = {
+/** The flags of `cp` and `mv`. */
+export const COPY_FLAGS = {
+  ...WRITE_FLAGS,
   prefix: boolFlag('take all keys that begin with the first argument, and replace that part'),
   overwrite: boolFlag('replace keys that exist with another value or lease'),
   force: boolFlag('also take Kubernetes objects, although their names stay as they are'),
-  'dry-run': WRITE_FLAGS['dry-run'],
+  'with-leases': boolFlag('grant the leases that the target lacks'),
 };
 
-const SLASH = 0x2f;
+/** Unlike `user:123`, these texts are hardly meant as keys. */
+const LIKE_A_CLUSTER =
+  /^(context:|(https?|unixs?):\/\/|(localhost|[\d.]{7,}|\[.+\]):\d+|[^/]+:2379$)/;
 
-/** Base of `cp` and `mv`. */
-export abstract class CopyCommand extends ClientCommand<typeof FLAGS> {
-  static override section: Section = 'Key-value commands';
-  static override programs: readonly ProgramName[] = ['etcdkit'];
-  static override flags = FLAGS;
+interface CopyNames extends Pick<CopyOptions, 'from' | 'to' | 'isPrefix' | 'allowsObjects'> {
+  /** The value of `--to`, or the context that stands in place of the second key. */
+  readonly place: string;
+}
 
-  protected abstract readonly deletesOriginals: boolean;
-
-  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, positionals } = input;
-    const [from, to, surplus] = positionals.map(argumentBytes);
-    if (from === undefined || to === undefined || surplus !== undefined) {
-      throw badArguments('the command needs two keys, or two prefixes and --prefix');
-    }
-    const format = this.requireFormat('simple', 'json');
-    const { terminal } = this;
-    if (flags.prefix && (from.at(-1) === SLASH) !== (to.at(-1) === SLASH)) {
-      const example = (prefix: Buffer) => shownKey(Buffer.concat([prefix, Buffer.from('x')]));
-      terminal.error(
-        `Warning: only one prefix ends with "/", so ${example(from)} becomes ${example(to)}\n`,
-      );
-    }
-    await this.withSession(async (session) => {
-      const { deletesOriginals } = this;
-      const target = await writeTarget(session, input, terminal);
-      const plan = await planCopy({
-        ...target,
-        from,
-        to,
-        isPrefix: flags.prefix,
-        allowsObjects: flags.force,
-        deletesOriginals,
-        onProgress: keyProgress(terminal, format),
-      });
-      const report = await runWrite(plan, target);
-      const { copied, deleted } = plan.done;
-      const verb = `${target.isDryRun ? 'would be ' : ''}${deleted === undefined ? 'copied' : 'renamed'}`;
-      const lines = [`${keyCount(deleted ?? copied)} ${verb}`];
-      await printReport(report, { lines, fields: { copied, deleted: deleted ?? 0 } }, target);
-      if (deletesOriginals && deleted === undefined) terminal.error('No old key is deleted.\n');
-      await requireWritten(report, 'copy');
+/** @throws CommandFailure */
+export function copyNames(
+  input: ParsedArguments<typeof COPY_FLAGS>,
+  terminal: Terminal,
+): CopyNames {
+  const { flags, positionals, given } = input;
+  const [from, second, surplus] = positionals;
+  if (from === undefined || surplus !== undefined || !(second || flags.to || given.has('from'))) {
+    throw badArguments('the command needs two keys, or two prefixes and --prefix', {
+      hint: 'with --from or --to, one is enough',
     });
   }
+  if (flags['with-leases'] && flags['without-leases'])
+    throw badArguments('--with-leases excludes --without-leases');
+  const shown = (key: string): string => shownKey(argumentBytes(key));
+  let [to, place] = [second ?? from, flags.to];
+  if (place === '' && LIKE_A_CLUSTER.test(to) && !LIKE_A_CLUSTER.test(from)) {
+    if (contextNameIn(to) !== undefined) [to, place] = [from, to];
+    else terminal.error(`Warning: ${shown(to)} is taken as a key; --to names another cluster\n`);
+  }
+  if (flags.prefix && from.endsWith('/') !== to.endsWith('/')) {
+    terminal.error(
+      `Warning: only one prefix ends with "/", so ${shown(`${from}x`)} becomes ${shown(`${to}x`)}\n`,
+    );
+  } else if (to.endsWith('/') && !from.endsWith('/')) {
+    to += from.slice(from.lastIndexOf('/') + 1);
+    terminal.error(`The new name is ${shown(to)}\n`);
+  }
+  const keys = { from: argumentBytes(from), to: argumentBytes(to) };
+  return { ...keys, place, isPrefix: flags.prefix, allowsObjects: flags.force };
+}
+
+/** @throws CommandFailure, also if a key was not copied or renamed */
+export async function runCopy(
+  request: Omit<CopyOptions, keyof WriteTarget>,
+  target: WriteTarget,
+): Promise<void> {
+  const { terminal, isJson, isDryRun } = target;
+  const onProgress = keyProgress(terminal, isJson ? 'json' : 'simple');
+  const plan = await planCopy({ ...target, ...request, onProgress });
+  const report = await runWrite(plan, target);
+  const { copied, deleted } = plan.done;
+  const verb = `${isDryRun ? 'would be ' : ''}${deleted === undefined ? 'copied' : 'renamed'}`;
+  const lines = [`${keyCount(deleted ?? copied)} ${verb}`];
+  await printReport(report, { lines, fields: { copied, deleted: deleted ?? 0 } }, target);
+  if (request.deletesOriginals && deleted === undefined) terminal.error('No old key is deleted.\n');
+  await requireWritten(report, request.source ? 'copy from elsewhere' : 'copy');
 }

@@ -28,6 +28,7 @@ import {
   printReport,
   runWrite,
   type Summary,
+  type WriteRun,
 } from './write-keys.js';
 import type { WriteTarget } from './write-target.js';
 
@@ -37,6 +38,7 @@ const LISTED_KEYS = 40;
 interface Request extends Omit<RevertOptions, 'into' | 'nowMillis' | 'decoding'> {
   /** Whether the user must agree to the plan. */
   readonly asks: boolean;
+  readonly bareKey: WriteRun['bareKey'];
 }
 
 /**
@@ -72,7 +74,7 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
     return line;
   };
   const run = { ...target, lineOf };
-  let report = await showPlan(planned, run);
+  let report = await showPlan(planned, { ...run, bareKey: request.bareKey });
   if (!isDryRun && report.written > 0 && request.asks) {
     if (isJson || !(await agrees(terminal, 'Take these changes back?'))) {
       const hint =
@@ -93,7 +95,7 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
 }
 
 /** The plan that the user sees is a dry run. */
-async function showPlan(plan: RevertPlan, target: WriteTarget): Promise<WriteReport> {
+async function showPlan(plan: RevertPlan, target: WriteTarget & WriteRun): Promise<WriteReport> {
   const { write, isJson, isDryRun } = target;
   const { steps, restore } = plan.objects;
   let count = 0;

@@ -40,6 +40,16 @@ const USUAL: readonly Rule[] = [
   },
 ];
 
+const COPY: readonly Rule[] = [
+  ...USUAL,
+  ifAny(
+    ['kept', 'newer', 'changed-again'],
+    ExitCode.Incomplete,
+    (count) => `keys that other clients changed meanwhile: ${count}`,
+    'look at them, stop those clients, and repeat the command; --overwrite replaces the copies',
+  ),
+];
+
 /** Scripts rely on these codes, although they differ. The first rule that applies counts. */
 const EXITS = {
   import: USUAL,
@@ -56,13 +66,14 @@ const EXITS = {
           : undefined,
       )(report),
   ],
-  copy: [
-    ...USUAL,
+  copy: COPY,
+  'copy from elsewhere': [
+    ...COPY,
     ifAny(
-      ['kept', 'newer', 'changed-again'],
+      ['no-lease'],
       ExitCode.Incomplete,
-      (count) => `keys that other clients changed meanwhile: ${count}`,
-      'look at them, stop those clients, and repeat the command; --overwrite replaces the copies',
+      (count) => `not copied for lack of the lease: ${keyCount(count)}`,
+      '--with-leases grants the leases, and --without-leases writes the keys without them',
     ),
   ],
   revert: [

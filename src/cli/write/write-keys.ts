@@ -1,9 +1,13 @@
+import { argumentBytes } from '../../base/argument-bytes.js';
+import { startsWith } from '../../base/bytes.js';
+import type { Flags } from '../../base/flags/declaration.js';
 import { quoteGo } from '../../base/go-format.js';
 import { type PlainValue, plainJson, plainObject } from '../../base/plain-value.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shownKey } from '../../base/shown-key.js';
 import { type ApplyOptions, applyPlan, type WritePlan } from '../../tools/write/apply-plan.js';
 import type { KeyOutcome, WriteReport } from '../../tools/write/write-report.js';
+import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { ProgressLine } from '../frame/terminal/progress-line.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { leaseId } from '../output/go-text.js';
@@ -13,6 +17,8 @@ import type { WriteTarget } from './write-target.js';
 
 export interface WriteRun extends ApplyOptions {
   readonly terminal: Terminal;
+  /** See {@link bareKeyOf}. A write of another key gets a warning. */
+  readonly bareKey?: Buffer | undefined;
   /** Returns what stderr says about a key. Default: {@link outcomeLine}. */
   readonly lineOf?: (outcome: KeyOutcome) => string;
 }
@@ -25,9 +31,24 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
     takenFrom === undefined
       ? ''
       : `Warning: ${quoteGo(key)} ${isDryRun ? 'would be' : 'was'} taken from the live lease ${leaseId(takenFrom)}\n`;
+  let { bareKey } = run;
+  const tellReach = (keys: readonly { readonly key: Buffer }[]): void => {
+    const named = bareKey;
+    const other = named && keys.find(({ key }) => !key.equals(named) && startsWith(key, named));
+    if (!named || !other) return;
+    bareKey = undefined;
+    terminal.error(
+      `Warning: ${quoteGo(named)} is taken as a prefix, which includes ${quoteGo(other.key)}; --exact takes only the key\n`,
+    );
+  };
   return applyPlan(plan, {
     ...run,
+    async beforeObjects(planned, soFar) {
+      tellReach([...planned.plan.writes.keys()].map(({ keyValue }) => keyValue));
+      await run.beforeObjects?.(planned, soFar);
+    },
     onOutcomes(outcomes) {
+      tellReach(outcomes.filter(({ result }) => result === 'written'));
       const text = outcomes.map((each) => lineOf(each) + warning(each)).join('');
       if (text !== '') {
         progress.end();
@@ -45,6 +66,15 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
       );
     },
   });
+}
+
+/** Returns the argument of `revert` or `undelete` if nothing shows that it is meant as a prefix. */
+export function bareKeyOf({
+  flags,
+  positionals: [key, end],
+}: ParsedArguments<Flags>): Buffer | undefined {
+  const isClear = flags.prefix || flags.exact || flags['from-key'] || end !== undefined;
+  return !key || isClear || key.endsWith('/') ? undefined : argumentBytes(key);
 }
 
 /** Names a key that is not as wanted, or that a dry run would write. */

@@ -5,6 +5,7 @@ import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
+import { CONFIRM_FLAGS, TO_FLAG } from '../frame/args/grammar.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { clusterFlags } from './undo-command.js';
@@ -15,7 +16,8 @@ export const WRITE_FLAGS = {
   'without-leases': boolFlag(
     'write keys whose lease is gone without a lease, so that they stay until they are deleted',
   ),
-  'dry-run': boolFlag('write nothing; list on stderr what would be written'),
+  ...TO_FLAG,
+  ...CONFIRM_FLAGS,
 };
 
 /** The cluster that a command changes, and how the command reports. */
@@ -38,18 +40,18 @@ export interface WriteTarget {
 
 /**
  * Reads those flags of the write operation that a command has.
+ * @param session that of the target, see `Session.at`
  * @param scope keys that the user may read
  * @throws CommandFailure, ToolError if the context is read-only
  */
 export async function writeTarget(
-  own: Session,
+  session: Session,
   input: Parameters<typeof clusterFlags>[0],
   terminal: Terminal,
   scope?: SourceRange,
 ): Promise<WriteTarget> {
   const { flags } = input;
   const place = String(flags.into || flags.to || '');
-  const session = await own.at(place);
   const isDryRun = flags['dry-run'] === true;
   if (!isDryRun) session.requireWritable();
   const client = await session.client();

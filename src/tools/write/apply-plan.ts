@@ -78,7 +78,7 @@ export interface ApplyOptions extends OperationOptions {
  */
 export function applyPlan(plan: WritePlan, options: ApplyOptions): Promise<WriteReport> {
   return runStep('writing', options, async (progress) => {
-    const writer = new Writer(plan, options, progress);
+    const writer = new Writer(plan, options, progress, new WriteReport(options.isDryRun ?? false));
     await writer.run().catch((error: unknown) => {
       options.onFailure?.(writer.report);
       throw error;
@@ -103,20 +103,26 @@ export class Writer {
   readonly #reads = new Packer();
   readonly #undo = new Undo((prefix) => this.#mayRead(prefix));
 
-  constructor(plan: WritePlan, options: ApplyOptions, progress: Progress) {
+  constructor(plan: WritePlan, options: ApplyOptions, progress: Progress, report: WriteReport) {
     this.#plan = plan;
     this.#options = options;
     this.#progress = progress;
-    this.report = new WriteReport(options.isDryRun ?? false);
-    this.report.grantedLeases = plan.leaseSeconds && 0;
+    this.report = report;
+    report.grantedLeases ??= plan.leaseSeconds && 0;
   }
 
   async run(): Promise<void> {
     if (this.report.isDryRun) return this.#plan.write(this);
     await this.#plan.requireSound?.();
     await this.#plan.write(this).finally(() => {
-      this.report.undo = this.#undo.command(this.#options.connection);
+      const commands = [this.report.undo, this.#undo.command(this.#options.connection)];
+      this.report.undo = commands.filter(Boolean).join(' && ') || undefined;
     });
+  }
+
+  /** Goes on in another cluster, with the same report. */
+  elsewhere(plan: WritePlan, cluster: ApplyOptions): Promise<void> {
+    return new Writer(plan, { ...this.#options, ...cluster }, this.#progress, this.report).run();
   }
 
   async read(key: Buffer): Promise<KeyValue | undefined> {

@@ -1,15 +1,19 @@
+import { randomBytes } from 'node:crypto';
 import { EMPTY_BYTES, startsWith } from '../../base/bytes.js';
 import { joinKeys, type KeyPair } from '../../base/key-join.js';
-import { type OperationOptions, runStep } from '../../base/operation.js';
+import { runStep } from '../../base/operation.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { GuardedWrite } from '../../client/bulk-write.js';
+import type { Client } from '../../client/client.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../decoding/decode-value.js';
 import { valueAt } from '../decoding/object-fields.js';
 import { narrowPages } from '../sources/narrow-pages.js';
-import { type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
-import type { PlanBatch, WritePlan } from './apply-plan.js';
+import { type KeySource, prefixRange } from '../sources/source.js';
+import { requireSound } from '../sources/source-damage.js';
+import type { ApplyOptions, PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { KeyOutcome } from './write-report.js';
 
 /*
@@ -21,6 +25,7 @@ const BATCH_KEYS = 500;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** Number of keys that a refusal names. */
 const NAMED_KEYS = 5;
+const PROBE_LEASE_SECONDS = 600;
 const NOT_DELETED = 'was changed meanwhile, or its copy was, and is not deleted';
 const REMOVAL_REASONS = {
   kept: NOT_DELETED,
@@ -28,9 +33,21 @@ const REMOVAL_REASONS = {
   'changed-again': 'was deleted, but another client has written it again',
 };
 
+interface Cluster extends ApplyOptions {
+  readonly client: Client;
+}
+
 /** The progress counts the keys that were compared. Its total is not known, and therefore 0. */
-export interface CopyOptions extends OperationOptions {
+export interface CopyOptions extends Cluster {
+  /** Gets the copies. */
   readonly cluster: KeySource;
+  /** Has the originals, if they are not the present keys of `cluster`. */
+  readonly source?: KeySource | undefined;
+  /** Default: the current revision of `source`. */
+  readonly revision?: number | undefined;
+  /** How the originals in `source` are deleted. */
+  readonly origin?: Cluster | undefined;
+  readonly lostLeases: 'skip' | 'drop' | 'grant';
   readonly from: Buffer;
   readonly to: Buffer;
   /** Whether `from` and `to` are prefixes, not single keys. */
@@ -53,18 +70,13 @@ export interface CopyPlan extends WritePlan {
  * @throws ToolError, RpcError
  */
 export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
-  const { from, to, isPrefix, overwrites, allowsObjects } = options;
-  if (from.equals(to) || (isPrefix && (startsWith(from, to) || startsWith(to, from)))) {
-    const hint = isPrefix ? 'go by way of a prefix that lies outside both' : undefined;
-    throw new ToolError('invalid-argument', `${shownKey(from)} and ${shownKey(to)} overlap`, {
-      hint,
-    });
-  }
-  const revision = await currentRevision(options);
+  const { from, to, isPrefix, overwrites, allowsObjects, source, origin, lostLeases } = options;
+  await refuseOverlap(options);
+  const pairs = await pairsNow(options);
   const taken: Buffer[] = [];
   let [originals, conflicts] = [0, 0];
   await runStep('comparing', options, async (report) => {
-    for await (const { kind, key, before } of pairsAt(revision, options)) {
+    for await (const { kind, key, before } of pairs()) {
       if (before === undefined) continue;
       if (++originals % BATCH_KEYS === 0) report(originals, 0);
       if (!allowsObjects) refuseObject(Buffer.concat([from, key]), before.value);
@@ -91,25 +103,60 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
     notAfter: after?.modRevision ?? 0,
   });
   const done: CopyPlan['done'] = { copied: 0 };
+  const remove = async (writer: Writer): Promise<void> => {
+    const removalOf: StepFor = ({ modRevision }, { kind, key: rest }) => {
+      const key = Buffer.concat([from, rest]);
+      if (kind !== 'equal' && !writer.report.isDryRun) return { key, result: 'kept' };
+      return { key, content: undefined, notAfter: modRevision };
+    };
+    await writer.keys(batchesOf((await pairsNow(options))(), removalOf), REMOVAL_REASONS);
+  };
+  if (source) await requireSound(source);
   return {
     done,
     takesLeased: true,
+    dropsLostLeases: source && lostLeases === 'drop',
+    leaseSeconds: source && lostLeases === 'grant' ? (id) => source.leaseSeconds(id) : undefined,
     async write(writer) {
       const { report } = writer;
-      await writer.keys(batchesOf(pairsAt(revision, options), copyOf));
+      await writer.keys(batchesOf(pairs(), copyOf));
+      report.mayLackKeys = Boolean(source?.missing?.length);
       done.copied = report.count('written', 'unchanged');
-      // The original of a key whose lease has ended is gone too.
-      if (!options.deletesOriginals || report.notWritten.length > report.count('no-lease')) return;
-      const removalOf: StepFor = ({ modRevision }, { kind, key: rest }) => {
-        const key = Buffer.concat([from, rest]);
-        if (kind !== 'equal' && !report.isDryRun) return { key, result: 'kept' };
-        return { key, content: undefined, notAfter: modRevision };
-      };
-      const pairs = pairsAt(await currentRevision(options), options);
-      await writer.keys(batchesOf(pairs, removalOf), REMOVAL_REASONS);
+      // In one cluster, the original of a key whose lease has ended is gone too.
+      const isCopied = report.notWritten.every(({ result }) => !source && result === 'no-lease');
+      if (!options.deletesOriginals || !isCopied) return;
+      await (origin
+        ? writer.elsewhere({ takesLeased: true, write: remove }, origin)
+        : remove(writer));
       done.deleted = report.count('written', 'unchanged') - done.copied;
     },
   };
+}
+
+/** A key that is its own copy would be deleted by a rename. */
+async function refuseOverlap(options: CopyOptions): Promise<void> {
+  const { from, to, isPrefix, source, origin } = options;
+  if (!(isPrefix ? startsWith(from, to) || startsWith(to, from) : from.equals(to))) return;
+  if (source && (!origin || options.isDryRun || !(await isOneCluster(origin, options)))) return;
+  const detour = isPrefix ? 'go by way of a prefix that lies outside both' : undefined;
+  const hint = origin ? 'the source and the target are the same cluster' : detour;
+  throw new ToolError('invalid-argument', `${shownKey(from)} and ${shownKey(to)} overlap`, {
+    hint,
+  });
+}
+
+/** IDs do not tell: clusters with default settings share theirs, and a proxy may leave it out. */
+async function isOneCluster(one: Cluster, other: Cluster): Promise<boolean> {
+  const request = { ID: randomBytes(8).readBigUInt64BE() >> 1n, TTL: PROBE_LEASE_SECONDS };
+  const { ID } = await other.client.lease.grant(request, other.callOptions?.());
+  try {
+    await one.client.lease.revoke(ID, { ...one.callOptions?.(), expected: 'LeaseNotFound' });
+    return true;
+  } catch (error) {
+    if (!isEtcdError(error, 'LeaseNotFound')) throw error;
+  }
+  await other.client.lease.revoke(ID, other.callOptions?.());
+  return false;
 }
 
 type StepFor = (original: KeyValue, pair: KeyPair<KeyValue>) => GuardedWrite | KeyOutcome;
@@ -132,24 +179,32 @@ async function* batchesOf(
   yield { writes, leftOut };
 }
 
-/** Joins originals and copies by what follows the prefix, which is the `key` of each pair. */
-function pairsAt(revision: number, options: CopyOptions): AsyncIterable<KeyPair<KeyValue>> {
-  async function* below(prefix: Buffer): AsyncGenerator<KeyValue> {
-    const range = rangeOf(prefix, options);
-    for await (const { keyValues } of narrowPages(options.cluster, { range, revision })) {
-      for (const each of keyValues) yield { ...each, key: each.key.subarray(prefix.length) };
+/**
+ * Joins originals and copies by what follows the prefix, which is the `key` of each pair. Each call
+ * of the result yields the same pairs.
+ */
+async function pairsNow(options: CopyOptions): Promise<() => AsyncIterable<KeyPair<KeyValue>>> {
+  const { cluster, source, from, to, isPrefix, lostLeases } = options;
+  const current = await currentRevision(cluster, to);
+  const past = source ? (options.revision ?? (await currentRevision(source, from))) : current;
+  async function* below(side: KeySource, key: Buffer, revision: number): AsyncGenerator<KeyValue> {
+    const range = isPrefix ? prefixRange(key) : { key, rangeEnd: EMPTY_BYTES };
+    for await (const { keyValues } of narrowPages(side, { range, revision })) {
+      for (const each of keyValues) yield { ...each, key: each.key.subarray(key.length) };
     }
   }
-  return joinKeys(below(options.from), below(options.to), 'lease');
+  return async function* () {
+    const sides = [below(source ?? cluster, from, past), below(cluster, to, current)] as const;
+    for await (const pair of joinKeys(...sides, 'lease')) {
+      const lacksLease = pair.kind === 'changed' && pair.differsIn === 'lease' && !pair.after.lease;
+      yield lacksLease && source && lostLeases === 'drop' ? { ...pair, kind: 'equal' } : pair;
+    }
+  };
 }
 
-function rangeOf(key: Buffer, { isPrefix }: CopyOptions): SourceRange {
-  return isPrefix ? prefixRange(key) : { key, rangeEnd: EMPTY_BYTES };
-}
-
-async function currentRevision({ cluster, from }: CopyOptions): Promise<number> {
-  const range = { key: from, rangeEnd: EMPTY_BYTES };
-  return (await cluster.page({ range, limit: 1, keysOnly: true })).revision;
+async function currentRevision(source: KeySource, key: Buffer): Promise<number> {
+  const range = { key, rangeEnd: EMPTY_BYTES };
+  return (await source.page({ range, limit: 1, keysOnly: true })).revision;
 }
 
 function refuseObject(key: Buffer, value: Buffer): void {
@@ -162,7 +217,7 @@ function refuseObject(key: Buffer, value: Buffer): void {
     'failed',
     `${shownKey(key)} is a Kubernetes object, which must agree with its key`,
     {
-      hint: 'nothing was changed; --force takes the bytes as they are, but aesgcm decrypts them only under their old key',
+      hint: 'nothing was changed; "undelete --from" restores objects; --force takes the bytes as they are, but aesgcm decrypts them only under their old key',
     },
   );
 }

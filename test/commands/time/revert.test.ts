@@ -68,7 +68,7 @@ describe('revert of keys', () => {
   it.each([
     ['revert --since=1h', 128, 'needs a prefix'],
     ['revert  --since=1h', 128, 'must not be empty'],
-    ['revert a/', 128, 'needs --rev'],
+    ['revert --all-keys', 128, 'needs --rev'],
     ['revert --rev=7..5', 128, '--rev must be'],
     ['revert --rev=5 --since=1h', 128, 'exclude each other'],
     ['revert --rev=99', 1, 'does not exist yet'],

@@ -1,0 +1,62 @@
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import { prefixRange } from '../../base/key-range.js';
+import { shownKey } from '../../base/shown-key.js';
+import { ToolError } from '../../base/tool-error.js';
+import { routineOfKey } from '../decoding/routine-changes.js';
+import { describeChange } from '../read/describe-change.js';
+import { keyHistory } from '../sources/key-history.js';
+import { keyAt, type SourceChange } from '../sources/source.js';
+import type { ChosenChanges, RevisionRun } from './touched-keys.js';
+
+interface Search extends Pick<ChosenChanges, 'source' | 'range' | 'onlyDeletions' | 'decoding'> {
+  /**
+   * Whether the user has not said if the key is a prefix. It then stands for itself or else for its
+   * directory, and never for keys that only begin alike.
+   */
+  readonly isBare: boolean;
+}
+
+/**
+ * Chooses the last change or deletion in a range. Heartbeats and statuses do not count.
+ * @throws ToolError if the history has none
+ */
+export async function lastChange(search: Search): Promise<Pick<ChosenChanges, 'range' | 'runs'>> {
+  const { source, onlyDeletions, isBare } = search;
+  const { key } = search.range;
+  const directory = prefixRange(Buffer.concat([key, Buffer.from('/')]));
+  for (const range of isBare ? [{ key, rangeEnd: EMPTY_BYTES }, directory] : [search.range]) {
+    const run = await lastRun({ ...search, range });
+    if (run !== undefined) return { range, runs: [run] };
+    if (await keyAt(source, key)) break;
+  }
+  const { compacted } = await source.revisions();
+  const what = `${onlyDeletions ? 'deletion' : 'change'} of ${shownKey(key)}`;
+  const hints = [
+    isBare && '--prefix takes all keys that begin with it',
+    compacted > 0 && '--from reads older changes from backups or a data directory',
+  ];
+  throw new ToolError(
+    'failed',
+    `${source.name} shows no ${what}${compacted > 0 ? ` after revision ${compacted}` : ''}`,
+    {
+      hint: hints.filter(Boolean).join('; ') || undefined,
+    },
+  );
+}
+
+async function lastRun(search: Search): Promise<RevisionRun | undefined> {
+  const { source, range, onlyDeletions } = search;
+  const isCandidate = ({ isDelete, keyValue }: SourceChange): boolean =>
+    (isDelete || !onlyDeletions) && routineOfKey(keyValue.key) === undefined;
+  let run: RevisionRun | undefined;
+  for await (const changes of keyHistory(
+    source,
+    { range },
+    await source.revisions(),
+    isCandidate,
+  )) {
+    const change = changes.findLast((each) => !describeChange(each, search).routine);
+    if (change) run = { first: change.keyValue.modRevision, last: change.keyValue.modRevision };
+  }
+  return run;
+}
