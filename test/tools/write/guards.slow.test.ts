@@ -1,0 +1,208 @@
+import { describe, expect, it } from 'vitest';
+import { objectAt } from '../../commands/kubernetes-restore/scene.js';
+import { interfere, startSite } from './site.js';
+
+const words = (text: string): string[] => text.split(' ').filter(Boolean);
+
+describe('revert', () => {
+  // The history starts at revision 2. `a/k` alone is a deletion.
+  it.each([
+    ['a/k=1 a/k=2 a/k=3', '3', 'a/k=3', 'kept'],
+    ['a/k=1 a/k=2 a/k', '3', '', 'kept'],
+    ['a/k=1 a/k=2 a/k=2@7', '3 --take-leased', 'a/k=2@7', 'kept'],
+    ['a/k=1 a/k=2 a/k=3 a/k=2', '3', 'a/k=1', ''],
+    ['a/k=1 a/k=2 a/k=1', '3', 'a/k=1', ''],
+    ['a/k=1 a/k=2 a/k=3 a/k=4', '3,5', 'a/k=4', 'kept'],
+    ['a/k=1 a/k=2 a/k=3 a/k=4 a/k=4', '3,5', 'a/k=4', 'kept'],
+    ['a/k=1 a/k=2 a/j=1 a/k=4', '3,5', 'a/j=1 a/k=1', ''],
+    ['a/k=1 a/k=2 a/k=3 a/k=3', '3..4', 'a/k=1', ''],
+    ['a/k=1 a/k=2', '2', 'a/k=2', 'kept'],
+    ['a/k=1 a/k2=1 b=1', '2..4 a/', 'b=1', ''],
+    ['a/k=1 a/k2=1', '2..3 a/k --exact', 'a/k2=1', ''],
+    ['a/c=good a/k=n1@7 a/c=bad a/k a/k=n2@8', '4..6', 'a/c=good a/k=n2@8', 'held'],
+    ['a/k=n1@7 a/k=n2@8', '3 --take-leased', 'a/k=n1@7', ''],
+    ['a/k=n1@7 a/k=n2@8', '3 --overwrite', 'a/k=n1@7', ''],
+    ['a/j=1 a/k=lock@7', '2..3', 'a/k=lock@7', 'held'],
+    ['a/k=1 a/k=1@7', '3', 'a/k=1@7', 'held'],
+    ['a/k=1@7 a/k=2@7', '3', 'a/k=1@7', ''],
+    ['a/k=1@7 a/k=1', '3', 'a/k=1@7', ''],
+  ])('after "%s", --rev=%s leaves "%s"', async (history, flags, after, outcome) => {
+    const { change, json, contents } = await startSite();
+    await change(...words(history));
+    const left = { not_written: words(outcome).map(() => ({ key: 'a/k', outcome })) };
+    expect(await json(`revert --dry-run --rev=${flags}`)).toMatchObject({ exitCode: 0, ...left });
+    const result = await json(`revert --yes --rev=${flags}`);
+    expect(result).toMatchObject({ exitCode: outcome ? 7 : 0, ...left });
+    expect(result.stderr.match(/^! /gm) ?? []).toHaveLength(left.not_written.length);
+    expect(await contents('')).toEqual(words(after));
+  });
+
+  it.each([
+    ['a/k=1 a/k=2', 'a/k=raced', 'a/k=raced', 7],
+    ['a/k=1 a/k=2', 'a/k', '', 7],
+    ['a/k=1 a/k=2', 'a/k=1', 'a/k=1', 0],
+    ['b=1 a/k=1', 'a/k=raced', 'a/k=raced', 7],
+    ['b=1 a/k=1', 'a/k', '', 0],
+  ])(
+    'after "%s", keeps "%s" from the last moment even with --overwrite',
+    async (history, raced, after, exitCode) => {
+      const { change, json, contents } = await startSite();
+      await change(...words(history));
+      interfere('before', 'a/k', () => change(raced));
+      expect(await json('revert --rev=3 --yes --overwrite')).toMatchObject({
+        exitCode,
+        written: 0,
+      });
+      expect(await contents()).toEqual(words(after));
+    },
+  );
+
+  it('overwrites the conflict that the user has seen', async () => {
+    const { change, run, contents } = await startSite();
+    await change('a/k=1', 'a/k=2', 'a/k=3');
+    await run('revert --rev=3 --overwrite', { stdin: 'y\n', errorIsTerminal: true });
+    expect(await contents()).toEqual(['a/k=1']);
+  });
+
+  it('drops only a lease that is gone, and knows its own work when it is repeated', async () => {
+    const { change, json, contents, client } = await startSite();
+    await change('a/j=1@8', 'a/k=1@7', 'a/j=1');
+    await client.lease.revoke(7n);
+    for (const written of [2, 0]) {
+      expect(await json('revert --rev=4..5 --yes --without-leases')).toMatchObject({
+        exitCode: 0,
+        written,
+        unchanged: 2 - written,
+      });
+      expect(await contents()).toEqual(['a/j=1@8', 'a/k=1']);
+    }
+  });
+
+  it('takes back the first revision after a compaction, and none outside the history', async () => {
+    const { change, run, contents, compact } = await startSite();
+    expect((await run('revert --rev=1 --yes')).stderr).toContain('empty store');
+    await change('a/k=1', 'a/k=2');
+    await compact();
+    await change('a/k=3');
+    expect((await run('revert --rev=3..4 --yes')).stderr).toContain('3 cannot be taken back');
+    expect((await run('revert --rev=4..5 --yes')).stderr).toContain('5 does not exist yet');
+    expect([(await run('revert --rev=4 --yes')).exitCode, await contents()]).toEqual([
+      0,
+      ['a/k=2'],
+    ]);
+  });
+
+  it('finds each of many keys among untouched ones, and lists the first', async () => {
+    const { change, run, contents } = await startSite();
+    const keys = Array.from({ length: 140 }, (_, at) => `a/${100 + at}`);
+    await change(...keys.map((key) => `${key}=${key}`));
+    const before = await contents();
+    await change(
+      ...keys
+        .filter((_, at) => at % 2 === 0)
+        .map((key) => `${key}=bad`)
+        .reverse(),
+    );
+    const { stdout } = await run('revert a/ --start-rev=142 --yes');
+    expect(stdout).toMatch(/"a\/178" .*\nand 30 keys more.*\n70 keys were taken back/);
+    expect(await contents()).toEqual(before);
+  });
+
+  it('asks for --take-leased in its undo only if it has given a key to a lease', async () => {
+    const { change, json, endpoint } = await startSite();
+    await change('a/j=1@7', 'a/k=1@7', 'a/j=2@7', 'a/k');
+    const undo = (revision: number) => `etcdkit revert --rev=${revision} --endpoints=${endpoint}`;
+    expect((await json('revert --rev=4 --yes')).undo).toBe(undo(6));
+    expect((await json('revert --rev=5 --yes')).undo).toBe(`${undo(7)} --take-leased`);
+  });
+
+  it.each([
+    [{ status: { seen: 1 } }, 0],
+    [{ data: { a: 'new' } }, 7],
+  ])(
+    'deletes a created object unless its content changes meanwhile: %j',
+    async (fields, exitCode) => {
+      const { client, change, json, contents } = await startSite();
+      const put = (path: string, more = {}) =>
+        client.put(`/registry/${path}`, objectAt(path, more));
+      await put('namespaces/shop');
+      await put('configmaps/shop/c');
+      await change('a/k=1');
+      interfere('before', 'a/k', () => put('configmaps/shop/c', fields));
+      expect(await json('revert --rev=3..4 --yes --settle=0')).toMatchObject({ exitCode });
+      expect(await contents('/registry/configmaps/')).toHaveLength(exitCode ? 1 : 0);
+    },
+  );
+});
+
+describe('mv', () => {
+  it.each([
+    ['before', 'b/1', 'a/1=new', 'a/1=new b/1=1 b/2=2', 'a/1 kept'],
+    ['before', 'b/1', 'a/1=1@7', 'a/1=1@7 b/1=1 b/2=2', 'a/1 kept'],
+    ['before', 'b/1', 'a/3=new', 'a/3=new b/1=1 b/2=2', 'a/3 kept'],
+    ['before', 'b/1', 'a/1=1', 'b/1=1 b/2=2', ''],
+    ['before', 'b/1', 'b/2=new', 'a/1=1 a/2=2 b/1=1 b/2=new', 'b/2 newer'],
+    ['before', 'b/1', 'b/3=new', 'b/1=1 b/2=2 b/3=new', ''],
+    ['after', 'b/1', 'b/1', 'a/1=1 a/2=2 b/2=2', 'b/1 deleted-again'],
+    ['before', 'a/1', 'a/1=new', 'a/1=new b/1=1 b/2=2', 'a/1 newer'],
+    ['before', 'a/1', 'a/1', 'b/1=1 b/2=2', ''],
+    ['after', 'a/1', 'a/1=new', 'a/1=new b/1=1 b/2=2', 'a/1 changed-again'],
+  ] as const)(
+    'loses no value if %s its write of %s comes "%s"',
+    async (when, at, raced, after, left) => {
+      const { change, json, contents } = await startSite();
+      await change('a/1=1', 'a/2=2', 'b/2=old');
+      interfere(when, at, () => change(raced));
+      const [key, outcome] = words(left);
+      expect(await json('mv a/ b/ --prefix --overwrite')).toMatchObject(
+        key
+          ? { exitCode: 7, not_written: [{ key, outcome }] }
+          : { exitCode: 0, copied: 2, deleted: 2 },
+      );
+      expect(await contents('')).toEqual(words(after));
+    },
+  );
+
+  it.each([
+    ['a/1=1 a/10=2', 'a/1 a/1x', 0, 'a/10=2 a/1x=1'],
+    ['a/1=1 b/1=1', 'a/1 b/1', 0, 'b/1=1'],
+    ['a/1=1 b/1=1@7', 'a/1 b/1', 1, 'a/1=1 b/1=1@7'],
+    ['a/1=1@7 b/1=1', 'a/1 b/1 --without-leases', 1, 'a/1=1@7 b/1=1'],
+    ['a/1=1 a/2=2 b/2=x', 'a/ b/ --prefix', 1, 'a/1=1 a/2=2 b/2=x'],
+    ['b/1=1', 'a/ b/ --prefix', 1, 'b/1=1'],
+    ['a/1=1', 'a/1 a/1 --overwrite', 128, 'a/1=1'],
+    ['a/b/1=1', 'a/b/ a/ --prefix', 128, 'a/b/1=1'],
+  ])('with "%s", "%s" exits with %i', async (keys, line, exitCode, after) => {
+    const { change, run, contents } = await startSite();
+    await change(...words(keys));
+    expect([(await run(`mv ${line}`)).exitCode, await contents('')]).toEqual([
+      exitCode,
+      words(after),
+    ]);
+  });
+
+  it('renames the other keys if the lease of one ends', async () => {
+    const { change, run, contents, client } = await startSite();
+    await change('a/1=1@7', 'a/2=2');
+    interfere('before', 'b/1', () => client.lease.revoke(7n));
+    expect(await run('mv a/ b/ --prefix')).toMatchObject({
+      exitCode: 0,
+      stdout: '1 key renamed\n',
+    });
+    expect(await contents('')).toEqual(['b/2=2']);
+  });
+
+  it('takes a manifest without a UID for a plain key', async () => {
+    const { run, client } = await startSite();
+    await client.put('a/1', objectAt('configmaps/shop/c', { metadata: { uid: undefined } }));
+    expect((await run('mv a/1 a/2')).stdout).toBe('1 key renamed\n');
+  });
+
+  it('renames more keys than a batch holds, each once', async () => {
+    const { run, json, contents } = await startSite();
+    const keys = Array.from({ length: 520 }, (_, at) => [`a/${at}`, 'v']);
+    await run('import -', { stdin: JSON.stringify(Object.fromEntries(keys)) });
+    expect(await json('mv a/ b/ --prefix')).toMatchObject({ copied: 520, deleted: 520 });
+    expect([await contents(), (await contents('b/')).length]).toEqual([[], 520]);
+  });
+});
