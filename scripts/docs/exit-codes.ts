@@ -53,7 +53,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   'cert inspect': { 1: 'there is no certificate, or the handshake got no answer' },
   'check perf': { 1: 'the cluster is too slow for the load, or an error' },
   conformance: { 0: 'nothing is missing', 1: 'a feature is missing, or a check got no answer' },
-  cp: { 7: 'another client changed a copy meanwhile' },
+  cp: { 7: 'another client changed a copy meanwhile, or the target lacks a lease' },
   'db verify': SOUND,
   diff: LIKE_DIFF,
   doctor: {
@@ -87,7 +87,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     other: 'the code of the program that ran under the lock',
   },
   'maintain recover-space': { 1: 'a step failed, or the database stays full' },
-  mv: { 7: 'another client changed a key meanwhile, which is not deleted' },
+  mv: { 7: 'another client changed a key meanwhile, or the target lacks its lease; it is not deleted' },
   'make-mirror': { 1: 'an error; with `--verify`, keys differ', 2: 'with `--verify`, an error' },
   'pick-survivor': {
     1: 'none of the members can start with its data, or every directory is missing',
