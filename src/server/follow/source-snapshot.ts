@@ -3,13 +3,12 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import type { Bucket, Row } from '../../storage/backend/backend.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
+import { FileAppender } from '../../storage/file-appender.js';
 import { mainRevisionOf } from '../../storage/mvcc/revision-key.js';
 import { HASH_BYTES, SnapshotChecksum } from '../../storage/snap/snapshot-checksum.js';
 import { unavailable } from './follow-errors.js';
 import type { FollowParts } from './follow-parts.js';
 
-/** Blocks are collected up to this many bytes for one write. */
-const WRITE_BYTES = 1024 * 1024;
 /** A download that gets no block for this long is given up. */
 const STALL_MILLIS = 60_000;
 const FILE_PREFIX = 'source-';
@@ -65,22 +64,13 @@ export async function writeFile(
   isDurable = false,
 ): Promise<void> {
   const file = await fs.open(path, { write: true, create: true, truncate: true, mode: 0o600 });
+  const appender = new FileAppender(file, { syncsEarly: isDurable });
   try {
-    let written = 0;
-    let waiting: Buffer[] = [];
-    let bytes = 0;
-    for await (const block of blocks) {
-      waiting.push(block);
-      bytes += block.length;
-      if (bytes < WRITE_BYTES) continue;
-      await file.write(waiting, written);
-      written += bytes;
-      waiting = [];
-      bytes = 0;
-    }
-    if (bytes > 0) await file.write(waiting, written);
+    for await (const block of blocks) await appender.append(block);
+    await appender.finish();
     if (isDurable) await file.sync();
   } finally {
+    await appender.settled();
     await file.close();
   }
 }

@@ -2,6 +2,7 @@ import { dirname } from 'node:path';
 import { errnoError, isErrno, isSystemError } from '../errno.js';
 import type { FileAccess, FileHandle, Fs } from './fs.js';
 import { newPartPath, removeAbandonedParts } from './part-files.js';
+import { Writeback } from './writeback.js';
 
 /** Reads a small file, which may be a pipe, or its first `maxBytes`. */
 export async function readWhole(fs: Fs, path: string, maxBytes?: number): Promise<Buffer> {
@@ -49,6 +50,7 @@ export class WholeFile {
   readonly #path: string;
   readonly #options: WholeFileOptions;
   readonly #keepAtExit: (() => void) | undefined;
+  readonly #writeback: Writeback;
   #size = 0;
   #closed: Promise<void> | undefined;
 
@@ -57,6 +59,7 @@ export class WholeFile {
     this.#path = path;
     this.#options = options;
     this.handle = handle;
+    this.#writeback = new Writeback(handle);
     this.isStream = handle.path === path;
     const isOurs = !this.isStream && options.partPath === undefined;
     this.#keepAtExit = isOurs ? fs.removeAtExit?.(handle.path) : undefined;
@@ -92,13 +95,15 @@ export class WholeFile {
     const position = this.#size;
     for (const buffer of buffers) this.#size += buffer.length;
     await this.handle.write(buffers, position).catch(renamingError(this.#path));
+    if (this.isStream) return;
+    await this.#writeback.wrote(this.#size - position).catch(renamingError(this.#path));
   }
 
   /** Makes the file durable and gives it its name. After a failure, call `discard`. */
   async publish(): Promise<void> {
     try {
       await giveAccess(this.handle, this.#path, this.#options);
-      await this.handle.sync();
+      await this.#writeback.finish();
       await this.#close();
       if (!this.isStream) await moveIntoPlace(this.#fs, this.partPath, this.#path, this.#options);
       this.#keepAtExit?.();
@@ -109,6 +114,7 @@ export class WholeFile {
 
   /** Removes what was written. Does nothing after `publish`. */
   async discard(): Promise<void> {
+    await this.#writeback.settled();
     // A network file system repeats a failed write's error here, when the bytes no longer matter.
     await Promise.allSettled([this.#close()]);
     if (!this.isStream) await removeIfPresent(this.#fs, this.partPath);
