@@ -58,6 +58,7 @@ async function maintain(
     compaction: async () => calls.compact(await calls.revision()),
     defragmentation: () => calls.defragment(),
     "snapshot by etcd's etcdctl": () => runTool(parts.tool('etcd', 'etcdctl'), save),
+    "snapshot by each one's own etcdctl": () => runTool(parts.tool(kind, 'etcdctl'), save),
     "a new member's catch-up": async () => {
       learner = await parts.createJoining(kind, server, FLAGS);
       await calls.addLearner(learner.peerUrl);

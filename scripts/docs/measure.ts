@@ -22,7 +22,7 @@ const TABLES: Readonly<Record<string, Table>> = {
   'everyday-large': { args: '--only everyday --runs 3 --megabytes 2000' },
   'go-client': { args: '--only go-client --runs 3', without: /CPU/ },
   apiserver: { args: '--only apiserver --runs 1', without: /idle|resident/ },
-  large: { args: '--only first-range,large --runs 1 --gigabytes 1' },
+  large: { args: '--only first-range,large --runs 3 --gigabytes 1' },
 };
 
 /**

@@ -248,24 +248,37 @@ class LmdbFileChecker {
   }
 
   /**
-   * Reads the pages of a set in file order, one window at a time. Each page is valid only until the
-   * next page is requested.
+   * Reads the pages of a set in file order, one window ahead of the caller. Each page is valid only
+   * until the next page is requested.
    */
   async *#pagesOf(set: PageSet): AsyncGenerator<LmdbPage, void> {
-    let memory = EMPTY_BYTES;
-    for (const numbers of set.runs()) {
+    const runs = set.runs();
+    const memories = [EMPTY_BYTES, EMPTY_BYTES];
+    const readNext = async (slot: number): Promise<LmdbPage[]> => {
+      const numbers = runs.next().value;
+      if (numbers === undefined) return [];
       const first = numbers[0] as number;
       const last = numbers.at(-1) as number;
       const length = (last + 1 - first) * LMDB_PAGE_BYTES;
-      const reused = length <= memory.length ? memory : undefined;
+      const reused = length <= (memories[slot]?.length ?? 0) ? memories[slot] : undefined;
       const bytes = await this.#file.read(first * LMDB_PAGE_BYTES, length, reused);
-      if (bytes.length > memory.length) memory = bytes;
+      memories[slot] = reused ?? bytes;
       if (bytes.length < length) throw this.#damaged(last, 'it was truncated while it was read');
-      for (const number of numbers) {
+      return numbers.map((number) => {
         const start = (number - first) * LMDB_PAGE_BYTES;
-        const page = bytes.subarray(start, start + LMDB_PAGE_BYTES);
-        yield { file: this.#path, number, bytes: page };
+        return { file: this.#path, number, bytes: bytes.subarray(start, start + LMDB_PAGE_BYTES) };
+      });
+    };
+    for (let slot = 1, pages = await readNext(0); pages.length > 0; slot ^= 1) {
+      const next = readNext(slot);
+      const settled = Promise.allSettled([next]);
+      try {
+        yield* pages;
+      } finally {
+        // The file must not be closed during a read.
+        await settled;
       }
+      pages = await next;
     }
   }
 
