@@ -1,0 +1,17 @@
+/** The code that decides what is written, deleted, synced or called sound, and its tests. */
+export const AREAS = {
+  synced: {
+    sources: [
+      'src/base/platform/files/{whole-file,writeback}.ts',
+      'src/storage/file-appender.ts',
+      'src/storage/snap/{snapshot-database,snapshotter}.ts',
+      'src/storage/wal/{writer,next-segment,purge,repair,lost-entries}.ts',
+    ],
+    tests: [
+      'test/base/platform/files/{whole-file.slow,writeback}.test.ts',
+      'test/member/snapshots/re*.test.ts',
+      'test/storage/file-appender.test.ts',
+      'test/storage/{snap/snap,wal/}*.test.ts',
+    ],
+  },
+};
