@@ -10,7 +10,7 @@ export const AREAS = {
     tests: [
       'test/base/platform/files/{whole-file.slow,writeback}.test.ts',
       'test/member/snapshots/re*.test.ts',
-      'test/storage/file-appender.test.ts',
+      'test/storage/{durable-files,file-appender}.test.ts',
       'test/storage/{snap/snap,wal/}*.test.ts',
     ],
   },

@@ -27,3 +27,28 @@ it('goes on writing while the disk syncs, and tells only of bytes that are writt
   await appender.flush();
   expect(events).toEqual(['write 0', 'has 1', 'sync', 'write 1', 'has 2']);
 });
+
+it('collects small parts until a flush, and syncs early only on request and after much', async () => {
+  for (const syncsEarly of [false, true]) {
+    const events: unknown[] = [];
+    const file = {
+      write: async (buffers: readonly unknown[]) => void events.push(buffers.length),
+      datasync: async () => void events.push('sync'),
+    };
+    const appender = new FileAppender(file, { syncsEarly });
+    for (const parts of [[Buffer.of(1), Buffer.of(2)], [], [PART], [Buffer.of(3)], [PART]]) {
+      for (const part of parts) await appender.append(part);
+      await appender.finish();
+    }
+    expect(events).toEqual(syncsEarly ? [2, 1, 'sync', 1, 1, 'sync'] : [2, 1, 1, 1]);
+  }
+});
+
+it('is settled only when the last write and its sync have ended', async () => {
+  let ended = 0;
+  const slowly = () => new Promise(setImmediate).then(() => void ended++);
+  const appender = new FileAppender({ write: slowly, datasync: slowly }, { syncsEarly: true });
+  await appender.append(PART);
+  await appender.settled();
+  expect(ended).toBe(2);
+});

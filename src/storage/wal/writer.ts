@@ -265,8 +265,7 @@ export class WalWriter {
       throw error;
     } finally {
       this.#failure ??= new WalError('closed', 'wal: closed', { file: this.#directory });
-      await this.#next.discard();
-      await this.#file.close();
+      await this.#next.discard().finally(() => this.#file.close());
     }
   }
 
@@ -362,7 +361,6 @@ async function openSegment(
   const segment = tail.segments.at(-1);
   if (segment === undefined) throw new WalError('file-not-found', 'wal: file not found');
   return fs.open(join(directory, segment.name), {
-    read: true,
     write: true,
     durableWrites: !options.unsafeNoFsync,
   });

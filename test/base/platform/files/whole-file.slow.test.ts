@@ -7,7 +7,12 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { errnoError } from '../../../../src/base/platform/errno.js';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { newPartPath } from '../../../../src/base/platform/files/part-files.js';
-import { replaceFile, WholeFile } from '../../../../src/base/platform/files/whole-file.js';
+import {
+  publishFile,
+  readWhole,
+  replaceFile,
+  WholeFile,
+} from '../../../../src/base/platform/files/whole-file.js';
 
 const NOBODY = 65534;
 const isRoot = process.geteuid?.() === 0;
@@ -62,6 +67,77 @@ describe('a whole file', () => {
     const { uid, gid, mode } = fs.statSync(path);
     await replaceFile(nodeFs, path, 'new');
     expect(fs.statSync(path)).toMatchObject({ uid, gid, mode, size: 3 });
+  });
+
+  it('is private and can be read back until it has the mode of the old one', async () => {
+    await replaceFile(nodeFs, path, 'old', { mode: 0o700 });
+    const file = await WholeFile.create(nodeFs, path, { mode: 0o666 });
+    await file.write([Buffer.from('new')]);
+    expect(fs.statSync(file.partPath).mode).toBe(0o100600);
+    expect(String(await file.handle.read(0, 3))).toBe('new');
+    await file.publish();
+    expect(fs.statSync(path).mode).toBe(0o100700);
+    expect(String(await readWhole(nodeFs, path, 2))).toBe('ne');
+  });
+
+  it('that other code wrote gets the mode of the old one, and must be no link', async () => {
+    const [written, link] = [join(directory, 'written'), join(directory, 'link')];
+    fs.writeFileSync(path, 'old', { mode: 0o700 });
+    fs.writeFileSync(written, 'new');
+    fs.symlinkSync(written, link);
+    await expect(publishFile(nodeFs, link, path)).rejects.toMatchObject({ code: 'ELOOP' });
+    await publishFile(nodeFs, written, path);
+    expect([textOf(path), fs.statSync(path).mode]).toEqual(['new', 0o100700]);
+  });
+
+  it.each([
+    [true, true, 'new', 0],
+    [false, false, 'new', 1],
+    [false, true, 'old', 0],
+  ])('with its owner kept: %s, needed: %s, is %s', async (isKept, needsOwner, text, count) => {
+    fs.writeFileSync(path, 'old');
+    const warnings: string[] = [];
+    const onWarning = (warning: string) => warnings.push(warning);
+    const file = await WholeFile.create(nodeFs, path, { needsOwner, onWarning });
+    file.handle.setAccess = async () => isKept;
+    await file.write([Buffer.from('new')]);
+    if (text === 'new') await file.publish();
+    else await expect(file.publish()).rejects.toMatchObject({ code: 'EPERM' });
+    await file.discard();
+    expect([textOf(path), warnings.length]).toEqual([text, count]);
+  });
+
+  it('is refused at once under its own name where it cannot be', async () => {
+    await expect(WholeFile.create(nodeFs, directory)).rejects.toMatchObject({ code: 'EISDIR' });
+    await expect(replaceFile(nodeFs, join(path, 'a'), '')).rejects.toThrow(`'${path}/a'`);
+    fs.writeFileSync(path, 'old');
+    await expect(begun('new', true)).rejects.toMatchObject({ code: 'EEXIST' });
+  });
+
+  it('can be in a directory that may be written and not read', async () => {
+    const syncDirectory = () => Promise.reject(errnoError('EACCES', 'open', directory));
+    await replaceFile({ ...nodeFs, syncDirectory }, path, 'new');
+    expect(textOf(path)).toBe('new');
+  });
+
+  it('is removed at an exit only while it is unfinished and has a name of our choice', async () => {
+    const doomed = new Set<string>();
+    const removeAtExit = (part: string) => {
+      doomed.add(part);
+      return () => void doomed.delete(part);
+    };
+    for (const options of [{}, { partPath: `${path}.part` }]) {
+      const file = await WholeFile.create({ ...nodeFs, removeAtExit }, path, options);
+      expect([...doomed]).toEqual(options.partPath ? [] : [file.partPath]);
+      await file.publish();
+      expect(doomed.size).toBe(0);
+    }
+  });
+
+  it('leaves a named pipe in its place if it is discarded', async () => {
+    execFileSync('mkfifo', [path]);
+    await Promise.all([readFile(path), begun('half').then((file) => file.discard())]);
+    expect(fs.statSync(path).isFIFO()).toBe(true);
   });
 
   it('may have the longest name', async () => {
