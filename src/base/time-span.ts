@@ -28,3 +28,11 @@ export interface TimeEvidence {
   /** What a user should know about the clocks. One sentence each. */
   readonly notes?: readonly string[] | undefined;
 }
+
+/** When a revision was made, in ms since 1970. An undefined bound is unknown. */
+export interface TimeBounds {
+  readonly notBefore: number | undefined;
+  readonly notAfter: number | undefined;
+  /** Whether the time of another revision contradicts these bounds. */
+  readonly isDoubtful?: boolean;
+}

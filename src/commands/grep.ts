@@ -1,11 +1,13 @@
-import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { quoteGo } from '../base/go-format.js';
 import { plainObject } from '../base/plain-value.js';
 import { plainText, shownKey } from '../base/shown-key.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
+import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
+import { momentOf, sinceFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
@@ -27,21 +29,19 @@ import { mapped, writeOutput } from '../cli/output/output.js';
 import { unsearchedLines } from '../cli/output/unsearched.js';
 import { diffTrouble } from '../cli/read/diff-exit.js';
 import { keyProgress } from '../cli/reading.js';
-import { wantedState } from '../cli/sources/chosen-time.js';
-import { sourceOptions } from '../cli/sources/named-source.js';
-import { pastRevision } from '../cli/sources/past-revision.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { requireAllBackups } from '../cli/sources/open-keys.js';
+import { firstRevision, pastRevision } from '../cli/sources/past-revision.js';
+import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
+import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { matchesContent } from '../tools/decoding/content-match.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
 import { compilePattern } from '../tools/read/bounded-pattern.js';
 import { type SearchMatch, type SearchOptions, searchKeys } from '../tools/read/search-keys.js';
-import type { SourceOptions } from '../tools/sources/open/open-source.js';
-import { needsUnpacking } from '../tools/sources/open/source-kind.js';
-import type { HistorySources } from '../tools/sources/open/stored-history.js';
-import { type KeySource, prefixRange } from '../tools/sources/source.js';
+import { gapsIn, spanText } from '../tools/sources/gaps.js';
+import { type KeySource, prefixRange, type SourceRevisions } from '../tools/sources/source.js';
 
 const FLAGS = {
-  prefix: valueFlag('string', '', 'search only keys with this prefix', { mayBeEmpty: true }),
+  prefix: prefixFlag('search all keys that begin with the key'),
   'ignore-case': boolFlag('match upper and lower case alike', { short: 'i' }),
   'fixed-strings': boolFlag('take the pattern as plain text', { short: 'F' }),
   'keys-only': boolFlag('search only the keys, not the values'),
@@ -52,9 +52,10 @@ const FLAGS = {
   // As in grep, -l lists.
   selector: valueFlag('string', '', OBJECT_FLAGS.selector.description ?? ''),
   ...DECODE_FLAGS,
-  ...SOURCE_FLAGS,
+  ...LISTING_FLAGS,
+  since: sinceFlag('take only what was written after this time'),
   ...LOG_FLAGS,
-  rev: { ...SOURCE_FLAGS.rev, description: 'search the keys as they were at this revision' },
+  rev: { ...LISTING_FLAGS.rev, description: 'search the keys as they were at this revision' },
 };
 
 type Values = FlagValues<typeof FLAGS>;
@@ -63,42 +64,51 @@ type Values = FlagValues<typeof FLAGS>;
 export default class Grep extends SourceCommand<typeof FLAGS> {
   static override summary = 'Searches keys and values for a pattern';
   static override description =
-    'Prints each key that matches a regular expression of JavaScript, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". Reads the cluster, or the named snapshot, backups, data directory or endpoint. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error.';
-  static override usage = 'grep [options] <pattern> [snapshot, backups, data dir or endpoint]';
+    'Prints each key that matches a regular expression of JavaScript, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". Reads the cluster, or the sources of --from. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error.';
+  static override usage = 'grep [options] <pattern> [key]';
   static override examples = [
-    "<%= config.bin %> grep 'image: nginx' --prefix /registry/deployments/",
-    '# Which key ever had this address\n<%= config.bin %> grep -F 10.0.0.7 --history backup.db',
+    "<%= config.bin %> grep 'image: nginx' /registry/deployments/ --prefix",
+    '# Which key ever had this address\n<%= config.bin %> grep -F 10.0.0.7 --history --from backup.db',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, positionals } = input;
-    const [pattern, name, surplus] = positionals;
+    const { flags } = input;
+    const keys = chosenKeys(input, 1);
+    const [pattern, name, surplus] = keys.rest;
     if (pattern === undefined || surplus !== undefined) {
       throw badArguments('grep needs a pattern and an optional source');
     }
     if (flags['keys-only'] && flags['values-only']) {
       throw badArguments('--keys-only and --values-only exclude each other');
     }
-    const count = await this.#search(pattern, name, flags).catch((error: unknown) => {
+    const names = sourceNames(flags.from, name);
+    const count = await this.#search(pattern, names, keys, flags).catch((error: unknown) => {
       throw diffTrouble(error);
     });
     if (count === 0) throw new CommandFailure(ExitCode.Error);
   }
 
   /** Returns the number of matches. */
-  async #search(pattern: string, name: string | undefined, flags: Values): Promise<number> {
+  async #search(
+    pattern: string,
+    names: readonly string[],
+    { key, isPrefix }: ReturnType<typeof chosenKeys>,
+    flags: Values,
+  ): Promise<number> {
     const { terminal } = this;
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
     const unsearched = { secret: 0, encrypted: 0 };
     const selection = selectionOf(flags);
-    if (selection !== undefined && flags.prefix !== '') {
+    if (selection !== undefined && key !== '') {
       throw badArguments('a selection of Kubernetes objects excludes --prefix');
     }
-    const range = selection ? selectionScope(selection) : prefixRange(argumentBytes(flags.prefix));
+    const range = selection
+      ? selectionScope(selection)
+      : keyRange(key, undefined, { prefix: isPrefix, 'from-key': false });
     const decoding = await decodeOptions(flags);
     const search: SearchOptions = {
       pattern,
@@ -112,55 +122,46 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
     };
     // Refuse an invalid pattern before a backup is fetched.
     compilePattern(search);
-    const wanted = await wantedState(name, chosenState(flags));
-    const { state } = wanted;
-    const options = sourceOptions({ terminal, flags, format, state, readsRevisions: true });
-    const { parts, problems } = await partsOf(name, flags.history, options);
+    const since = momentOf(flags.since, '--since');
+    const reading = { readsChanges: flags.history || since !== undefined };
+    const { request, wanted } = await stateRequest(names, { terminal, flags, format }, reading);
     const textOf = (match: SearchMatch): string =>
       recordFormat === undefined ? linesOf(match, flags) : recordOf(match, recordFormat);
     let count = 0;
-    for (const { source: request, from, to } of parts) {
-      await this.withKeys([request], range, async ([source]) => {
-        if (source === undefined) return;
-        const context = { ...selection, terminal, decoding };
-        // In a row of backups, each part says where it ends.
-        const isPart = request !== undefined && typeof request.location !== 'string';
-        const revision = isPart ? to : await pastRevision(source, wanted, context);
-        const whole = { ...search, revision, history: flags.history ? { from } : undefined };
-        for (const each of selection ? await searchesOf(source, selection, whole) : [whole]) {
-          for await (const matches of searchKeys(source, each)) {
-            count += matches.length;
-            await writeOutput(this.terminal, mapped(matches, textOf));
-          }
+    await this.withKeys([request], range, async ([source]) => {
+      if (source === undefined) return;
+      const context = { ...selection, terminal, decoding };
+      // The end of a history may lie in a gap, or after the last backup.
+      const end = flags.history && source.parts ? wanted.state.revision : undefined;
+      const revision = end ?? (await pastRevision(source, wanted, context));
+      const from = await firstRevision(source, since, context);
+      const whole = { ...search, revision, history: flags.history ? { from } : undefined };
+      for (const each of selection ? await searchesOf(source, selection, whole) : [whole]) {
+        for await (const all of searchKeys(source, each)) {
+          const matches = all.filter(({ keyValue }) => keyValue.modRevision >= from);
+          count += matches.length;
+          await writeOutput(terminal, mapped(matches, textOf));
         }
-        const compacted = flags.history && !isPart ? (await source.revisions()).compacted : 0;
-        if (compacted > 0) {
-          terminal.error(`versions that ended before revision ${compacted} are compacted\n`);
-        }
-        await this.tellDamage(source);
-      });
-    }
-    for (const line of unsearchedLines(unsearched)) terminal.error(`${line}\n`);
-    if (problems.length > 0) throw new CommandFailure(ExitCode.Error, problems.join('\n'));
+      }
+      if (flags.history) terminal.error(lostVersions(await source.revisions(), from, revision));
+      await this.tellDamage(source);
+      for (const line of unsearchedLines(unsearched)) terminal.error(`${line}\n`);
+      requireAllBackups(source);
+    });
     requireDecrypted(decoding);
     if (selection !== undefined) requireDecided(selection);
     return count;
   }
 }
 
-/** Returns what to read: for a history, several backups of a directory or bucket. */
-async function partsOf(
-  name: string | undefined,
-  isHistory: boolean,
-  options: SourceOptions,
-): Promise<HistorySources> {
-  if (name !== undefined && isHistory && (await needsUnpacking(name))) {
-    const { storedHistory } = await import('../tools/sources/open/stored-history.js');
-    const stored = await storedHistory(name, 0, options);
-    if (stored !== undefined) return stored;
-  }
-  const source = name === undefined ? undefined : { ...options, location: name };
-  return { parts: [{ source, from: 0, to: undefined }], problems: [] };
+function lostVersions(revisions: SourceRevisions, from: number, to = revisions.current): string {
+  const { compacted } = revisions;
+  const oldest =
+    compacted > from ? `versions that ended before revision ${compacted} are compacted\n` : '';
+  const gaps = gapsIn(revisions, from, to).map(
+    (gap) => `versions that began and ended within ${spanText(gap)} are in no backup\n`,
+  );
+  return oldest + gaps.join('');
 }
 
 /** Narrows a search to some Kubernetes objects. */

@@ -4,9 +4,9 @@ import { readGoInteger } from '../base/go-numbers.js';
 import { plainObject } from '../base/plain-value.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
-import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
+import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
@@ -19,27 +19,25 @@ import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { changeRecord, changeText } from '../cli/output/change-text.js';
 import { RECORD_FORMATS, type RecordFormat, recordText } from '../cli/output/key-records.js';
 import { mapped, writeOutput } from '../cli/output/output.js';
-import { wantedState } from '../cli/sources/chosen-time.js';
-import { sourceOptions } from '../cli/sources/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { requireAllBackups } from '../cli/sources/open-keys.js';
+import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { sourceWords } from '../cli/sources/source-words.js';
+import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { type DeletionReport, deletionReports } from '../cli/write/deletion-report.js';
-import { clusterFlags } from '../cli/write/undo-command.js';
+import { clusterFlags, connectionFlags } from '../cli/write/undo-command.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
 import type { DecodeOptions } from '../tools/decoding/decode-value.js';
 import type { HistoryReader } from '../tools/read/history.js';
 import type { OriginalChange } from '../tools/sources/change-origins.js';
-import type { SourceOptions } from '../tools/sources/open/open-source.js';
-import { needsUnpacking } from '../tools/sources/open/source-kind.js';
-import type { HistorySources } from '../tools/sources/open/stored-history.js';
 
 const FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
-  from: valueFlag('string', '', 'snapshot, backups, data directory or endpoint to read'),
+  ...FROM_FLAG,
   'start-rev': valueFlag('uint', '0', 'first revision to show'),
   'end-rev': valueFlag('uint', '0', 'last revision to show (default: the current one)', {
     aliases: ['to'],
   }),
-  since: timeFlag('show the changes after this time'),
+  since: sinceFlag('show the changes after this time'),
   until: timeFlag('show no changes after this time'),
   limit: valueFlag('uint', '0', 'show only this many changes, the latest ones (0 to show all)'),
   summary: boolFlag('show only one line for each change, without values'),
@@ -59,12 +57,13 @@ type Values = FlagValues<typeof FLAGS>;
 export default class History extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the changes of a key: revisions, leases, sizes and values';
   static override description =
-    'Shows each change of a key that no compaction has removed, with the difference to the value before, and says from which revision on changes are known. Reads the cluster, or the named snapshot, database file, data directory or endpoint. In a directory or bucket of backups it reads all backups and stored changes, and so shows changes that the cluster has compacted. With --since, --until or --fields it shows times, and without a key it shows all keys. An etcdkit member, its log and stored changes know the times; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key. For a deleted namespace, the command that brings it back is printed.';
-  static override usage = 'history [options] <key> [snapshot, backups, data dir or endpoint]';
+    'Shows each change of a key with the difference to the value before, and says from which revision on changes are known. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it names the gap and shows the net difference across it. With --since, --until or --fields it shows times, and without a key it shows all keys. An etcdkit member, its log and stored changes know the times; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key. For a deleted namespace, the command that brings it back is printed.';
+  static override usage = 'history [options] [key]';
   static override examples = [
     '# What has just happened\n<%= config.bin %> history --since 10m',
     '<%= config.bin %> history /app/settings',
-    '<%= config.bin %> history /app/ --prefix --summary backup.db',
+    '# Also what the cluster has compacted\n<%= config.bin %> history --context prod -n shop --since yesterday',
+    '<%= config.bin %> history /app/ --prefix --summary --from backup.db',
     '# When a Kubernetes namespace was deleted\n<%= config.bin %> history --namespace shop --summary',
   ];
   static override section: Section = 'Key-value commands';
@@ -103,29 +102,20 @@ export default class History extends SourceCommand<typeof FLAGS> {
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
     const isMany = flags.prefix || !hasKey;
     const range = keyRange(key, undefined, { prefix: isMany, 'from-key': false });
-    const { name, first } = sourceAndStart(flags, argument);
+    const { names, first } = sourceAndStart(flags, argument);
     const chosen = chosenState(flags, Number(flags['end-rev']));
-    const { state, moment } = await wantedState(name, chosen);
-    const until = period.until ?? moment;
+    const { terminal } = this;
+    const reading = { readsChanges: true, state: chosen };
+    const { request, wanted } = await stateRequest(names, { terminal, flags, format }, reading);
+    const until = period.until ?? wanted.moment;
     const isToEnd = isLatest(chosen) && until === undefined;
     const decoding = await decodeOptions(flags);
-    const options = sourceOptions({
-      terminal: this.terminal,
-      flags,
-      format,
-      state,
-      readsRevisions: true,
-    });
-    const { parts: all, compacted, problems } = await partsOf(name, first, options);
-    const parts = all.filter(
-      (part) =>
-        part === all.at(-1) || (part.untilMillis ?? Infinity) >= (period.since?.millis ?? 0),
-    );
     const hasLines = flags.summary || (given.has('fields') ? flags.fields : isMany);
+    const namesCluster = connectionFlags(input).length > 0;
     const view =
       showsTimes || until
         ? new (await import('../cli/read/timed-view.js')).TimedView({
-            terminal: this.terminal,
+            terminal,
             since: period.since,
             until,
             decoding,
@@ -134,87 +124,70 @@ export default class History extends SourceCommand<typeof FLAGS> {
             layout: hasLines ? 'lines' : 'values',
             showsKey: isMany,
             folds: isMany && !flags.all,
-            connection: name === undefined ? clusterFlags(input) : undefined,
+            connection:
+              names.length === 0 || namesCluster
+                ? [...sourceWords(input, names), ...clusterFlags(input)]
+                : undefined,
           })
         : undefined;
     const { HistoryReader } = await import('../tools/read/history.js');
-    const reader = new HistoryReader({ range, selection, decoding, compacted });
+    const reader = new HistoryReader({ range, selection, decoding });
     const scope = selection === undefined ? range : selectionScope(selection);
     const limit = Number(flags.limit);
     let latest: readonly (() => string)[] = [];
-    for (const part of parts) {
-      await this.withKeys([part.source], scope, async ([source]) => {
-        if (source === undefined) return;
-        const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
-        const wanted = (await view?.narrow(source, part, part === all[0])) ?? part;
-        for await (const changes of reader.changes(source, wanted)) {
-          const entries = view?.entries(changes) ?? changes.map((change) => () => lineOf(change));
-          if (limit === 0)
-            await writeOutput(
-              this.terminal,
-              mapped(entries, (text) => text()),
-            );
-          else latest = [...latest, ...entries].slice(-limit);
-        }
-        if (part === parts.at(-1)) {
-          for (const text of latest) await this.write(text());
-          const deletions = reader.objects?.deletions ?? [];
-          const reports = await deletionReports(deletions, input, name, isToEnd);
-          await this.write(endText(reader, recordFormat, reports) + (view?.endText() ?? ''));
-          const isWholeHistory = first === 0 && isToEnd;
-          if (reader.count === 0 && !isMany && isWholeHistory && format === 'simple') {
-            const source = showsTimes ? ', and --from names a source without a key' : '';
-            this.terminal.error(`--prefix shows all keys that begin with this one${source}\n`);
-          }
-        }
-        await this.tellDamage(source);
-      });
-    }
-    if (problems.length > 0) {
-      const hint = 'What is shown may be incomplete.';
-      throw new CommandFailure(ExitCode.Error, problems.join('\n'), { hint });
-    }
+    await this.withKeys([request], scope, async ([source]) => {
+      if (source === undefined) return;
+      const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
+      const asked = { from: first, to: wanted.state.revision };
+      const span = (await view?.narrow(source, asked)) ?? asked;
+      for await (const changes of reader.changes(source, span)) {
+        const entries = view?.entries(changes) ?? changes.map((change) => () => lineOf(change));
+        if (limit > 0) latest = [...latest, ...entries].slice(-limit);
+        else
+          await writeOutput(
+            terminal,
+            mapped(entries, (text) => text()),
+          );
+      }
+      for (const text of latest) await this.write(text());
+      const reports = await deletionReports(reader.objects?.deletions ?? [], input, names, isToEnd);
+      const isPartial =
+        reader.gaps.length > 0 ||
+        Math.max(2, span.from) <= reader.compacted ||
+        Boolean(source.missing?.length);
+      const none = isPartial && (isMany || showsTimes) ? 'no change is known' : 'no changes';
+      await this.write(endText(reader, recordFormat, reports, none) + (view?.endText() ?? ''));
+      if (reader.count === 0 && !isMany && first === 0 && isToEnd && format === 'simple') {
+        const source = showsTimes ? ', and --from names a source without a key' : '';
+        terminal.error(`--prefix shows all keys that begin with this one${source}\n`);
+      }
+      await this.tellDamage(source);
+      requireAllBackups(source);
+    });
     if (selection !== undefined) requireDecided(selection);
-    reader.objects?.requireMatch(name ?? 'the cluster', reader.compacted);
+    reader.objects?.requireMatch(names.join(' + ') || 'the cluster', reader.compacted);
     requireDecrypted(decoding);
   }
 }
 
 /**
- * Returns the source to read and the first revision. `--from NUMBER` is the earlier spelling of
+ * Returns the sources to read and the first revision. `--from NUMBER` is the earlier spelling of
  * `--start-rev`.
  * @throws CommandFailure
  */
 function sourceAndStart(
   { from, 'start-rev': start }: Values,
   argument: string | undefined,
-): { readonly name: string | undefined; readonly first: number } {
-  const revision = from === '' ? start : readGoInteger(from, false, 0);
-  if (revision === undefined) {
-    if (argument === undefined) return { name: from, first: Number(start) };
-    const message = `two sources are given: ${from} and ${argument}`;
-    throw badArguments(message);
-  }
-  if (start === 0n || start === revision) return { name: argument, first: Number(revision) };
-  const hint = `for a source whose name is a number, write ./${from}`;
-  const message = `two first revisions are given: ${revision} and ${start}`;
-  throw badArguments(message, { hint });
-}
-
-/** Returns what to read: several backups of a directory or bucket, and otherwise one source. */
-async function partsOf(
-  name: string | undefined,
-  from: number,
-  options: SourceOptions,
-): Promise<HistorySources> {
-  const to = options.state?.revision;
-  if (name === undefined) return { parts: [{ source: undefined, from, to }], problems: [] };
-  if (await needsUnpacking(name)) {
-    const { storedHistory } = await import('../tools/sources/open/stored-history.js');
-    const stored = await storedHistory(name, from, options);
-    if (stored !== undefined) return stored;
-  }
-  return { parts: [{ source: { ...options, location: name }, from, to }], problems: [] };
+): { readonly names: readonly string[]; readonly first: number } {
+  const revisionOf = (text: string) => readGoInteger(text, false, 0);
+  const revision = from.map(revisionOf).findLast((each) => each !== undefined) ?? start;
+  const names = sourceNames(
+    from.filter((text) => revisionOf(text) === undefined),
+    argument,
+  );
+  if (start === 0n || start === revision) return { names, first: Number(revision) };
+  const hint = `for a source whose name is a number, write ./${revision}`;
+  throw badArguments(`two first revisions are given: ${revision} and ${start}`, { hint });
 }
 
 function lineWriter(
@@ -230,9 +203,10 @@ function lineWriter(
 }
 
 function endText(
-  { count, revision, compacted = 0, gaps }: HistoryReader,
+  { count, revision, compacted, gaps }: HistoryReader,
   format: RecordFormat | undefined,
   deletions: readonly DeletionReport[],
+  none: string,
 ): string {
   if (format !== undefined) {
     const missing = gaps.map(({ from, to, hasDeletion }) =>
@@ -255,7 +229,7 @@ function endText(
     const which = from === to ? `revision ${from} is` : `revisions ${from} to ${to} are`;
     return `${which} in no backup${hasDeletion ? '; the key was deleted then' : ''}\n`;
   });
-  const changes = count === 0 ? 'no changes' : `${count} ${count === 1 ? 'change' : 'changes'}`;
+  const changes = count === 0 ? none : `${count} ${count === 1 ? 'change' : 'changes'}`;
   const gone = compacted === 0 ? '' : `; those before revision ${compacted} are compacted`;
   const namespaces = deletions.map(({ text }) => text).join('');
   return `${gapLines.join('')}${changes} up to revision ${revision}${gone}\n${namespaces}`;

@@ -8,6 +8,7 @@ import {
 } from '../cli/decoding/decode-flags.js';
 import { badArguments } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
@@ -17,16 +18,17 @@ import { recordFields } from '../cli/output/key-records.js';
 import { keyProgress } from '../cli/reading.js';
 import { misplacedSourceHint } from '../cli/sources/misplaced-source.js';
 import { pastRevision } from '../cli/sources/past-revision.js';
-import { SOURCE_FLAGS } from '../cli/sources/source-flags.js';
-import { stateRequest } from '../cli/sources/state-request.js';
+import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
+import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { type Contender, type Contest, findContests } from '../tools/read/holders.js';
 import { prefixRange } from '../tools/sources/source.js';
 
 const FLAGS = {
-  ...SOURCE_FLAGS,
+  ...PREFIX_SWITCH,
+  ...LISTING_FLAGS,
   ...LOG_FLAGS,
   ...PROVIDER_CONFIG_FLAG,
-  rev: { ...SOURCE_FLAGS.rev, description: 'show the holders and waiters of this revision' },
+  rev: { ...LISTING_FLAGS.rev, description: 'show the holders and waiters of this revision' },
 };
 
 /** Number of leases that are asked for at the same time. */
@@ -48,7 +50,7 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows who holds a lock or leads an election, and who waits';
   static override description =
     'Finds the keys of locks and elections, which are named NAME/LEASE, and lists each holder, followed by the waiters in their order. The oldest key below NAME/ holds the name, even if it is no lock; such a key is named. Services that register under their lease look the same. The Lease objects of Kubernetes are listed too, except those of nodes. "lease revoke" takes a lock from a holder that hangs.';
-  static override usage = 'holders [options] [prefix] [snapshot, backups, data dir or endpoint]';
+  static override usage = 'holders [options] [prefix]';
   static override examples = ['<%= config.bin %> holders', '<%= config.bin %> holders deployment'];
   static override section: Section = 'Concurrency commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -61,7 +63,11 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
     if (surplus !== undefined) throw badArguments('holders takes a prefix and an optional source');
     const { terminal } = this;
     const format = this.requireFormat('simple', 'json', 'jsonl');
-    const { request, wanted } = await stateRequest(name, { terminal, flags, format });
+    const { request, wanted } = await stateRequest(sourceNames(flags.from, name), {
+      terminal,
+      flags,
+      format,
+    });
     const decoding = await decodeOptions(flags);
     const prefix = argumentBytes(typed);
     await this.withKeys([request], prefixRange(prefix), async ([source], session) => {
@@ -73,7 +79,9 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
       const search = { prefix, revision, decoding, onProgress };
       const { contests, encrypted } = await findContests(source, search);
       const isLive = source.kind === 'cluster' && revision === undefined;
-      const client = isLive ? await session.client(name ? [name] : undefined) : undefined;
+      const client = isLive
+        ? await session.client(request && [String(request.location)])
+        : undefined;
       const rows = await rowsOf(contests, async (ID) => {
         if (client === undefined) return { granted: await source.leaseSeconds(ID) };
         const { TTL, grantedTTL } = await client.lease.timeToLive({ ID }, session.deadline());

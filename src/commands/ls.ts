@@ -6,6 +6,8 @@ import { plainObject } from '../base/plain-value.js';
 import { shownKey } from '../base/shown-key.js';
 import { badArguments } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
+import { momentOf, sinceFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
@@ -19,9 +21,9 @@ import {
 } from '../cli/output/key-records.js';
 import { keyProgress } from '../cli/reading.js';
 import { misplacedSourceHint } from '../cli/sources/misplaced-source.js';
-import { pastRevision } from '../cli/sources/past-revision.js';
-import { SOURCE_FLAGS } from '../cli/sources/source-flags.js';
-import { stateRequest } from '../cli/sources/state-request.js';
+import { firstRevision, pastRevision } from '../cli/sources/past-revision.js';
+import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
+import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { type LevelEntry, listLevel } from '../tools/read/list-level.js';
 import { prefixRange } from '../tools/sources/source.js';
 
@@ -29,9 +31,11 @@ const FLAGS = {
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   limit: valueFlag('uint', '1000', 'maximum number of entries (0 to show all)'),
   exact: boolFlag('fetch all values from a cluster, so that no size is an estimate'),
-  ...SOURCE_FLAGS,
+  ...PREFIX_SWITCH,
+  ...LISTING_FLAGS,
+  since: sinceFlag('take only what was written after this time'),
   ...LOG_FLAGS,
-  rev: { ...SOURCE_FLAGS.rev, description: 'list the keys as they were at this revision' },
+  rev: { ...LISTING_FLAGS.rev, description: 'list the keys as they were at this revision' },
 };
 
 /** Number of entries that are held in memory. */
@@ -42,11 +46,11 @@ const HEADING = ['KEYS', 'SIZE', 'NAME'];
 export default class Ls extends SourceCommand<typeof FLAGS> {
   static override summary = 'Lists one level of keys, with their numbers and sizes';
   static override description =
-    'Lists the keys that begin with a prefix, and adds up those that are equal up to the next separator. Reads the cluster, or the named snapshot, backups, data directory or endpoint. Numbers of keys are exact. A cluster tells sizes only by sending the values, so above 20,000 keys or 32 MB the size of a directory is estimated from its first keys, and marked with "~".';
-  static override usage = 'ls [options] [prefix] [snapshot, backups, data dir or endpoint]';
+    'Lists the keys that begin with a prefix, and adds up those that are equal up to the next separator. Reads the cluster, or the sources of --from. Numbers of keys are exact. A cluster tells sizes only by sending the values, so above 20,000 keys or 32 MB the size of a directory is estimated from its first keys, and marked with "~".';
+  static override usage = 'ls [options] [prefix]';
   static override examples = [
     '<%= config.bin %> ls /registry/',
-    '# All top-level entries of a file\n<%= config.bin %> ls "" backup.db',
+    '# All top-level entries of a file\n<%= config.bin %> ls --from backup.db',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -60,7 +64,10 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
     const { terminal } = this;
     const format = this.requireFormat('simple', ...RECORD_FORMATS);
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
-    const { request, wanted } = await stateRequest(name, { terminal, flags, format });
+    const since = momentOf(flags.since, '--since');
+    const names = sourceNames(flags.from, name);
+    const reading = { readsChanges: since !== undefined };
+    const { request, wanted } = await stateRequest(names, { terminal, flags, format }, reading);
     const prefix = argumentBytes(typed);
     const listing = {
       prefix: keyText(prefix),
@@ -71,12 +78,19 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
     await this.withKeys([request], prefixRange(prefix), async ([source]) => {
       if (source === undefined) return;
       let revision = await pastRevision(source, wanted, { terminal });
+      const minModRevision = await firstRevision(source, since, { terminal });
       let left = Number(flags.limit) || Number.POSITIVE_INFINITY;
       let from: string | undefined;
       const sum = { entries: 0, keys: 0 };
       do {
         const limit = Math.min(left, BATCH_ENTRIES);
-        const level = await listLevel(source, { ...listing, revision, from, limit });
+        const level = await listLevel(source, {
+          ...listing,
+          revision,
+          minModRevision,
+          from,
+          limit,
+        });
         const { entries } = level;
         const heading = from === undefined && entries.length > 0 ? [HEADING] : [];
         await this.write(
@@ -93,7 +107,8 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
       if (recordFormat !== undefined) {
         await this.write(recordText({ summary: { ...sum, revision, more } }, recordFormat));
       } else if (sum.entries === 0) {
-        terminal.error(`no key begins with ${shownKey(prefix)} at revision ${revision}\n`);
+        const which = since ? 'key that was written since then' : 'key';
+        terminal.error(`no ${which} begins with ${shownKey(prefix)} at revision ${revision}\n`);
         terminal.error(misplacedSourceHint('ls', positionals));
       }
       if (more) terminal.error(`these are the first ${sum.entries} entries; --limit 0 shows all\n`);

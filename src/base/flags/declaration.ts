@@ -18,6 +18,8 @@ export interface ValueType<Kind extends FlagKind = FlagKind> {
   readonly kind: Kind;
   /** The possible values, if they are few. */
   readonly values?: readonly string[];
+  /** Whether the lists of a repeated flag are joined. */
+  readonly repeats?: boolean;
   /**
    * Parses a value, which replaces any earlier one. Returns undefined to keep the earlier value.
    * @throws Error with the reason

@@ -33,8 +33,8 @@ export function assignFlag(
   text: string,
 ): void {
   const earlier = values[name];
-  if (flag.valueType === undefined) {
-    const value = parseFlagValue[flag.kind](text);
+  if (flag.valueType === undefined || flag.valueType.repeats) {
+    const value = (flag.valueType?.read ?? parseFlagValue[flag.kind])(text);
     const append = Array.isArray(value) && Array.isArray(earlier) && given.has(name);
     values[name] = append ? [...earlier, ...value] : value;
   } else {

@@ -40,6 +40,7 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
   if (origin !== undefined)
     facts.push(...originFacts(when === undefined ? origin : { ...origin, notBefore: undefined }));
   if (when !== undefined) facts.push(when);
+  if (change.gap) facts.push(`net of revisions ${change.gap.from}..${change.gap.to}`);
   const heading = `revision ${modRevision}${name}: ${facts.join(', ')}`;
   if (!options.showsValues) return heading;
   const after = isDelete ? undefined : keyValue;
@@ -78,6 +79,7 @@ export function changeRecord(
     ...recordFields(keyValue, format, { ...decoding, earlier: previous?.value }),
     ...(before ?? []).map(([name, value]) => [`prev_${name}`, value] as const),
     ...(origin === undefined ? [] : originMembers(origin)),
+    ...(change.gap ? [['gap', { ...change.gap }] as const] : []),
     ...more,
   ]);
   return recordText(record, format);

@@ -19,7 +19,7 @@ export class ChangeLines {
   #day = '';
 
   line(change: ChangeSummary): string {
-    const { time, revision, action, key, user, manager } = change;
+    const { time, revision, action, key, user, manager, gap } = change;
     const [start, end] = endsOf(time);
     const day = dayOf(end ?? start);
     const heading = day === this.#day || day === '' ? '' : `${day}\n`;
@@ -34,7 +34,7 @@ export class ChangeLines {
           : [...new Set([start, end])].map(clock).join('..');
     const parts = [
       time.isDoubtful ? `${when} (doubtful)` : when,
-      `revision ${revision}`,
+      gap ? `net of revisions ${gap.from}..${gap.to}` : `revision ${revision}`,
       `${action} ${shownKey(key)}`,
       user && `by user ${shownText(user)}`,
       manager && `by field manager ${shownText(manager)}`,

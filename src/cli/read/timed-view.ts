@@ -23,7 +23,7 @@ export interface TimedViewOptions extends TimeContext, Period {
   readonly showsKey: boolean;
   /** Whether routine changes are only counted. */
   readonly folds: boolean;
-  /** The flags with which `revert` reaches the cluster; undefined if another source is read. */
+  /** The flags with which `revert` reaches the cluster; undefined if that is not known. */
   readonly connection: readonly string[] | undefined;
 }
 
@@ -45,30 +45,35 @@ export class TimedView {
   }
 
   /**
-   * Reads the times of the next source, and returns which of its revisions are to be shown.
-   * @param isOnly whether no other source has earlier revisions
+   * Reads the times of the source, and returns which of its revisions are to be shown.
    * @throws ToolError
    */
   async narrow(
     source: KeySource,
     part: { readonly from: number; readonly to: number | undefined },
-    isOnly: boolean,
   ): Promise<{ readonly from: number; readonly to: number }> {
     const { since, until, terminal } = this.#options;
-    const report = await TimeReport.of(source, this.#options, since ?? until);
+    if (since === undefined) await source.extend?.(Math.max(0, part.from - 1));
+    const listed = { since: since?.millis, until: until?.millis };
+    const report = await TimeReport.of(source, { ...this.#options, listed }, since, until);
     const { timeline } = report.chooser;
     const { compacted } = await source.revisions();
     this.#timeline = timeline;
     report.tellNotes();
     const isGone = (moment: typeof since) =>
       moment !== undefined && report.chooser.around(moment).high < compacted;
-    if (until && isOnly && isGone(until)) report.state(until);
+    if (until && isGone(until)) report.state(until);
     const after = !since ? 0 : isGone(since) ? 1 : report.around(since, '--since').low;
     const last = until ? report.around(until, '--until').high : timeline.current;
-    if (since && isOnly && after < compacted) {
+    if (since && after < compacted) {
+      const older = source.doubts
+        ? '"wal grep" may find their requests, and a further --from adds backups'
+        : source.parts
+          ? 'no source reaches further back'
+          : '--from reads backups or a data directory';
       const when = boundsText(timeline.boundsOf(compacted));
       terminal.error(
-        `Warning: the changes up to revision ${compacted}, made ${when}, are compacted; --from reads backups or a data directory\n`,
+        `Warning: the changes up to revision ${compacted}, made ${when}, are compacted; ${older}\n`,
       );
     }
     return {

@@ -59,10 +59,14 @@ export class TimeReport {
     this.#context = context;
   }
 
-  /** @param oldest the earliest time that will be asked for */
-  static async of(source: KeySource, context: TimeContext, oldest?: Moment): Promise<TimeReport> {
+  /** @param moments the times that will be asked for */
+  static async of(
+    source: KeySource,
+    context: TimeContext,
+    ...moments: readonly (Moment | undefined)[]
+  ): Promise<TimeReport> {
     const { RevisionChooser } = await import('../../tools/sources/time/choose-revision.js');
-    return new TimeReport(await RevisionChooser.of(source, context, oldest), context);
+    return new TimeReport(await RevisionChooser.of(source, context, ...moments), context);
   }
 
   /** Returns the last revision that was certainly made by a time. @throws ToolError */

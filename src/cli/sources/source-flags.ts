@@ -1,9 +1,26 @@
-import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { type FlagValues, type ValueType, valueFlag } from '../../base/flags/declaration.js';
 import type { RecoveryTarget } from '../../tools/backup/recovery-target.js';
 import { MAX_UNPACKED_BYTES } from '../../tools/backup/unpacking/refusal.js';
 import { badArguments } from '../exit.js';
 import { momentOf, TIME_FORMS } from '../frame/args/time-flags.js';
 import { DECRYPTION_FLAGS } from './key-flags.js';
+
+/** Paths and URLs, one for each use of the flag. They may contain commas. */
+export const LOCATIONS: ValueType<'strings'> = {
+  kind: 'strings',
+  repeats: true,
+  read: (text) => [text],
+};
+
+/** Flag of every command that reads keys. */
+export const FROM_FLAG = {
+  from: valueFlag(
+    LOCATIONS,
+    '',
+    'read this snapshot, directory or bucket of backups, data directory, endpoint or context:NAME; repeat it to join several of one cluster',
+    { mayBeEmpty: false },
+  ),
+};
 
 /** Flags of the commands that read a packed snapshot. */
 export const UNPACK_FLAGS = {
@@ -31,6 +48,13 @@ const STATE_FLAGS = {
 
 /** Flags of the commands that read snapshots and backups. */
 export const SOURCE_FLAGS = { ...STATE_FLAGS, ...UNPACK_FLAGS };
+
+/** Flags of the commands that list one state, in which `--until` is another word for `--time`. */
+export const LISTING_FLAGS = {
+  ...FROM_FLAG,
+  ...SOURCE_FLAGS,
+  time: { ...STATE_FLAGS.time, aliases: ['to-time', 'until'] },
+};
 
 export type UnpackFlags = FlagValues<typeof UNPACK_FLAGS>;
 export type StateFlags = FlagValues<typeof STATE_FLAGS>;

@@ -1,22 +1,58 @@
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import type { SourceRequest } from '../../tools/sources/open/open-source.js';
+import { badArguments } from '../exit.js';
 import { type WantedState, wantedState } from './chosen-time.js';
-import { namedSource, type SourceInput } from './named-source.js';
-import { chosenState, type StateFlags } from './source-flags.js';
+import { type SourceInput, sourceOptions } from './named-source.js';
+import type { KeysRequest } from './open-keys.js';
+import { type ChosenState, chosenState, type StateFlags } from './source-flags.js';
 
-type StateInput = Pick<SourceInput, 'terminal' | 'format'> & {
-  readonly flags: SourceInput['flags'] & StateFlags;
-};
+type Input = Pick<SourceInput, 'terminal' | 'format' | 'flags'>;
+
+interface Reading {
+  /** Whether a directory or bucket is read as one history, and not as one unpacked state. */
+  readonly readsChanges?: boolean | undefined;
+  /** Default: what `--rev` and `--time` say. */
+  readonly state?: ChosenState | undefined;
+}
 
 /**
- * Returns how to open a source, and which state of it `--rev` or `--time` asks for.
- * @param name undefined for the cluster of `--endpoints`, which needs no request
+ * Returns how to open some sources as one, and which state of it is asked for.
+ * @param names none for the cluster of `--endpoints`, which needs no request
  * @throws CommandFailure
  */
 export async function stateRequest(
-  name: string | undefined,
-  input: StateInput,
+  names: readonly string[],
+  input: Input & { readonly flags: StateFlags },
+  { readsChanges, state = chosenState(input.flags) }: Reading = {},
 ): Promise<{ readonly request: SourceRequest | undefined; readonly wanted: WantedState }> {
-  const wanted = await wantedState(name, chosenState(input.flags));
-  const options = { ...input, state: wanted.state, readsRevisions: true };
-  return { request: name === undefined ? undefined : namedSource(name, options), wanted };
+  const sorted: string[] = [];
+  // The first location may be a running cluster.
+  for (const name of new Set(names))
+    sorted[(await isEndpoint(nodeFs, name)) ? 'unshift' : 'push'](name);
+  const [location, ...others] = sorted;
+  const wanted = await wantedState(others.length === 0 ? location : undefined, state);
+  if (location === undefined) return { request: undefined, wanted };
+  const options = sourceOptions({ ...input, state: wanted.state, readsRevisions: true });
+  return { request: { ...options, location, others, readsChanges }, wanted };
+}
+
+/** Returns the request for the cluster of `--endpoints`, joined with some sources of its past. */
+export function clusterRequest(names: readonly string[], input: Input): KeysRequest {
+  return { ...sourceOptions(input), others: [...new Set(names)] };
+}
+
+/**
+ * Returns the sources of a command that also accepts one as its last argument.
+ * @throws CommandFailure
+ */
+export function sourceNames(
+  from: readonly string[],
+  argument: string | undefined,
+): readonly string[] {
+  if (argument === undefined) return from;
+  if (from.length === 0) return [argument];
+  throw badArguments(`two sources are given: ${from[0]} and ${argument}`, {
+    hint: 'to join them, name each with --from',
+  });
 }

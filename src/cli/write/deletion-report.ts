@@ -7,14 +7,11 @@ import type { NamespaceDeletion } from '../../tools/decoding/namespace-life.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { UNPACK_FLAGS } from '../sources/source-flags.js';
+import { sourceWords as wordsOfSources } from '../sources/source-words.js';
 import { connectionFlags } from './undo-command.js';
 
-/** The flags, besides those of the connection, that a source needs to be read. */
-const SOURCE_FLAG_NAMES = [
-  'registry-prefix',
-  ...Object.keys({ ...UNPACK_FLAGS, ...PROVIDER_CONFIG_FLAG }),
-];
+/** The flags, besides those of the connection, that objects need to be read. */
+const SOURCE_FLAG_NAMES = ['registry-prefix', ...Object.keys(PROVIDER_CONFIG_FLAG)];
 
 /** What `history` says about a deleted namespace. */
 export interface DeletionReport {
@@ -31,19 +28,22 @@ interface DeletionContext {
 
 /**
  * Describes deleted namespaces.
- * @param source undefined for the cluster of `--endpoints`
+ * @param sources none for the cluster of `--endpoints`
  */
 export async function deletionReports(
   deletions: readonly [name: string, NamespaceDeletion][],
   input: ParsedArguments<Flags>,
-  source: string | undefined,
+  sources: readonly string[],
   isLatest: boolean,
 ): Promise<DeletionReport[]> {
   const { flags, given } = input;
+  const [source, other] = sources;
   const hasCluster = ['context', 'endpoints', 'discovery-srv'].some((name) => given.has(name));
-  const isTarget = source !== undefined && !hasCluster && (await isEndpoint(nodeFs, source));
+  const isTarget =
+    source !== undefined && !other && !hasCluster && (await isEndpoint(nodeFs, source));
   const sourceWords = [
-    ...(source === undefined ? [] : [`--${isTarget ? 'endpoints' : 'from'}=${source}`]),
+    ...(isTarget ? [`--endpoints=${source}`] : []),
+    ...wordsOfSources(input, isTarget ? [] : sources),
     ...SOURCE_FLAG_NAMES.filter((name) => given.has(name)).map(
       (name) => `--${name}=${flags[name]}`,
     ),

@@ -37,7 +37,7 @@ export async function runsBetween(
 ): Promise<RevisionRun[]> {
   const { since, until } = ends;
   const oldest = since ?? until;
-  const times = oldest && (await TimeReport.of(source, { ...context, writes: true }, oldest));
+  const times = oldest && (await TimeReport.of(source, { ...context, writes: true }, since, until));
   const first = times && since ? times.state(since) + 1 : (ends.first ?? 0);
   const { current } = await source.revisions();
   const last = times && until ? times.state(until) : (ends.last ?? current);

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { boolFlag } from '../../base/flags/declaration.js';
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { badArguments } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import { EMPTY_HINT } from '../../cli/frame/args/empty-values.js';
@@ -7,6 +7,7 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { BaseCommand } from '../../cli/frame/bases/base-command.js';
 import type { ProgramName } from '../../cli/frame/catalog/programs.js';
 import {
+  BACKUPS,
   CONTEXT_SETTINGS,
   type Context,
   ContextsFile,
@@ -14,19 +15,37 @@ import {
   PLACE_SETTINGS,
   READ_ONLY,
 } from '../../cli/frame/connection/contexts-file.js';
+import { LOCATIONS } from '../../cli/sources/source-flags.js';
+
+const pathFlag = (description: string) =>
+  valueFlag('string', '', description, { mayBeEmpty: true });
 
 const FLAGS = {
   [READ_ONLY]: boolFlag('refuse every request that would change something'),
+  [BACKUPS]: valueFlag(
+    LOCATIONS,
+    '',
+    'directory or bucket with the backups of the cluster; can be repeated',
+    { mayBeEmpty: true },
+  ),
+  identity: pathFlag('file with the age identity or private SSH key of the backups'),
+  'passphrase-file': pathFlag('file with the passphrase of the backups'),
+  'data-dir': pathFlag('data directory of a member on this machine'),
+  'wal-dir': pathFlag('directory of its log, if that is not in the data directory'),
+  kubeconfig: pathFlag(
+    'kubeconfig of the API server, through which Kubernetes objects are changed',
+  ),
 };
 
 /** `context set`, which only etcdkit has: stores the flags of a connection under a name. */
 export default class ContextSet extends BaseCommand<typeof FLAGS> {
   static override summary = 'Adds a context, or changes its settings';
   static override description =
-    'Stores the given flags for endpoints, certificates and user in a file that only you can read. Other settings of the context stay; an empty value removes one. A password is stored only if it is given. "--context NAME" makes a command use the context, and "context:NAME" stands for it where a command takes a second endpoint. Flags and ETCDCTL_* variables win over "--context". There is no current context, so no script uses one by accident.';
+    'Stores the given flags for endpoints, certificates and user in a file that only you can read. With --backups or --data-dir, commands also see and take back the changes that the cluster has compacted. Other settings of the context stay; an empty value removes one. A password is stored only if it is given. "--context NAME" makes a command use the context, and "context:NAME" stands for it where a command takes a second endpoint. Flags and ETCDCTL_* variables win over "--context". There is no current context, so no script uses one by accident.';
   static override usage = 'context set [options] <name>';
   static override examples = [
     '<%= config.bin %> context set prod --endpoints https://10.0.0.1:2379 --cacert ca.crt --user root --read-only',
+    '<%= config.bin %> context set prod --backups s3://backups/prod --identity key.txt',
   ];
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
@@ -46,12 +65,26 @@ export default class ContextSet extends BaseCommand<typeof FLAGS> {
     if (PLACE_SETTINGS.some((setting) => given.has(setting))) {
       for (const setting of PLACE_SETTINGS) changes[setting] = undefined;
     }
-    for (const setting of [...CONTEXT_SETTINGS, READ_ONLY].filter((each) => given.has(each))) {
+    for (const setting of [...CONTEXT_SETTINGS, ...Object.keys(FLAGS)].filter((each) =>
+      given.has(each),
+    )) {
       const value = values[setting] as Context[string];
       if (value === '') changes[setting] = undefined;
       else changes[setting] = PATH_SETTINGS.includes(setting) ? resolve(String(value)) : value;
     }
+    if (given.has(BACKUPS)) changes[BACKUPS] = storesOf(input.flags[BACKUPS]);
     await file.change(name, changes);
     await this.write(`Context ${name} saved in ${file.path}\n`);
   }
+}
+
+/** @throws CommandFailure */
+function storesOf(locations: readonly string[]): string[] | undefined {
+  if (locations.join() === '') return undefined;
+  if (locations.includes(''))
+    throw badArguments('--backups must not be empty', { hint: EMPTY_HINT });
+  // Lists and warnings show the URL.
+  if (locations.some((each) => /^\w+:\/\/[^?]*:[^?]*@|[?&]sig=/.test(each)))
+    throw badArguments('the URL of --backups must not contain credentials');
+  return locations.map((each) => (each.includes('://') ? each : resolve(each)));
 }

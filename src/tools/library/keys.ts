@@ -5,8 +5,6 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { diffStates } from '../read/diff.js';
 import { HistoryReader } from '../read/history.js';
 import { openSource } from '../sources/open/open-source.js';
-import { storedHistory } from '../sources/open/stored-history.js';
-import type { KeySource } from '../sources/source.js';
 import { requireSound } from '../sources/source-damage.js';
 import { applyPlan } from '../write/apply-plan.js';
 import { type KeyPlan, planKeyRestore } from '../write/restore-plan.js';
@@ -32,6 +30,8 @@ export interface KeyDifference {
 /** `before` is also undefined if a compaction has removed it. */
 export interface KeyChange extends KeyDifference {
   readonly revision: number;
+  /** Set for the net difference across these revisions, whose single changes no source has. */
+  readonly gap?: { readonly from: number; readonly to: number };
 }
 
 /**
@@ -53,38 +53,30 @@ export async function* history(
   ) {
     throw new ToolError('invalid-argument', 'the key is empty, or lacks the prefix of the source');
   }
+  let store: Awaited<ReturnType<typeof openSource>> | undefined;
   try {
-    const reading = { ...request, signal, onProgress };
-    const stored = opened.backup?.isChosen
-      ? await storedHistory(opened.name, from, reading)
-      : undefined;
-    const reader = new HistoryReader({ range, compacted: stored?.compacted, signal, onProgress });
-    async function* read(part: KeySource, first: number, to: number): AsyncGenerator<KeyChange> {
-      for await (const changes of reader.changes(part, { from: first, to })) {
-        for (const { isDelete, keyValue, previous: before } of changes) {
-          const { key, modRevision } = keyValue;
-          yield { key, revision: modRevision, before, after: isDelete ? undefined : keyValue };
-        }
-      }
-      await requireSound(part);
-    }
-    if (stored === undefined) yield* read(keys, from, revision);
-    for (const { source: location, from: first, to = revision } of stored?.parts ?? []) {
-      // The source was opened before the backups had later changes.
-      if (location === undefined || first > revision) continue;
-      const backup = await openSource(location);
-      try {
-        yield* read(await backup.keys({ scope: range }), first, Math.min(to, revision));
-      } finally {
-        await backup.close();
+    // The source itself is only one state of its backups.
+    if (opened.backup?.isChosen)
+      store = await openSource({ ...request, signal, onProgress, readsChanges: true });
+    const whole = (await store?.keys({ scope: range })) ?? keys;
+    const reader = new HistoryReader({ range, signal, onProgress });
+    for await (const changes of reader.changes(whole, { from, to: revision })) {
+      for (const { isDelete, keyValue, previous: before, gap } of changes) {
+        const { key, modRevision } = keyValue;
+        const after = isDelete ? undefined : keyValue;
+        yield { key, revision: modRevision, before, after, ...(gap && { gap }) };
       }
     }
-    const { compacted = 0, gaps } = reader;
+    await requireSound(whole);
+    const { compacted, gaps } = reader;
     if (compacted >= Math.max(1, from)) onGap?.(Math.max(1, from), compacted);
     for (const gap of gaps) onGap?.(gap.from, gap.to);
-    if (stored?.problems.length) throw new ToolError('failed', stored.problems.join('\n'));
+    for (const line of whole.missing ?? []) request.onNotice?.(line);
+    if (whole.problems?.length) throw new ToolError('failed', whole.problems.join('\n'));
   } catch (error) {
     throw exportedError(opened.named(error), signal);
+  } finally {
+    await store?.close();
   }
 }
 

@@ -1,11 +1,14 @@
+import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveryTarget } from '../backup/recovery-target.js';
+import { isEndpoint } from '../sources/endpoint-text.js';
 import * as open from '../sources/open/open-source.js';
 import { eachKey, prefixRange, type SourceRange } from '../sources/source.js';
 import { requireSound } from '../sources/source-damage.js';
 import { type SourceState, stateOf } from '../sources/source-diff.js';
+import { RevisionChooser } from '../sources/time/choose-revision.js';
 import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
 
 export interface OpenOptions extends BackupAccess {
@@ -13,7 +16,7 @@ export interface OpenOptions extends BackupAccess {
   readonly prefix?: string | Uint8Array | undefined;
   /** Default: the latest one. */
   readonly revision?: number | undefined;
-  /** Chooses the state by its time, in backups with stored changes. */
+  /** Chooses the state by its time, in backups with stored changes or in several locations. */
   readonly time?: Date | undefined;
 }
 
@@ -48,15 +51,17 @@ export function partsOf(source: Source): SourceParts {
 
 /**
  * Opens keys and their history. The caller closes the result.
- * @param location the options of a client, an endpoint, a snapshot, a data or WAL directory, or a
- *   directory or bucket of backups
+ * @param locations the options of a client, an endpoint, a snapshot, a data or WAL directory, or a
+ *   directory or bucket of backups. A list of these, with a cluster only as the first, is joined
+ *   into one history.
  * @throws ToolError, RpcError
  */
 export async function openSource(
-  location: string | ClientOptions,
+  locations: string | ClientOptions | readonly [string | ClientOptions, ...string[]],
   options: OpenOptions = {},
 ): Promise<Source> {
   const { signal, onProgress, onNotice } = options;
+  const [location = '', ...others] = isList(locations) ? locations : ([locations] as const);
   const prefix = Buffer.from(options.prefix ?? '');
   const range = prefixRange(prefix);
   let client: Client | undefined;
@@ -67,14 +72,21 @@ export async function openSource(
     await opened?.close();
   };
   try {
-    if (location === '') throw new ToolError('invalid-argument', 'the location is empty');
+    if ([location, ...others].includes(''))
+      throw new ToolError('invalid-argument', 'the location is empty');
+    for (const other of others) {
+      if (await isEndpoint(nodeFs, other))
+        throw new ToolError('invalid-argument', 'only the first location can be a cluster');
+    }
     const state = chosenState(options);
+    const millis = others.length > 0 ? state.timeMillis : undefined;
     const request: open.SourceRequest = {
       location:
         typeof location === 'string'
           ? location
           : { name: String(location.endpoints), client: connect(location) },
-      state,
+      others,
+      state: millis === undefined ? state : {},
       readsRevisions: true,
       decryptionKeys: async () => keysOf(options),
       connect: async (endpoints) => connect({ endpoints }),
@@ -86,8 +98,11 @@ export async function openSource(
     opened = await open.openSource(request);
     const onRead = () => signal?.throwIfAborted();
     const keys = await opened.keys({ scope: range, onProgress: onRead });
+    const moment = millis === undefined ? undefined : { millis };
+    const choice = moment && (await RevisionChooser.of(keys, {}, moment)).state(moment);
+    if (choice?.estimate) onNotice?.(`Estimate: taking revision ${choice.low}; ${choice.estimate}`);
     const parts = {
-      ...(await stateOf(keys, state.revision)),
+      ...(await stateOf(keys, choice?.low ?? state.revision)),
       prefix,
       range,
       opened,
@@ -116,6 +131,10 @@ export async function openSource(
     await close();
     throw exportedError(opened?.named(error) ?? error, signal);
   }
+}
+
+function isList(value: unknown): value is readonly unknown[] {
+  return Array.isArray(value);
 }
 
 function chosenState({ revision, time }: OpenOptions): RecoveryTarget {

@@ -8,7 +8,8 @@ import {
   writerOf,
 } from '../decoding/routine-changes.js';
 import type { OriginalChange } from '../sources/change-origins.js';
-import type { TimeBounds, Timeline } from '../sources/time/timeline.js';
+import type { RevisionSpan } from '../sources/source.js';
+import { narrowed, type TimeBounds, type Timeline } from '../sources/time/timeline.js';
 import { changedFields, type FieldDifference, fieldText, structureOf } from './changed-fields.js';
 
 /** Maximum number of fields that are listed for one change. */
@@ -30,6 +31,8 @@ export interface ChangeSummary {
   readonly key: Buffer;
   readonly action: 'created' | 'changed' | 'deleted';
   readonly time: TimeBounds;
+  /** Set if this is the net difference across a gap. */
+  readonly gap?: RevisionSpan | undefined;
   /** The user of etcd, which only a log tells. */
   readonly user: string | undefined;
   /** The field manager that Kubernetes has noted. Clients choose that name themselves. */
@@ -49,9 +52,12 @@ export interface DescribeOptions {
 
 export function describeChange(change: OriginalChange, options: DescribeOptions): ChangeSummary {
   const { timeline, decoding = {} } = options;
-  const { isDelete, keyValue, previous, origin } = change;
+  const { isDelete, keyValue, previous, origin, gap } = change;
   const { key, modRevision: revision, version, value } = keyValue;
-  const time = timeline?.boundsOf(revision) ?? { notBefore: undefined, notAfter: undefined };
+  const bounds =
+    gap && isDelete ? timeline?.certainBoundsOf(gap.from, gap.to) : timeline?.boundsOf(revision);
+  const time = narrowed(bounds ?? { notBefore: undefined, notAfter: undefined }, change.time);
+  const isNew = gap ? keyValue.createRevision >= gap.from : version === 1;
   const before = previous && decodeValue(key, previous.value, decoding);
   const after = isDelete
     ? undefined
@@ -79,8 +85,9 @@ export function describeChange(change: OriginalChange, options: DescribeOptions)
   return {
     revision,
     key,
-    action: isDelete ? 'deleted' : version === 1 ? 'created' : 'changed',
+    action: isDelete ? 'deleted' : isNew ? 'created' : 'changed',
     time,
+    ...(gap && { gap }),
     user: origin?.user || undefined,
     manager: isRestored ? undefined : writer?.manager,
     fields: differences.slice(0, MAX_FIELDS).map((field) => ({

@@ -21,6 +21,8 @@ import {
 export interface DiffOptions extends OperationOptions {
   /** Default: all keys. */
   readonly prefix?: Buffer | undefined;
+  /** Whether `prefix` is the only key. Default: false. */
+  readonly isOneKey?: boolean | undefined;
   /** Further limits the keys to these Kubernetes objects. */
   readonly selection?: Selection | undefined;
   /** Whether keys differ if only their revisions or versions do. Default: false. */
@@ -37,7 +39,7 @@ export async function* diffStates(
   after: SourceState,
   options: DiffOptions = {},
 ): AsyncGenerator<ContentDifference[]> {
-  const { prefix = EMPTY_BYTES, selection, decoding = {}, signal, onProgress } = options;
+  const { prefix = EMPTY_BYTES, selection, decoding = {}, isOneKey, signal, onProgress } = options;
   const equality: Equality = options.comparesRevisions ? 'revisions' : 'lease';
   const keys = selection && (await selectKeys([before, after], selection, decoding));
   if (selection && keys) {
@@ -51,12 +53,14 @@ export async function* diffStates(
   }
   const isWanted = ({ key, ...sides }: ContentDifference): boolean =>
     keys?.selector.matches(key) !== false &&
-    key.subarray(0, prefix.length).equals(prefix) &&
+    (isOneKey ? key : key.subarray(0, prefix.length)).equals(prefix) &&
     (!selection ||
       [sides.before, sides.after].some((side) => matchesContent(selection, side, decoding)));
   const progress = { step: 'comparing', done: 0, total: 0, isLast: false };
   try {
-    for (const range of keys?.ranges ?? [prefixRange(prefix)]) {
+    for (const range of keys?.ranges ?? [
+      isOneKey ? { key: prefix, rangeEnd: EMPTY_BYTES } : prefixRange(prefix),
+    ]) {
       for await (const batch of sourceDifferences(before, after, range, equality, signal)) {
         const wanted = batch.filter(isWanted);
         progress.done += wanted.length;

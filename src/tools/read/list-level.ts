@@ -22,6 +22,8 @@ export interface LevelOptions extends OperationOptions {
   readonly separator?: string | undefined;
   /** Default: the current revision. */
   readonly revision?: number | undefined;
+  /** Leaves out the keys that were last written before this revision. */
+  readonly minModRevision?: number | undefined;
   /** The `next` of an earlier result. */
   readonly from?: KeyText | undefined;
   /** The entries end before this name. */
@@ -68,7 +70,8 @@ export function listLevel(source: KeySource, options: LevelOptions): Promise<Lev
     key: from > prefix ? keyBytes(from) : key,
     rangeEnd: to ? keyBytes(to) : rangeEnd,
   };
-  const list = keysOnly ? listNames : source.kind === 'cluster' ? listCluster : listFile;
+  const mayEstimate = source.kind === 'cluster' && !options.minModRevision;
+  const list = keysOnly ? listNames : mayEstimate ? listCluster : listFile;
   return runStep('listing', options, (report) => list(source, range, options, report));
 }
 
@@ -104,6 +107,7 @@ async function listFile(
   const revision = options.revision ?? (await source.revisions()).current;
   const tally = new Tally(options);
   for await (const each of source.summaries(range, revision)) {
+    if (each.modRevision < (options.minModRevision ?? 0)) continue;
     if (!tally.add(each.key, each.valueBytes, each)) break;
     if (tally.keys % REPORT_KEYS === 0) report(tally.keys, 0);
   }

@@ -13,17 +13,17 @@ import {
   requireKnownKinds,
   SelectionMatches,
 } from '../decoding/selection-matches.js';
+import { gapAround, knownKey, revisionBefore } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
-import { findMatches, selectKeys } from '../sources/selected-objects.js';
+import { findMatches, selectChanges, selectKeys } from '../sources/selected-objects.js';
 import {
   type KeySource,
-  keyAt,
   prefixRange,
   type SourceChange,
   type SourceRevisions,
 } from '../sources/source.js';
 
-/** Reads the changes of selected Kubernetes objects from sources that follow each other. */
+/** Reads the changes of selected Kubernetes objects. */
 export class ObjectHistory {
   readonly #selection: Selection;
   readonly #keyPrefix: Buffer;
@@ -52,24 +52,34 @@ export class ObjectHistory {
   ): AsyncGenerator<KeyChange[]> {
     const { current, compacted } = revisions;
     const last = Math.min(to ?? current, current);
-    const start = { source, revision: Math.max(1, compacted, Math.min(from - 1, last)) };
-    const states = [start, { source, revision: Math.max(start.revision, last) }];
-    const keys = await selectKeys(states, this.#selection, this.#decoding, this.#selector?.defined);
+    const first = Math.max(1, compacted, Math.min(from - 1, last));
+    const start = { source, revision: (gapAround(revisions, first)?.from ?? first + 1) - 1 };
+    const end = Math.max(start.revision, gapAround(revisions, last)?.to ?? last);
+    const keys = await selectChanges(
+      source,
+      [start.revision, end],
+      this.#selection,
+      this.#decoding,
+    );
     const { selector } = keys;
     this.#selector = selector;
     this.#unknownKinds = this.#unknownKinds.filter((kind) => keys.unknownKinds.includes(kind));
     const namespaces = `${selector.prefix}${NAMESPACES_DIRECTORY}/`;
     for (const [name, life] of start.revision > last ? [] : this.#lives) {
-      life.see(await keyAt(source, Buffer.from(namespaces + name), start.revision), start.revision);
+      life.see(
+        await knownKey(source, Buffer.from(namespaces + name), start.revision),
+        start.revision,
+      );
     }
     const hasDefinitions = hasCustomKinds(this.#selection);
     const definitions = `${selector.prefix}${DEFINITIONS_DIRECTORY}/`;
-    const isWanted = ({ isDelete, keyValue }: SourceChange): boolean => {
+    const isWanted = (change: SourceChange): boolean => {
+      const { isDelete, keyValue } = change;
       const { key, value, modRevision } = keyValue;
       const text = key.toString();
       if (text.startsWith(namespaces)) {
         const life = this.#lives.get(text.slice(namespaces.length));
-        life?.unchangedUpTo(modRevision - 1);
+        life?.unchangedUpTo(revisionBefore(change));
         life?.see(isDelete ? undefined : keyValue, modRevision);
       } else if (hasDefinitions && text.startsWith(definitions)) {
         const resource = definedResource(key, value, this.#decoding);
@@ -93,14 +103,21 @@ export class ObjectHistory {
     };
     for await (const changes of keyHistory(
       source,
-      { range, from, to: last },
+      { range, from, to: last, acceptsLoss: true },
       revisions,
       isWanted,
     )) {
       yield this.#selection.content === undefined ? changes : changes.filter(hasContent);
     }
     for (const life of this.#lives.values()) life.unchangedUpTo(last);
-    await findMatches(start, keys, this.#matches);
+    // A running cluster answers faster than a backup.
+    const isJoined = source.kind === 'cluster' && source.parts !== undefined;
+    for (const state of isJoined ? [{ source }, start] : [start]) {
+      if (this.#matches.unmatched() === undefined) return;
+      const here = { ...this.#selection, registryPrefix: selector.prefix };
+      const listed = await selectKeys([state], here, this.#decoding, selector.defined);
+      await findMatches(state, listed, this.#matches);
+    }
   }
 
   /** The selected namespaces that were deleted in the revisions so far. */

@@ -108,6 +108,7 @@ async function* versionsOf(source: KeySource, options: SearchOptions): AsyncGene
   const { range = ALL_KEYS, revision, history, within } = options;
   const keysOnly = within === 'keys' && options.isWanted === undefined;
   if (history === undefined) return yield* narrowPages(source, { range, revision, keysOnly });
+  await source.extend?.(Math.max(0, (history.from ?? 0) - 1));
   const { current, compacted } = await source.revisions();
   const [from, to] = [history.from ?? 0, Math.min(revision ?? current, current)];
   if (compacted > 0 && from <= compacted) {
@@ -119,7 +120,8 @@ async function* versionsOf(source: KeySource, options: SearchOptions): AsyncGene
       yield { keyValues, total: 0 };
     }
   }
-  for await (const changes of source.changes({ range, from: Math.max(from, compacted + 1), to })) {
+  const request = { range, from: Math.max(from, compacted + 1), to, acceptsLoss: true };
+  for await (const changes of source.changes(request)) {
     const keyValues = changes.flatMap(({ isDelete, keyValue }) => (isDelete ? [] : keyValue));
     yield { keyValues, total: 0 };
   }

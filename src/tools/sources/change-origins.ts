@@ -19,7 +19,7 @@ export async function* withOrigins(
   for await (const changes of batches) {
     if (changes.length > 0) origins ??= await source.origins?.(range);
     yield changes.map((change) => {
-      const origin = origins?.get(change.keyValue.modRevision);
+      const origin = change.gap ? undefined : origins?.get(change.keyValue.modRevision);
       const isShown = origin !== undefined && (origin.user !== '' || range.rangeEnd.length === 0);
       return isShown ? { ...change, origin } : change;
     });

@@ -1,15 +1,15 @@
-import { keyBytes } from '../../base/bytes.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { TimeEvidence } from '../../base/time-span.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
+import { errorFromReason, errorText } from '../../client/errors.js';
 import {
   compactedRevision,
   PastEvents,
   type PastEventsOptions,
 } from '../../client/feed/past-events.js';
-import { etcdError, isEtcdError } from '../../protocol/proto/errors.js';
+import { etcdError, GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { hashOf } from '../files/keys/key-row.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
@@ -18,22 +18,21 @@ import {
   ALL_KEYS,
   type ChangesRequest,
   changesOf,
+  fetchByKey,
   type KeyPage,
   type KeySource,
-  keyAt,
   keyPages,
   type PageRequest,
   pageOfResponse,
   rangeRequestOf,
   type SourceChange,
   type SourceDamage,
+  type SourceIdentity,
   type SourceRange,
   type SourceRevisions,
   type TimesRequest,
 } from './source.js';
 
-/** Number of keys that are read at the same time. */
-const CONCURRENT_READS = 16;
 /**
  * A watch that owes events may be silent for this many time limits of a call, because the server
  * reads its whole history before it sends the first event.
@@ -68,6 +67,7 @@ export class ClusterSource implements KeySource {
   readonly #scope: SourceRange;
   readonly #serializable: boolean;
   readonly #clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
+  #lastCompacted = 0;
 
   constructor(options: ClusterSourceOptions) {
     const { client, name, callOptions, scope, clock, serializable } = options;
@@ -83,7 +83,7 @@ export class ClusterSource implements KeySource {
     const probe = { key: this.#scope.key, limit: 1, keysOnly: true };
     const { header } = await this.#client.kv.range(probe, this.#callOptions());
     const current = header?.revision ?? 0;
-    return { current, compacted: await this.#compacted() };
+    return { current, compacted: await this.#compacted(current) };
   }
 
   async page(request: PageRequest): Promise<KeyPage> {
@@ -110,14 +110,28 @@ export class ClusterSource implements KeySource {
     }
   }
 
-  async fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]> {
-    const found: (KeyValue | undefined)[] = [];
-    for (let at = 0; at < entries.length; at += CONCURRENT_READS) {
-      const some = entries.slice(at, at + CONCURRENT_READS);
-      const reads = some.map(({ key }) => keyAt(this, keyBytes(key), revision));
-      found.push(...(await Promise.all(reads)));
-    }
-    return found.filter((keyValue) => keyValue !== undefined);
+  fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]> {
+    return fetchByKey(this, entries, revision);
+  }
+
+  async identity(): Promise<SourceIdentity> {
+    const { kv, maintenance, cluster } = this.#client;
+    const options = () => ({ ...this.#callOptions(), expected: 'any' }) as const;
+    const { header } = await kv.range(
+      { key: this.#scope.key, keysOnly: true },
+      this.#callOptions(),
+    );
+    const status = await unlessRefused(maintenance.status(options()));
+    const list = await unlessRefused(cluster.memberList(false, options()));
+    return {
+      clusterId: header?.clusterId,
+      members: list?.members.map(({ ID }) => ID),
+      position: status && {
+        revision: status.header?.revision ?? 0,
+        term: Number(status.raftTerm),
+        index: Number(status.raftIndex),
+      },
+    };
   }
 
   async *changes({ range, from = 0, to }: ChangesRequest): AsyncGenerator<SourceChange[]> {
@@ -159,18 +173,37 @@ export class ClusterSource implements KeySource {
     };
   }
 
-  async #compacted(): Promise<number> {
-    const { key } = this.#scope;
+  /** Only a watch tells the revision, and etcd answers that late. So the last one is tried first. */
+  async #compacted(current: number): Promise<number> {
+    if (!(await this.#isCompacted(1))) return 0;
+    const last = this.#lastCompacted;
+    const isPossible = last > 1 && last <= current;
+    if (!isPossible || (await this.#isCompacted(last)) || !(await this.#isCompacted(last - 1)))
+      this.#lastCompacted = await compactedRevision(this.#watchOptions(), this.#scope.key);
+    return this.#lastCompacted;
+  }
+
+  async #isCompacted(revision: number): Promise<boolean> {
     try {
-      const first = { key, revision: 1, limit: 1, keysOnly: true };
-      await this.#client.kv.range(first, { ...this.#callOptions(), expected: 'Compacted' });
-      return 0;
+      const probe = { key: this.#scope.key, revision, limit: 1, keysOnly: true };
+      await this.#client.kv.range(probe, { ...this.#callOptions(), expected: 'Compacted' });
+      return false;
     } catch (error) {
       if (!isEtcdError(error, 'Compacted')) throw error;
+      return true;
     }
-    return compactedRevision(this.#watchOptions(), key);
   }
 
   /** Does nothing: the client belongs to the caller. */
   async close(): Promise<void> {}
+}
+
+/** Returns undefined if the user may not make the call, or the server lacks it. */
+function unlessRefused<T>(call: Promise<T>): Promise<T | undefined> {
+  return call.catch((error: unknown) => {
+    const isUnknown = error instanceof RpcError && error.code === GrpcCode.Unimplemented;
+    if (isUnknown || isEtcdError(errorFromReason(errorText(error)), 'PermissionDenied'))
+      return undefined;
+    throw error;
+  });
 }

@@ -29,6 +29,7 @@ import {
   type PageRequest,
   type SourceChange,
   type SourceDamage,
+  type SourceIdentity,
   type SourceRange,
   type SourceRevisions,
   type TimesRequest,
@@ -50,7 +51,7 @@ export interface DatabaseSourceOptions {
   /** Whether to verify a snapshot's hash while the snapshot is read. Default: false. */
   readonly checksHash?: boolean | undefined;
   /** Returns the times that the backups have from which the file was unpacked. */
-  readonly storedTimes?: ((revisions: SourceRevisions) => Promise<TimeEvidence>) | undefined;
+  readonly storedTimes?: ((request: TimesRequest) => Promise<TimeEvidence | undefined>) | undefined;
 }
 
 /** The index of one generation of the database. */
@@ -106,6 +107,10 @@ export class DatabaseSource implements KeySource {
 
   revisions(): Promise<SourceRevisions> {
     return this.#database.read(revisionsOf);
+  }
+
+  identity(): Promise<SourceIdentity> {
+    return this.#database.read(identityOf);
   }
 
   async page({ range, limit, keysOnly = false, ...request }: PageRequest): Promise<KeyPage> {
@@ -173,9 +178,10 @@ export class DatabaseSource implements KeySource {
     });
   }
 
-  async *times(revisions: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
+  async *times(_: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
     const { storedTimes, onProgress } = this.#options;
-    if (storedTimes !== undefined) yield await storedTimes(revisions);
+    const stored = await storedTimes?.(request);
+    if (stored !== undefined) yield stored;
     const { LeaseClocks } = await import('../decoding/lease-clocks.js');
     const clocks = new LeaseClocks(request.decoding);
     const renewals = this.#database.rows(
@@ -263,6 +269,23 @@ export class DatabaseSource implements KeySource {
 async function revisionsOf(database: Database): Promise<SourceRevisions> {
   const { currentRevision, compactRevision } = await openKeyspace(database);
   return { current: currentRevision, compacted: Math.max(0, compactRevision) };
+}
+
+async function identityOf(database: Database): Promise<SourceIdentity> {
+  const members: bigint[] = [];
+  for (const name of ['members', 'members_removed']) {
+    for await (const rows of (await findBucket(database, name))?.rows() ?? []) {
+      for (const [id] of rows) if (/^[0-9a-f]+$/.test(`${id}`)) members.push(BigInt(`0x${id}`));
+    }
+  }
+  const meta = await findBucket(database, 'meta');
+  const numberOf = async (name: string): Promise<number> => {
+    const value = await meta?.get(Buffer.from(name));
+    return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
+  };
+  const { current: revision } = await revisionsOf(database);
+  const [term, index] = [await numberOf('term'), await numberOf('consistent_index')];
+  return { members, position: index > 0 ? { revision, term, index } : undefined };
 }
 
 /** Returns the first `limit` rows of a range at a revision, and the rest of the range. */

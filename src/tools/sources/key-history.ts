@@ -39,10 +39,11 @@ export async function* keyHistory(
       const { isDelete, keyValue } = change;
       const { key, modRevision, version } = keyValue;
       let previous = last.of(key);
-      const existed = isDelete || version !== 1;
+      // Within a gap, a key may have been deleted and created again.
+      const existed = isDelete || version !== 1 || change.gap !== undefined;
       if (!existed) previous = undefined;
       else if (previous === undefined && modRevision > Math.max(1, compacted)) {
-        previous = await keyAt(source, key, modRevision - 1);
+        previous = await (source.before?.(change) ?? keyAt(source, key, modRevision - 1));
       }
       found.push({ ...change, previous });
       if (isDelete) last.delete(key);

@@ -19,6 +19,7 @@ import {
   type RequestOrigin,
   type SourceChange,
   type SourceDamage,
+  type SourceIdentity,
   type SourceRange,
   type SourceRevisions,
   type TimesRequest,
@@ -69,9 +70,9 @@ export class LogSource implements KeySource {
    * Makes the revisions readable that only the log has.
    * @throws ToolError if there is no database, and the log does not begin with the first entry
    */
-  async extend(): Promise<void> {
+  async extend(revision = 0): Promise<void> {
     const end = (await this.#stored?.revisions())?.compacted ?? Number.POSITIVE_INFINITY;
-    if (end === 0) return;
+    if (end <= revision) return;
     const log = await this.#openLog();
     const { beginsEmpty, firstClearRevision } = await log.outcomes();
     const first = beginsEmpty ? 0 : firstClearRevision;
@@ -101,6 +102,20 @@ export class LogSource implements KeySource {
     // A running member may have compacted more since, which leaves a hole.
     const isJoined = stored === undefined || stored.compacted === this.#span?.end;
     return { current, compacted: (isJoined ? this.#span?.first : stored?.compacted) ?? 0 };
+  }
+
+  async identity(): Promise<SourceIdentity> {
+    if (this.#stored !== undefined) return this.#stored.identity();
+    const { clusterId, memberId } = (await this.#openLog()).reader.outline.identity;
+    return clusterId === 0n ? {} : { clusterId, members: [memberId] };
+  }
+
+  async doubts(range: SourceRange, revision: number): Promise<boolean> {
+    if (this.#span === undefined || revision >= this.#span.end) return false;
+    const keys = boundsOf(range);
+    return (await this.#openPast()).doubts.some(
+      (doubt) => doubt.from <= revision && revision < doubt.until && overlap(doubt.keys, keys),
+    );
   }
 
   async page(request: PageRequest): Promise<KeyPage> {

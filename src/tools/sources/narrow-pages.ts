@@ -45,14 +45,15 @@ type CountingSource = Required<Pick<KeySource, 'countedPage' | 'count'>>;
 
 /** Yields all keys of a range at one revision, in order. Pages may be empty. */
 export async function* narrowPages(
-  source: Pick<KeySource, 'page' | 'countedPage' | 'count'>,
+  whole: Pick<KeySource, 'page' | 'countedPage' | 'count' | 'at'>,
   request: NarrowRequest,
 ): AsyncGenerator<NarrowPage> {
+  const source = (await whole.at?.(request.revision)) ?? whole;
   if (source.countedPage !== undefined) {
     yield* new Walk(source as CountingSource, request).read(boundsOf(request.range));
     return;
   }
-  for await (const page of keyPages(source, request)) yield { ...page, skipped: 0, total: 0 };
+  for await (const page of keyPages(whole, request)) yield { ...page, skipped: 0, total: 0 };
 }
 
 class Walk {

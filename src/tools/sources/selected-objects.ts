@@ -70,6 +70,26 @@ export async function selectKeys(
   return { selector, ranges: rangesOf(starts), unknownKinds, decoding: options };
 }
 
+/**
+ * Like {@link selectKeys}, for reading the changes between states. Listing a past state may take a
+ * whole backup, so that is done only for what a running cluster does not tell.
+ */
+export async function selectChanges(
+  source: KeySource,
+  revisions: readonly number[],
+  selection: Selection,
+  options: DecodeOptions,
+): Promise<Pick<SelectedKeys, 'selector' | 'unknownKinds'>> {
+  const past = revisions.map((revision) => ({ source, revision }));
+  const present = source.kind === 'cluster' && source.parts !== undefined ? [{ source }] : [];
+  if (!hasCustomKinds(selection)) {
+    const prefix = await findRegistryPrefix([...present, ...past], selection.registryPrefix);
+    return { selector: new ObjectSelector(selection, prefix, []), unknownKinds: [] };
+  }
+  const known = present.length > 0 ? await selectKeys(present, selection, options) : undefined;
+  return known?.unknownKinds.length === 0 ? known : selectKeys(past, selection, options);
+}
+
 /** Yields the selected objects of a state in the order of their keys. */
 export async function* selectedObjects(
   { source, revision }: ReadState & { readonly revision: number },

@@ -4,6 +4,7 @@ import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
 import { summaryOf } from './entry-summary.js';
+import { GapError, gapAround } from './gaps.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
 
 /** Maximum number of keys and bytes in a batch of differences whose values are fetched together. */
@@ -113,8 +114,12 @@ async function contentsOf(
  * @throws ToolError if the revision cannot be read
  */
 export async function stateOf(source: KeySource, wanted: number | undefined): Promise<SourceState> {
-  const { current, compacted } = await source.revisions();
+  if (wanted !== undefined) await source.extend?.(wanted);
+  const revisions = await source.revisions();
+  const { current, compacted } = revisions;
   const revision = wanted ?? current;
+  const gap = gapAround(revisions, revision);
+  if (gap !== undefined) throw new GapError(revision, gap);
   if (revision >= compacted && revision <= current) return { source, revision };
   const reason =
     revision > current
@@ -122,6 +127,8 @@ export async function stateOf(source: KeySource, wanted: number | undefined): Pr
       : `revision ${revision} is compacted; the oldest one left is ${compacted}`;
   const isGone = revision < compacted && source.kind === 'cluster';
   throw new ToolError('failed', `${source.name}: ${reason}`, {
-    hint: isGone ? 'a snapshot may have it: name its file' : undefined,
+    hint: isGone
+      ? 'a snapshot may have it: name its file, backups or a data directory with --from'
+      : undefined,
   });
 }

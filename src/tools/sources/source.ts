@@ -1,6 +1,6 @@
-import { EMPTY_BYTES } from '../../base/bytes.js';
+import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
-import type { TimeEvidence } from '../../base/time-span.js';
+import type { TimeBounds, TimeEvidence } from '../../base/time-span.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
@@ -25,6 +25,28 @@ function rangeAfter({ rangeEnd }: SourceRange, key: Uint8Array): SourceRange {
   return { key: Buffer.concat([key, FROM_KEY_END]), rangeEnd };
 }
 
+/** Consecutive revisions. Both ends are included. */
+export interface RevisionSpan {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Revisions that a joined history reads from one place. */
+export interface HistoryPart extends RevisionSpan {
+  readonly isGap: boolean;
+  /** Whether the running cluster still has them. */
+  readonly isLive: boolean;
+}
+
+/** What tells one history from another, besides its keys. */
+export interface SourceIdentity {
+  readonly clusterId?: bigint | undefined;
+  /** Members that the cluster has or had. */
+  readonly members?: readonly bigint[] | undefined;
+  /** How far the Raft log was at some revision. The term is 0 if it is not known. */
+  readonly position?: Readonly<Record<'revision' | 'term' | 'index', number>> | undefined;
+}
+
 /** The revisions that can be read. */
 export interface SourceRevisions {
   /** Revision of the last change. */
@@ -34,6 +56,8 @@ export interface SourceRevisions {
    * this revision and at all later ones; changes up to it are gone.
    */
   readonly compacted: number;
+  /** Later revisions whose changes are gone. The keys before and at the end of each can be read. */
+  readonly gaps?: readonly RevisionSpan[];
 }
 
 export interface PageRequest {
@@ -87,6 +111,8 @@ export interface ChangesRequest {
   readonly from?: number | undefined;
   /** The last revision. Default: the current revision. */
   readonly to?: number | undefined;
+  /** Whether an unreadable backup may become a gap. The caller asks for the gaps afterwards. */
+  readonly acceptsLoss?: boolean | undefined;
 }
 
 /** A put or a deletion. */
@@ -94,6 +120,18 @@ export interface SourceChange {
   readonly isDelete: boolean;
   /** For a deletion only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
+  /**
+   * Set for the net difference across a gap, which may stand for several changes. A put has its
+   * true revision, and a deletion the last one of the gap.
+   */
+  readonly gap?: RevisionSpan | undefined;
+  /** Set if the time is stored with the change. */
+  readonly time?: TimeBounds | undefined;
+}
+
+export function deletionOf(key: Buffer, modRevision: number): SourceChange {
+  const unset = { createRevision: 0, version: 0, value: EMPTY_BYTES, lease: 0n };
+  return { isDelete: true, keyValue: { key, modRevision, ...unset } };
 }
 
 export function changesOf(events: readonly Event[]): SourceChange[] {
@@ -115,10 +153,14 @@ export interface RequestOrigin {
   readonly notBefore: number | undefined;
 }
 
-/** How to read Kubernetes' Leases, which date revisions. */
+/** Which times are wanted, and how to read Kubernetes' Leases, which date revisions. */
 export interface TimesRequest {
   readonly decoding?: DecodeOptions | undefined;
   readonly registryPrefix?: string | undefined;
+  /** The times that will be turned into revisions. Weeks of backups are read only around them. */
+  readonly moments?: readonly number[] | undefined;
+  /** The changes that will be shown with their times: between two times, and after a revision. */
+  readonly listed?: Partial<Record<'since' | 'until' | 'after', number | undefined>> | undefined;
 }
 
 /** A part of a source that could not be read. */
@@ -132,8 +174,8 @@ type SourceKind = 'cluster' | 'database';
 
 /**
  * Keys and their history, from a running cluster, a database file (a snapshot, or the database in a
- * data directory) or a write-ahead log. Nothing is read before it is needed, and memory does not
- * grow with the number of keys. A source never changes what it reads.
+ * data directory), a write-ahead log, or several of these and backups (`history/`). Nothing is read
+ * before it is needed. A source never changes what it reads.
  *
  * With every kind of source, a read of an unavailable revision rejects with EtcdError Compacted or
  * FutureRev. Databases throw the errors of `readDatabase`.
@@ -165,8 +207,19 @@ export interface KeySource {
   origins?(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>>;
   /** Yields what is known about the times of the revisions, the best evidence first. */
   times?(revisions: SourceRevisions, request: TimesRequest): AsyncIterable<TimeEvidence>;
-  /** Makes the compacted revisions readable that a log still has. */
-  extend?(): Promise<void>;
+  /** Makes the history from a revision on readable (default: all), as far as logs or backups have it. */
+  extend?(revision?: number): Promise<void>;
+  identity?(): Promise<SourceIdentity | undefined>;
+  /** Whether some keys of a state may be missing or wrong. Only a source with a log has this method. */
+  doubts?(range: SourceRange, revision: number): Promise<boolean>;
+  /** Divides revisions by their places. This and the next three are only in a joined history. */
+  parts?(from: number, to: number): HistoryPart[];
+  /** Returns the single source that has a state, which may know a faster way to list it. */
+  at?(revision: number | undefined): Promise<KeySource>;
+  /** Returns what a change has replaced, if that is known. */
+  before?(change: SourceChange): Promise<KeyValue | undefined>;
+  /** Says which backups of the named stores cannot be used. One sentence each. */
+  readonly problems?: readonly string[];
   /** Says what the reads so far may have missed, because a log lacks it. One sentence each. */
   readonly missing?: readonly string[];
   /** Makes all keys readable, if the source was opened for some only. */
@@ -189,6 +242,24 @@ export async function keyAt(
 ): Promise<KeyValue | undefined> {
   const range = { key, rangeEnd: EMPTY_BYTES };
   return (await source.page({ range, revision, limit: 1 })).keyValues[0];
+}
+
+/** Number of keys that are read at the same time. */
+const CONCURRENT_READS = 16;
+
+/** Implements {@link KeySource.fetch} with one read for each key. */
+export async function fetchByKey(
+  source: Pick<KeySource, 'page'>,
+  entries: readonly Pick<LiveEntry, 'key'>[],
+  revision: number,
+): Promise<KeyValue[]> {
+  const found: (KeyValue | undefined)[] = [];
+  for (let at = 0; at < entries.length; at += CONCURRENT_READS) {
+    const some = entries.slice(at, at + CONCURRENT_READS);
+    const reads = some.map(({ key }) => keyAt(source, keyBytes(key), revision));
+    found.push(...(await Promise.all(reads)));
+  }
+  return found.filter((keyValue) => keyValue !== undefined);
 }
 
 const FIRST_PAGE_KEYS = 100;

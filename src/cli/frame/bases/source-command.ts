@@ -4,17 +4,19 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { loadNativeCrc32c } from '../../../base/platform/process/native-crc32c.js';
 import { isEndpoint } from '../../../tools/sources/endpoint-text.js';
 import {
-  type ConnectedCluster,
-  openSource,
   type Source,
-  type SourceOptions,
   type SourceRequest,
   withSource,
 } from '../../../tools/sources/open/open-source.js';
 import type { KeySource, SourceRange } from '../../../tools/sources/source.js';
-import { damageLines } from '../../../tools/sources/source-damage.js';
-import { CommandFailure, ExitCode, incompleteLog } from '../../exit.js';
 import { type Progress, withProgress } from '../../reading.js';
+import {
+  connectedRequest,
+  type KeysRequest,
+  type Reader,
+  tellDamage,
+  withOpenKeys,
+} from '../../sources/open-keys.js';
 import type { Session } from '../connection/session.js';
 import { ClientCommand } from './client-command.js';
 
@@ -37,38 +39,26 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
 
   /**
    * Runs `work` with the keys of sources.
-   * @param requests undefined stands for the cluster of `--endpoints`
+   * @param requests undefined stands for the cluster of `--endpoints`, with the past of its context
    * @param scope the only keys that `work` reads
    * @param onProgress default: shows a progress line, except with `-w json`
    */
   protected withKeys(
-    requests: readonly (SourceRequest | undefined)[],
+    requests: readonly (KeysRequest | undefined)[],
     scope: SourceRange,
     work: (sources: readonly KeySource[], session: Session) => Promise<void>,
     onProgress?: Progress,
   ): Promise<void> {
-    return this.withSession(async (session) => {
-      const sources: Source[] = [];
-      try {
-        await this.reading('reading', async (showLine) => {
-          const keys: KeySource[] = [];
-          for (const request of requests) {
-            const location = request?.location ?? (await clusterOf(session));
-            const source = await openSource({ ...request, ...accessOf(session), location });
-            sources.push(source);
-            keys.push(await source.keys({ scope, onProgress: onProgress ?? showLine }));
-          }
-          await work(keys, session);
-          const missing = keys.flatMap((source) => source.missing ?? []);
-          for (const line of missing) this.terminal.error(`${line}\n`);
-          if (missing.length > 0) throw incompleteLog();
-        });
-      } catch (error) {
-        throw sources.reduce((told, source) => source.named(told), error);
-      } finally {
-        for (const source of sources) await source.close();
-      }
-    });
+    return this.withSession((session) =>
+      withOpenKeys(this.readerOf(session), requests, { scope, onProgress }, (keys) =>
+        work(keys, session),
+      ),
+    );
+  }
+
+  protected readerOf(session: Session): Reader {
+    const { terminal, format, parsedArguments } = this;
+    return { session, terminal, format, flags: parsedArguments.flags };
   }
 
   /**
@@ -82,29 +72,16 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     const { location } = request;
     const isServer = typeof location === 'string' && (await isEndpoint(nodeFs, location));
     if (!isServer) return withSource(request, work);
-    return this.withSession((session) => withSource({ ...request, ...accessOf(session) }, work));
+    return this.withSession(async (session) =>
+      withSource(await connectedRequest(this.readerOf(session), request), work),
+    );
   }
 
   /**
    * Prints where a source is damaged.
    * @throws CommandFailure without a message if there is damage
    */
-  protected async tellDamage(source: KeySource): Promise<void> {
-    const lines = await damageLines(source);
-    if (lines.length === 0) return;
-    for (const line of lines) this.terminal.error(`${line}\n`);
-    this.terminal.error('What is shown may be incomplete or wrong, or contain deleted keys.\n');
-    throw new CommandFailure(ExitCode.Error);
+  protected tellDamage(source: KeySource): Promise<void> {
+    return tellDamage(source, this.terminal);
   }
-}
-
-function accessOf(session: Session): SourceOptions {
-  return {
-    connect: (endpoint) => session.client([endpoint]),
-    callOptions: () => session.deadline(),
-  };
-}
-
-async function clusterOf(session: Session): Promise<ConnectedCluster> {
-  return { name: session.endpoints.join(), client: await session.client() };
 }

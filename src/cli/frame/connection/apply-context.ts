@@ -3,7 +3,13 @@ import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
 import { badArguments } from '../../exit.js';
 import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { CONTEXT_SETTINGS, ContextsFile, PLACE_SETTINGS, READ_ONLY } from './contexts-file.js';
+import {
+  CONTEXT_SETTINGS,
+  type Context,
+  ContextsFile,
+  PLACE_SETTINGS,
+  READ_ONLY,
+} from './contexts-file.js';
 import { type EnvironmentTarget, variableOf } from './environment.js';
 import { ReadOnlyGuard } from './read-only-guard.js';
 
@@ -28,7 +34,11 @@ interface CommandLine {
 export async function applyContext(
   target: EnvironmentTarget,
   { terminal, given: typed }: CommandLine,
-): Promise<{ readonly name: string; readonly guard: ReadOnlyGuard | undefined }> {
+): Promise<{
+  readonly name: string;
+  readonly settings: Context;
+  readonly guard: ReadOnlyGuard | undefined;
+}> {
   const { values, given } = target;
   const asEndpoint = contextNameIn(String(values.endpoints));
   if (asEndpoint !== undefined) {
@@ -55,7 +65,11 @@ export async function applyContext(
     values[setting] = context[setting];
     given.add(setting);
   }
-  return { name, guard: context[READ_ONLY] ? new ReadOnlyGuard(name) : undefined };
+  return {
+    name,
+    settings: context,
+    guard: context[READ_ONLY] ? new ReadOnlyGuard(name) : undefined,
+  };
 }
 
 /** Returns the flags for a place named `context:NAME`: a session's, without its own cluster. */

@@ -28,12 +28,28 @@ import type { Terminal } from '../terminal/terminal.js';
 export const CONTEXT_SETTINGS = [...CONNECTION_FLAGS, 'password'] as const;
 /** The settings that choose the cluster. */
 export const PLACE_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
-export const PATH_SETTINGS: readonly string[] = ['cacert', 'cert', 'key', 'static-pod'];
+/** Files that only a context names for all commands. */
+const FILE_SETTINGS = ['identity', 'passphrase-file', 'data-dir', 'wal-dir', 'kubeconfig'] as const;
+export const PATH_SETTINGS: readonly string[] = [
+  'cacert',
+  'cert',
+  'key',
+  'static-pod',
+  ...FILE_SETTINGS,
+];
+/** A list of directories and URLs. */
+export const BACKUPS = 'backups';
 export const READ_ONLY = 'read-only';
+/** The kinds of the settings that are no global flags. */
+const OWN_KINDS = new Map<string, keyof typeof KINDS>([
+  [READ_ONLY, 'bool'],
+  [BACKUPS, 'locations'],
+  ...FILE_SETTINGS.map((setting) => [setting, 'string'] as const),
+]);
 const LOCK_ATTEMPTS = 600;
 const LOCK_PAUSE_MILLIS = 50;
 
-/** The values of flags, and {@link READ_ONLY}. Paths are absolute. */
+/** The values of the flags of `context set`. Paths are absolute. */
 export type Context = Readonly<Record<string, string | boolean | readonly string[]>>;
 
 interface CommandLine {
@@ -168,15 +184,17 @@ export class ContextsFile {
     const context: Record<string, Context[string]> = {};
     for (const [setting, value] of Object.entries(this.#mapping(settings, `"${name}"`))) {
       const known = CONTEXT_SETTINGS.find((each) => each === setting);
-      if (known === undefined && setting !== READ_ONLY) {
-        const hint = `the settings are ${[...CONTEXT_SETTINGS, READ_ONLY].join(', ')}`;
+      const kind = known === undefined ? OWN_KINDS.get(setting) : GLOBAL_FLAGS[known].kind;
+      if (kind === undefined) {
+        const hint = `the settings are ${[...CONTEXT_SETTINGS, ...OWN_KINDS.keys()].join(', ')}`;
         throw this.#invalid(`"${name}" has the unknown setting "${setting}"`, hint);
       }
-      const kind = known === undefined ? 'bool' : GLOBAL_FLAGS[known].kind;
       const parsed = parsedValue(kind, value);
       if (parsed === undefined)
         throw this.#invalid(`${setting} of "${name}" must be ${KINDS[kind]}`);
       context[setting] = PATH_SETTINGS.includes(setting) ? this.#pathOf(String(parsed)) : parsed;
+      if (setting === BACKUPS && typeof parsed === 'object')
+        context[setting] = parsed.map((each) => (each.includes('://') ? each : this.#pathOf(each)));
     }
     if (!PLACE_SETTINGS.some((setting) => context[setting])) {
       throw this.#invalid(`"${name}" needs endpoints`);
@@ -206,9 +224,20 @@ export class ContextsFile {
   }
 }
 
-const KINDS = { bool: 'true or false', string: 'a text', strings: 'a list of addresses' } as const;
+const KINDS = {
+  bool: 'true or false',
+  string: 'a text',
+  strings: 'a list of addresses',
+  locations: 'a directory or URL, or a list of them',
+} as const;
 
 function parsedValue(kind: keyof typeof KINDS, value: PlainValue): Context[string] | undefined {
+  if (kind === 'locations') {
+    const items = isPlainList(value) ? value : [value];
+    return items.every((item) => typeof item === 'string' && item !== '')
+      ? items.map(String)
+      : undefined;
+  }
   if (kind === 'strings') {
     const items = (isPlainList(value) ? value : [value]).flatMap((item) =>
       typeof item === 'string' ? item.split(',').map((each) => each.trim()) : '',

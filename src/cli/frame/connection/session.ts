@@ -14,6 +14,7 @@ import { goLogTime } from '../catalog/go-log.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { isLogLevel, ToolLogger } from '../terminal/tool-log.js';
 import { authOptions, clientTls } from './client-config.js';
+import type { Context } from './contexts-file.js';
 import { applyEnvironment, debugLines, type EnvironmentTarget } from './environment.js';
 import type { ReadOnlyGuard } from './read-only-guard.js';
 import type { SharedClients } from './shared-clients.js';
@@ -49,6 +50,8 @@ export class Session {
   /** The same values, with the types of the global flags. */
   readonly flags: GlobalValues;
   readonly endpoints: readonly string[];
+  /** The settings of the context, if one is named. */
+  readonly context: Context | undefined;
   readonly #shared: SharedOptions;
   readonly #options: SessionOptions;
   readonly #sharedClients: SharedClients | undefined;
@@ -61,7 +64,9 @@ export class Session {
     endpoints: readonly string[],
     shared: SharedOptions,
     options: SessionOptions,
+    context?: Context,
   ) {
+    this.context = context;
     this.values = values;
     // The flags are declared in GLOBAL_FLAGS, so the values have these types.
     this.flags = values as unknown as GlobalValues;
@@ -109,7 +114,7 @@ export class Session {
       guard: context?.guard,
       ...(await authOptions(flags, terminal, context?.name)),
     };
-    return new Session(values, discovery.endpoints, shared, options);
+    return new Session(values, discovery.endpoints, shared, options, context?.settings);
   }
 
   /**
@@ -174,7 +179,7 @@ export class Session {
 
   /** Returns a second session with the same settings. Both must be closed. */
   another(): Session {
-    return new Session(this.values, this.endpoints, this.#shared, this.#options);
+    return new Session(this.values, this.endpoints, this.#shared, this.#options, this.context);
   }
 
   /**

@@ -7,27 +7,30 @@ import { isReadOnce } from '../../../base/platform/files/places.js';
 import type { TemporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
+import type { BackupTarget } from '../../backup/backup-location.js';
 import type { DecryptionKeys } from '../../backup/encryption-keys.js';
 import type { RecoveryTarget } from '../../backup/recovery-target.js';
 import type { RecoveredSnapshot, UnpackSettings } from '../../backup/restore/recovered-snapshot.js';
+import type { DecodeOptions } from '../../decoding/decode-value.js';
 import type { DatabaseSourceOptions } from '../database-source.js';
 import { isEndpoint } from '../endpoint-text.js';
-import type { KeySource } from '../source.js';
+import type { PieceGroup, Place } from '../history/piece.js';
+import { ALL_KEYS, type KeySource } from '../source.js';
 import { needsUnpacking, requireNoBackups } from './source-kind.js';
 
 /*
  * Everything that is read is opened here. An endpoint, a data directory, a log or a plain database
- * file is read where it is. Everything else is first unpacked into a snapshot. The code for each
- * kind is loaded when it is needed.
+ * file is read where it is. Everything else is first unpacked into a snapshot, except for
+ * backups that are read as a history. The code for each kind is loaded when it is needed.
  */
 
 /** A cluster with a client that the caller closes. */
-export interface ConnectedCluster {
+interface ConnectedCluster {
   readonly name: string;
   readonly client: Client;
 }
 
-/** One state of one backup, see `storedHistory`. */
+/** One state of one backup, see `olderBackups`. */
 interface StoredState {
   readonly name: string;
   /** The directory or bucket, and the name of the backup in it. */
@@ -35,6 +38,13 @@ interface StoredState {
   readonly backup: string;
   /** Writes a snapshot into an empty directory, and returns its path. */
   unpack(directory: string): Promise<string>;
+}
+
+/** Where a cluster's compacted history may be. Each place is opened only if it is needed. */
+export interface ClusterPast {
+  readonly backups: readonly string[];
+  readonly dataDirectory?: string | undefined;
+  readonly walDirectory?: string | undefined;
 }
 
 export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
@@ -62,6 +72,14 @@ export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
 export interface SourceRequest extends SourceOptions {
   /** As text: an endpoint, a file, a pipe, a data or WAL directory, or a store of backups. */
   readonly location: string | ConnectedCluster | StoredState;
+  /** Further locations with parts of the same history. `state` must then have no time. */
+  readonly others?: readonly string[] | undefined;
+  /** Only used if the location is a cluster. */
+  readonly past?: ClusterPast | undefined;
+  /** Whether a directory or bucket is read as one history of all its backups. */
+  readonly readsChanges?: boolean | undefined;
+  /** How to read the Leases of Kubernetes in backups, which date their changes. */
+  readonly decoding?: DecodeOptions | undefined;
 }
 
 type KeysOptions = Pick<DatabaseSourceOptions, 'name' | 'scope' | 'onProgress' | 'checksHash'>;
@@ -131,6 +149,17 @@ export async function unpacking<T>(
   }
 }
 
+/**
+ * Returns the backups in a directory or bucket, or undefined if the location is something else.
+ * @throws ToolError
+ */
+export async function backupsAt(location: string): Promise<readonly BackupTarget[] | undefined> {
+  if ((await isReadOnce(location)) || !(await needsUnpacking(location))) return undefined;
+  const { backupTargets } = await import('../../backup/backup-location.js');
+  const targets = await unpacking({}, () => backupTargets(location));
+  return targets[0]?.manifest === undefined || targets[0].isNamed ? undefined : targets;
+}
+
 class OpenedSource implements Source {
   readonly name: string;
   backup: RecoveredSnapshot | undefined;
@@ -141,6 +170,11 @@ class OpenedSource implements Source {
   #unpacked: string | undefined;
   #temporary: Promise<TemporaryDirectory> | undefined;
   #kept: TemporaryDirectory | undefined;
+  /** Whether the location is one of the places of a history, and so is not opened by itself. */
+  #isPlace = false;
+  /** The backups at the location, if they have been listed. */
+  #backups: readonly BackupTarget[] | undefined;
+  #opening: Promise<void> | undefined;
   #directories = 0;
   readonly #opened: KeySource[] = [];
 
@@ -151,8 +185,17 @@ class OpenedSource implements Source {
   }
 
   async open(): Promise<void> {
-    const { state = {}, readsRevisions, isBackup, connect, signal } = this.#request;
+    const { location, others = [], readsChanges, signal } = this.#request;
     signal?.throwIfAborted();
+    if (typeof location === 'string' && !(await isEndpoint(nodeFs, location))) {
+      if (others.length === 0 && readsChanges) this.#backups = await backupsAt(location);
+      this.#isPlace = others.length > 0 || this.#backups !== undefined;
+    }
+    if (!this.#isPlace) await this.#openLocation();
+  }
+
+  async #openLocation(): Promise<void> {
+    const { state = {}, readsRevisions, isBackup, connect } = this.#request;
     const location = await this.#readableLocation();
     if (typeof location !== 'string' && 'unpack' in location) {
       this.#unpacked = await location.unpack(await this.temporaryDirectory());
@@ -216,6 +259,73 @@ class OpenedSource implements Source {
   }
 
   async keys(options: KeysOptions = {}): Promise<KeySource> {
+    const { others = [], onNotice } = this.#request;
+    const places = this.#places(options);
+    if (places.length === 0) return this.#ownKeys(options);
+    const { JoinedHistory } = await import('../history/joined-history.js');
+    const { name = [this.name, ...others].join(' + '), scope = ALL_KEYS } = options;
+    const cluster = this.#isPlace ? undefined : await this.#ownKeys(options);
+    return this.#keep(await JoinedHistory.open({ name, cluster, places, scope, onNotice }));
+  }
+
+  #places(options: KeysOptions): Place[] {
+    const { others = [], walDirectory } = this.#request;
+    const past = this.#client && this.#request.past;
+    const named = this.#isPlace ? [this.name, ...others] : others;
+    const placeOf =
+      (role: Place['role'], log?: string) =>
+      (location: string): Place => ({
+        name: location,
+        role,
+        mayBeAway: others.length > 0 && location.includes('://'),
+        open: (clusterId) => this.#openPlace({ location, walDirectory: log }, clusterId, options),
+      });
+    const unnamed = (locations: readonly (string | undefined)[] = []): string[] =>
+      locations.flatMap((each) => (each === undefined || named.includes(each) ? [] : each));
+    return [
+      ...named.map(placeOf('named', walDirectory)),
+      ...unnamed(past?.backups).map(placeOf('backups')),
+      ...unnamed([past?.dataDirectory]).map(placeOf('member', past?.walDirectory)),
+    ];
+  }
+
+  async #openPlace(
+    { location, walDirectory }: { location: string; walDirectory: string | undefined },
+    clusterId: bigint | undefined,
+    { scope = ALL_KEYS, onProgress }: KeysOptions,
+  ): Promise<PieceGroup> {
+    const { piecesOfSource, piecesOfStore } = await import('./places.js');
+    const { others: _, past: __, state, ...shared } = this.#request;
+    const backups = this.#backups ?? (await backupsAt(location));
+    if (backups !== undefined) {
+      const chosen = { location, scope, clusterId, timeMillis: state?.timeMillis };
+      const access = {
+        decoding: shared.decoding,
+        temporaryDirectory: () => this.temporaryDirectory(),
+      };
+      return unpacking(shared, (settings) =>
+        piecesOfStore(backups, { ...settings, ...chosen, ...access }),
+      );
+    }
+    const log = (await nodeFs.stat(location))?.isDirectory ? walDirectory : undefined;
+    // That a database is behind its log does not matter beside the cluster itself.
+    const onNotice = this.#client === undefined ? shared.onNotice : undefined;
+    const source = await openSource({
+      ...shared,
+      location,
+      walDirectory: log,
+      onNotice,
+      readsChanges: false,
+    });
+    try {
+      return await piecesOfSource(await source.keys({ scope, onProgress }), () => source.close());
+    } catch (error) {
+      await source.close();
+      throw source.named(error);
+    }
+  }
+
+  async #ownKeys(options: KeysOptions): Promise<KeySource> {
     const { name = this.name, scope, checksHash = true } = options;
     if (this.#client !== undefined) {
       const { ClusterSource } = await import('../cluster-source.js');
@@ -240,9 +350,16 @@ class OpenedSource implements Source {
     const store = isStored ? location.store : this.name;
     const backup = isStored ? location.backup : this.backup?.manifest?.name;
     if (backup === undefined) return undefined;
-    return async (revisions) => {
-      const { storedTimes } = await import('./stored-times.js');
-      return unpacking(this.#request, ({ keys }) => storedTimes(store, backup, revisions, keys));
+    return async (request) => {
+      const { timesOfBackup } = await import('./places.js');
+      const temporaryDirectory = () => this.temporaryDirectory();
+      return unpacking(this.#request, ({ keys }) =>
+        timesOfBackup(
+          backup,
+          { location: store, scope: ALL_KEYS, keys, temporaryDirectory },
+          request,
+        ),
+      );
     };
   }
 
@@ -252,6 +369,8 @@ class OpenedSource implements Source {
   }
 
   async path(): Promise<string> {
+    if (this.#isPlace) this.#opening ??= this.#openLocation();
+    await this.#opening;
     if (this.#client === undefined) return this.#unpacked ?? this.name;
     const { maintenance } = this.#client;
     const { callOptions, signal } = this.#request;

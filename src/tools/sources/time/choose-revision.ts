@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { EXACT_MILLIS } from '../../../base/time-span.js';
 import { ToolError } from '../../../base/tool-error.js';
@@ -62,21 +63,26 @@ export class RevisionChooser {
   }
 
   /**
-   * @param oldest the earliest time that will be asked for. If it is compacted and the source has a
-   *   log, the revisions of the log are made readable.
+   * @param moments the times that will be asked for. If one is compacted, the revisions since then
+   *   are made readable, as far as logs and backups have them.
    */
   static async of(
     source: KeySource,
-    request: TimesRequest,
-    oldest?: Moment,
+    how: TimesRequest,
+    ...moments: readonly (Moment | undefined)[]
   ): Promise<RevisionChooser> {
+    const request = { ...how, moments: moments.flatMap((moment) => moment?.millis ?? []) };
     let timeline = await readTimeline(source, request);
-    let { compacted } = await source.revisions();
-    if (oldest && source.extend && timeline.revisionsAt(oldest.millis).low < compacted) {
-      await source.extend();
-      timeline = await readTimeline(source, request);
-      ({ compacted } = await source.revisions());
+    let revisions = await source.revisions();
+    if (request.moments.length > 0 && source.extend !== undefined) {
+      const before = revisions;
+      await source.extend(timeline.revisionsAt(Math.min(...request.moments)).low);
+      revisions = await source.revisions();
+      const hasMore =
+        revisions.compacted < before.compacted || !isDeepStrictEqual(revisions.gaps, before.gaps);
+      if (hasMore) timeline = await readTimeline(source, request);
     }
+    const { compacted } = revisions;
     return new RevisionChooser(source.name, timeline, compacted);
   }
 
@@ -143,7 +149,7 @@ export class RevisionChooser {
   #noTimes(): ToolError {
     const reasons = this.timeline.notes.map((note) => `: ${note}`).join('');
     return new ToolError('failed', `${this.#name} has no times for its ${this.#unit}s${reasons}`, {
-      hint: 'etcd keeps none; "etcdkit backup follow" records them from then on, as does a member that runs etcdkit. "etcdkit history --fields" lists the changes by revision',
+      hint: 'etcd keeps none; "etcdkit backup follow" records them from then on, as does a member that runs etcdkit. Name its backups with --from, or once with "etcdkit context set --backups". "etcdkit history --fields" lists the changes by revision',
     });
   }
 }

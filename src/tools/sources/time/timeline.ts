@@ -1,17 +1,29 @@
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
+import {
+  EXACT_MILLIS,
+  type TimeBounds,
+  type TimeEvidence,
+  type TimeSpan,
+} from '../../../base/time-span.js';
 
-/** When a revision was made, in ms since 1970. An undefined bound is unknown. */
-export interface TimeBounds {
-  readonly notBefore: number | undefined;
-  readonly notAfter: number | undefined;
-  /** Whether the time of another revision contradicts these bounds. */
-  readonly isDoubtful?: boolean;
-}
+export type { TimeBounds };
 
 /** Whether a time is known to a second. Otherwise it is an estimate, or unknown. */
 export function isExact({ notBefore, notAfter, isDoubtful }: TimeBounds): boolean {
   return !isDoubtful && (notAfter ?? Number.POSITIVE_INFINITY) - (notBefore ?? 0) <= EXACT_MILLIS;
+}
+
+/** Returns what two witnesses tell together. An exact one counts most, and then the first. */
+export function narrowed(known: TimeBounds, more: TimeBounds | undefined): TimeBounds {
+  if (more === undefined || isExact(known)) return known;
+  if (known.isDoubtful) return isExact(more) ? { ...more, isDoubtful: true } : known;
+  const notBefore = Math.max(known.notBefore ?? 0, more.notBefore ?? 0);
+  const notAfter = Math.min(known.notAfter ?? Infinity, more.notAfter ?? Infinity);
+  if (notBefore > notAfter) return isExact(more) ? more : known;
+  return {
+    notBefore: notBefore || undefined,
+    notAfter: notAfter < Infinity ? notAfter : undefined,
+  };
 }
 
 interface Mark {

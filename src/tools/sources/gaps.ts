@@ -1,0 +1,107 @@
+import { ToolError } from '../../base/tool-error.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import {
+  type KeySource,
+  keyAt,
+  type RevisionSpan,
+  type SourceChange,
+  type SourceRevisions,
+} from './source.js';
+
+/** A state was asked for that lies inside a gap. */
+export class GapError extends ToolError {
+  override readonly name = 'GapError';
+  readonly gap: RevisionSpan;
+
+  constructor(revision: number, gap: RevisionSpan) {
+    const { from, to } = gap;
+    const message = `the keys of revision ${revision} are not known: the history has a gap at ${spanText(gap)}`;
+    super('failed', message, {
+      hint: `the revisions ${from - 1} and ${to} can be read, and ${from}..${to} can be taken back as a whole`,
+    });
+    this.gap = gap;
+  }
+}
+
+/** A log has the change of a key, but not the value that it replaced. */
+export class UnknownValueError extends ToolError {}
+
+/** Returns undefined if a joined history lacks what a read asks for. Only for showing it. */
+export function unlessUnknown<T>(reading: Promise<T>): Promise<T | undefined> {
+  return reading.catch((error: unknown) => {
+    // A backup may have been left out during the read, with a warning.
+    const isLost = error instanceof GapError || isEtcdError(error, 'Compacted');
+    if (isLost || error instanceof UnknownValueError) return undefined;
+    throw error;
+  });
+}
+
+/** Like `keyAt`, with {@link unlessUnknown}. */
+export function knownKey(
+  source: KeySource,
+  key: Buffer,
+  revision: number,
+): Promise<KeyValue | undefined> {
+  const reading = keyAt(source, key, revision);
+  return source.parts === undefined ? reading : unlessUnknown(reading);
+}
+
+export function spanText({ from, to }: RevisionSpan): string {
+  return from === to ? `revision ${from}` : `revisions ${from} to ${to}`;
+}
+
+/** Returns the parts of spans that lie between two revisions. */
+export function clipped<Span extends RevisionSpan>(
+  spans: readonly Span[],
+  from: number,
+  to: number,
+): Span[] {
+  return spans
+    .map((span) => ({ ...span, from: Math.max(from, span.from), to: Math.min(to, span.to) }))
+    .filter((span) => span.from <= span.to);
+}
+
+export function gapsIn({ gaps = [] }: SourceRevisions, from: number, to: number): RevisionSpan[] {
+  return clipped(gaps, from, to);
+}
+
+/** Returns the gap that hides the keys of a revision. */
+export function gapAround(
+  { gaps = [] }: SourceRevisions,
+  revision: number,
+): RevisionSpan | undefined {
+  return gaps.find(({ from, to }) => from <= revision && revision < to);
+}
+
+/** Returns the last state before a change that can be read. */
+export function revisionBefore({ gap, keyValue }: SourceChange): number {
+  return (gap?.from ?? keyValue.modRevision) - 1;
+}
+
+/** @throws GapError if a run of revisions begins or ends inside a gap */
+export async function requireStates(
+  source: KeySource,
+  runs: readonly { readonly first: number; readonly last: number }[],
+): Promise<void> {
+  const revisions = await source.revisions();
+  for (const revision of runs.flatMap(({ first, last }) => [first - 1, last])) {
+    const gap = gapAround(revisions, revision);
+    if (gap !== undefined) throw new GapError(revision, gap);
+  }
+}
+
+/** Yields all revisions of a history in spans. Older ones are opened when they are asked for. */
+export async function* newestFirst(source: KeySource): AsyncGenerator<RevisionSpan> {
+  let { current: to, compacted } = await source.revisions();
+  while (to > 1) {
+    if (to <= compacted || source.parts?.(to, to)[0]?.isGap) {
+      await source.extend?.(to - 1);
+      ({ compacted } = await source.revisions());
+      if (to <= compacted) return;
+    }
+    const from = source.parts?.(0, to).at(-1)?.from ?? compacted + 1;
+    yield { from, to };
+    to = from - 1;
+  }
+}

@@ -1,0 +1,260 @@
+import { EMPTY_BYTES, keyBytes } from '../../../base/bytes.js';
+import { boundsOf, isOneKey, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
+import type { TimeBounds, TimeEvidence, TimeSpan } from '../../../base/time-span.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { backupError } from '../../backup/backup-error.js';
+import type { Chain } from '../../backup/segments/chain.js';
+import { hashOf } from '../../files/keys/key-row.js';
+import type { LiveEntry } from '../../files/keys/live-entries.js';
+import { summaryOf } from '../entry-summary.js';
+import {
+  type ChangesRequest,
+  eachKey,
+  fetchByKey,
+  type KeyPage,
+  type KeySource,
+  keyPages,
+  type PageRequest,
+  type RevisionSpan,
+  type SourceChange,
+  type SourceDamage,
+  type SourceIdentity,
+  type SourceRange,
+  type SourceRevisions,
+} from '../source.js';
+import { Timeline } from '../time/timeline.js';
+import { type Block, ChainRows, receivedSpans, type StoreAccess } from './chain-rows.js';
+
+/** The rows of this many backups are kept after their use. A gap has one on each side. */
+const KEPT_CHAINS = 2;
+const BATCH = { changes: 1000, bytes: 4 * 1024 * 1024 };
+const EVERY_KEY: RangeBounds = { start: '', end: undefined };
+
+interface OpenRows {
+  readonly chain: Chain;
+  readonly rows: ChainRows;
+  users: number;
+  /** A failed read is tried again with new rows. */
+  hasFailed: boolean;
+}
+
+/** Keeps the rows of the backups of one store that were read last. */
+export class RowCache {
+  readonly access: StoreAccess;
+  scope: RangeBounds;
+  /** Most recently used first. */
+  #open: OpenRows[] = [];
+
+  constructor(access: StoreAccess, scope: SourceRange) {
+    this.access = access;
+    this.scope = boundsOf(scope);
+  }
+
+  /** The caller lowers `users` when it is done. */
+  async hold(chain: Chain, keys: RangeBounds = this.scope): Promise<OpenRows> {
+    const held = this.#open.find(
+      (each) => each.chain === chain && !each.hasFailed && contains(each.rows.scope, keys),
+    ) ?? {
+      chain,
+      rows: new ChainRows(chain, contains(this.scope, keys) ? this.scope : EVERY_KEY, this.access),
+      users: 0,
+      hasFailed: false,
+    };
+    held.users++;
+    const all = [held, ...this.#open.filter((each) => each !== held)];
+    const idle = all.slice(KEPT_CHAINS).filter(({ users }) => users === 0);
+    this.#open = all.filter((each) => !idle.includes(each));
+    for (const { rows } of idle) await rows.close();
+    return held;
+  }
+
+  leaseSeconds(id: bigint): number | undefined {
+    return this.#open.find(({ rows }) => rows.leases.has(id))?.rows.leases.get(id);
+  }
+
+  async close(): Promise<void> {
+    for (const { rows } of this.#open.splice(0)) await rows.close();
+  }
+}
+
+function contains(outer: RangeBounds, { start, end }: RangeBounds): boolean {
+  return (
+    outer.start <= start && (outer.end === undefined || (end ?? `${outer.end}\0`) <= outer.end)
+  );
+}
+
+/** A full backup with its stored changes. The caller asks only for revisions that it has. */
+export class ChainSource implements KeySource {
+  readonly kind = 'database';
+  /** A damaged backup fails its hash, and is not read at all. */
+  readonly damage: readonly SourceDamage[] = [];
+  readonly name: string;
+  readonly chain: Chain;
+  readonly #cache: RowCache;
+
+  constructor(chain: Chain, cache: RowCache) {
+    this.name = cache.access.store.locate(chain.manifest.file.name);
+    this.chain = chain;
+    this.#cache = cache;
+  }
+
+  async revisions(): Promise<SourceRevisions> {
+    const { manifest, end } = this.chain;
+    return { current: end.revision, compacted: Math.max(0, manifest.compactRevision) };
+  }
+
+  async identity(): Promise<SourceIdentity> {
+    const { clusterId, memberId, revision, raftTerm: term, raftIndex: index } = this.chain.manifest;
+    return {
+      clusterId: BigInt(`0x${clusterId}`),
+      members: [BigInt(`0x${memberId}`)],
+      position: { revision, term, index },
+    };
+  }
+
+  page(request: PageRequest): Promise<KeyPage> {
+    const { range, limit, keysOnly, revision = this.chain.end.revision } = request;
+    const keys = boundsOf(range);
+    const shown = (keyValue: KeyValue): KeyValue =>
+      keysOnly ? { ...keyValue, key: Buffer.from(keyValue.key), value: EMPTY_BYTES } : keyValue;
+    return this.#using(keys, async (rows) => {
+      if (isOneKey(keys)) {
+        const found = await rows.keyAt(keys.start, revision);
+        return { revision, keyValues: found ? [shown(found)] : [], rest: undefined };
+      }
+      await rows.loadUpTo(revision);
+      const { file } = rows;
+      const keyValues: KeyValue[] = [];
+      for (const key of file.keysFrom(keys.start)) {
+        if (!isWithin(key, keys)) break;
+        const { last } = file.around(key, revision);
+        if (last === undefined || file.isDeletion(last)) continue;
+        if (keyValues.length === limit)
+          return { revision, keyValues, rest: { ...range, key: keyBytes(key) } };
+        keyValues.push(shown((await file.read(last)).keyValue));
+      }
+      return { revision, keyValues, rest: undefined };
+    });
+  }
+
+  async count(range: SourceRange, revision?: number): Promise<number> {
+    let count = 0;
+    for await (const { keyValues } of keyPages(this, { range, revision, keysOnly: true }))
+      count += keyValues.length;
+    return count;
+  }
+
+  async *summaries(range: SourceRange, revision?: number): AsyncGenerator<LiveEntry> {
+    for await (const keyValue of eachKey(this, { range, revision }))
+      yield summaryOf(keyValue, hashOf(keyValue.value));
+  }
+
+  fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]> {
+    return fetchByKey(this, entries, revision);
+  }
+
+  async *changes(request: ChangesRequest): AsyncGenerator<SourceChange[]> {
+    const { current, compacted } = await this.revisions();
+    const span = { from: Math.max(request.from ?? 0, compacted + 1), to: request.to ?? current };
+    const keys = boundsOf(request.range);
+    const held = await this.#cache.hold(this.chain, keys);
+    try {
+      const blocks = blocksIn(held.rows, span);
+      for (const [at, block] of blocks.entries()) {
+        for (const each of blocks.slice(at, at + 2)) void held.rows.load(each);
+        yield* changesIn(held.rows, block, keys, span);
+      }
+    } catch (error) {
+      held.hasFailed = true;
+      throw backupError(error);
+    } finally {
+      held.users--;
+    }
+  }
+
+  /** Returns when some of the stored changes were received. */
+  receipts(span: RevisionSpan): Promise<TimeSpan[]> {
+    return this.#using(undefined, async (rows) => {
+      const blocks = blocksIn(rows, span).filter(({ segments }) => segments.length > 0);
+      for (const block of blocks) await rows.load(block);
+      return blocks.flatMap(receivedSpans);
+    });
+  }
+
+  leaseTimes(): Promise<TimeEvidence> {
+    return this.#using(undefined, (rows) => rows.leaseTimes());
+  }
+
+  /** A lease is stored with each key that has it, so it is known once that key was read. */
+  async leaseSeconds(id: bigint): Promise<number | undefined> {
+    return this.#cache.leaseSeconds(id);
+  }
+
+  liftScope(): void {
+    this.#cache.scope = EVERY_KEY;
+  }
+
+  /** Does nothing: the rows belong to the cache. */
+  async close(): Promise<void> {}
+
+  async #using<T>(
+    keys: RangeBounds | undefined,
+    work: (rows: ChainRows) => Promise<T>,
+  ): Promise<T> {
+    const held = await this.#cache.hold(this.chain, keys);
+    try {
+      return await work(held.rows);
+    } catch (error) {
+      held.hasFailed = true;
+      throw backupError(error);
+    } finally {
+      held.users--;
+    }
+  }
+}
+
+function blocksIn({ blocks }: ChainRows, { from, to }: RevisionSpan): Block[] {
+  return blocks.filter((block) => Math.max(from, block.from) <= Math.min(to, block.to));
+}
+
+async function* changesIn(
+  rows: ChainRows,
+  block: Block,
+  keys: RangeBounds,
+  { from, to }: RevisionSpan,
+): AsyncGenerator<SourceChange[]> {
+  await rows.load(block);
+  const { file } = rows;
+  const timeOf = await clockOf(rows, block);
+  let [batch, bytes] = [[] as SourceChange[], 0];
+  for (const [start, end] of block.runs) {
+    for (let row = start; row < end; row++) {
+      const revision = file.revisionOf(row);
+      if (revision < from || revision > to || !isWithin(file.keyOf(row), keys)) continue;
+      const { isDelete, keyValue } = await file.read(row);
+      batch.push({ isDelete, keyValue, time: timeOf(revision) });
+      bytes += keyValue.value.length;
+      if (batch.length < BATCH.changes && bytes < BATCH.bytes) continue;
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
+  }
+  yield batch;
+}
+
+/** Returns a function that dates the revisions of a block, in ascending order. */
+async function clockOf(
+  rows: ChainRows,
+  block: Block,
+): Promise<(revision: number) => TimeBounds | undefined> {
+  if (block.segments.length === 0) {
+    const timeline = new Timeline([await rows.leaseTimes()], block.to);
+    return (revision) => timeline.boundsOf(revision);
+  }
+  const { receipts } = block;
+  let at = 0;
+  return (revision) => {
+    while ((receipts[at] ?? revision) < revision) at += 3;
+    return { notBefore: receipts[at + 1], notAfter: receipts[at + 2] };
+  };
+}

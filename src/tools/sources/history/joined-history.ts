@@ -1,0 +1,348 @@
+import { EMPTY_BYTES, keyText } from '../../../base/bytes.js';
+import { shownKey } from '../../../base/shown-key.js';
+import { isVague, type TimeEvidence } from '../../../base/time-span.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { CompactedError } from '../../../client/errors.js';
+import { etcdError, isEtcdError } from '../../../protocol/proto/errors.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import type { LiveEntry } from '../../files/keys/live-entries.js';
+import {
+  clipped,
+  GapError,
+  gapAround,
+  revisionBefore,
+  UnknownValueError,
+  unlessUnknown,
+} from '../gaps.js';
+import {
+  type ChangesRequest,
+  fetchByKey,
+  type HistoryPart,
+  type KeyPage,
+  type KeySource,
+  keyAt,
+  type PageRequest,
+  type RequestOrigin,
+  type RevisionSpan,
+  type SourceChange,
+  type SourceDamage,
+  type SourceIdentity,
+  type SourceRange,
+  type SourceRevisions,
+  type TimesRequest,
+} from '../source.js';
+import { type JoinOptions, KnownPieces } from './known-pieces.js';
+import { netChanges } from './net-changes.js';
+import { lastOf, type Piece, pieceAt, type Stretch } from './piece.js';
+
+/** All that some places know of one cluster, joined by revision. See DESIGN.md. */
+export class JoinedHistory implements KeySource {
+  readonly kind: KeySource['kind'];
+  readonly name: string;
+  readonly #cluster: KeySource | undefined;
+  readonly #known: KnownPieces;
+
+  private constructor(options: JoinOptions) {
+    this.kind = options.cluster === undefined ? 'database' : 'cluster';
+    this.name = options.name;
+    this.#cluster = options.cluster;
+    this.#known = new KnownPieces(options);
+  }
+
+  /** @throws ToolError if a named place cannot be read, or has another history */
+  static async open(options: JoinOptions): Promise<JoinedHistory> {
+    const history = new JoinedHistory(options);
+    try {
+      await history.#known.openAll('named');
+      if (options.cluster !== undefined || history.#known.all.length > 0) return history;
+      throw new ToolError('io', 'none of the sources can be read');
+    } catch (error) {
+      await history.close();
+      throw error;
+    }
+  }
+
+  get damage(): readonly SourceDamage[] {
+    return this.#known.sources.flatMap(({ damage }) => damage);
+  }
+
+  get missing(): readonly string[] {
+    return this.#known.sources.flatMap(({ missing = [] }) => missing);
+  }
+
+  /** With a cluster they are warnings, because what they hide shows as a gap. */
+  get problems(): readonly string[] {
+    return this.#cluster ? [] : this.#known.open.flatMap(({ group }) => group.problems ?? []);
+  }
+
+  async checked(): Promise<void> {
+    for (const source of this.#known.sources) await source.checked?.();
+  }
+
+  async revisions(): Promise<SourceRevisions> {
+    await this.#known.refresh();
+    return this.#known.revisions;
+  }
+
+  async identity(): Promise<SourceIdentity | undefined> {
+    return (await this.at(undefined)).identity?.();
+  }
+
+  extend(revision = 0): Promise<void> {
+    return this.#known.reach(revision);
+  }
+
+  parts(from: number, to: number): HistoryPart[] {
+    return clipped(this.#known.stretches, from, to).map(({ piece, ...span }) => ({
+      ...span,
+      isGap: piece === undefined,
+      isLive: piece?.kind === 'cluster',
+    }));
+  }
+
+  async at(revision: number | undefined): Promise<KeySource> {
+    if (revision === undefined && this.#cluster !== undefined) return this.#cluster;
+    return (await this.#pieceAt(revision)).source;
+  }
+
+  async page(request: PageRequest): Promise<KeyPage> {
+    const { range, revision, keysOnly } = request;
+    if (revision === undefined) return (await this.at(revision)).page(request);
+    if (range.rangeEnd.length > 0)
+      return this.#reading(revision, ({ source }) => source.page(request));
+    const found =
+      (await this.#unchangedSince(range.key, revision)) ?? (await this.#keyAt(range.key, revision));
+    const keyValues = found ? [keysOnly ? { ...found, value: EMPTY_BYTES } : found] : [];
+    return { revision, keyValues, rest: undefined };
+  }
+
+  before(change: SourceChange): Promise<KeyValue | undefined> {
+    return unlessUnknown(this.#keyAt(change.keyValue.key, revisionBefore(change)));
+  }
+
+  async count(range: SourceRange, revision?: number): Promise<number> {
+    if (revision === undefined) return (await this.at(revision)).count(range);
+    return this.#reading(revision, ({ source }) => source.count(range, revision));
+  }
+
+  async *summaries(range: SourceRange, revision?: number): AsyncGenerator<LiveEntry> {
+    yield* (await this.at(revision)).summaries(range, revision);
+  }
+
+  fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]> {
+    return this.#reading(revision, ({ source }) => fetchByKey(source, entries, revision));
+  }
+
+  async *changes(request: ChangesRequest): AsyncGenerator<readonly SourceChange[]> {
+    const { range, from = 0, acceptsLoss } = request;
+    const known = this.#known;
+    if (request.to === undefined || request.to > (known.live?.last ?? 0)) await known.refresh();
+    if (from > 0) await known.reach(from - 1);
+    const { current, compacted } = known.revisions;
+    if (from > 0 && from <= compacted && !acceptsLoss) throw etcdError('Compacted');
+    const progress = new Progress(Math.max(from, compacted + 1));
+    const to = await this.#lastOfInterest(
+      range,
+      progress.next,
+      Math.min(request.to ?? current, current),
+    );
+    for (;;) {
+      const stretch = known.stretches.find((each) => each.to >= progress.next);
+      const [span] = stretch ? clipped([stretch], progress.next, to) : [];
+      if (stretch === undefined || span === undefined) return;
+      const reading = { piece: stretch.piece };
+      try {
+        for await (const changes of this.#changesIn(stretch, span, range, reading))
+          yield progress.fresh(changes);
+        progress.moveTo(span.to + 1);
+      } catch (error) {
+        await this.#replace(reading.piece, error);
+        progress.rewind();
+        await known.reach(progress.next - 1);
+        const parts = this.parts(progress.next, span.to);
+        const isWhole = parts[0]?.from === progress.next && parts.every(({ isGap }) => !isGap);
+        if (!isWhole && !acceptsLoss) throw error;
+      }
+    }
+  }
+
+  async leaseSeconds(id: bigint): Promise<number | undefined> {
+    // Writers ask this to learn whether a lease is alive.
+    if (this.#cluster !== undefined) return this.#cluster.leaseSeconds(id);
+    for (const source of this.#known.sources) {
+      const seconds = await source.leaseSeconds(id);
+      if (seconds !== undefined) return seconds;
+    }
+    return undefined;
+  }
+
+  async origins(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>> {
+    await this.#known.openAll('member');
+    const origins = new Map<number, RequestOrigin>();
+    for (const source of this.#known.sources) {
+      for (const entry of (await source.origins?.(range)) ?? []) origins.set(...entry);
+    }
+    return origins;
+  }
+
+  /** Records come before estimates. A reader that has enough stops, so that no place is opened. */
+  async *times(_: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
+    const known = this.#known;
+    const { first: compacted = 0, last: current = 0 } = known.live ?? {};
+    const estimates: TimeEvidence[] = [];
+    for await (const evidence of this.#cluster?.times?.({ current, compacted }, request) ?? []) {
+      if (evidence.spans.every(isVague)) estimates.push(evidence);
+      else yield evidence;
+    }
+    await known.openAll('backups');
+    if (known.all.every(({ kind }) => kind !== 'stored changes')) await known.openAll('member');
+    // Stored changes bring their times along, so only the others need them from here.
+    const listed = request.listed ?? (request.moments ? undefined : {});
+    const asked = { ...request, listed: listed && { ...listed, after: compacted } };
+    const isFollowed = ({ pieces }: { readonly pieces: readonly Piece[] }): number =>
+      Number(pieces.some(({ kind }) => kind === 'stored changes'));
+    for (const { place, group } of known.open.toSorted((a, b) => isFollowed(b) - isFollowed(a))) {
+      try {
+        yield* group.times(asked);
+      } catch (error) {
+        known.warn(place, error, `times of ${place.name} are missing`);
+      }
+    }
+    yield* estimates;
+  }
+
+  liftScope(): void {
+    this.#known.liftScope();
+  }
+
+  close(): Promise<void> {
+    return this.#known.close();
+  }
+
+  /** @throws GapError, EtcdError Compacted or FutureRev */
+  async #pieceAt(wanted: number | undefined): Promise<Piece> {
+    const known = this.#known;
+    if (known.all.length === 0) await known.refresh();
+    const revision = wanted ?? lastOf(known.all);
+    if (known.live !== undefined && revision >= known.live.first) return known.live;
+    const near = pieceAt(known.all, revision);
+    if (near !== undefined && near.kind !== 'log') return near;
+    await known.reach(revision);
+    const piece = pieceAt(known.all, revision);
+    if (piece !== undefined) return piece;
+    const gap = gapAround(known.revisions, revision);
+    if (gap !== undefined) throw new GapError(revision, gap);
+    throw etcdError(revision > known.revisions.current ? 'FutureRev' : 'Compacted');
+  }
+
+  async #reading<T>(revision: number, read: (piece: Piece) => Promise<T>): Promise<T> {
+    for (;;) {
+      const piece = await this.#pieceAt(revision);
+      try {
+        return await read(piece);
+      } catch (error) {
+        await this.#replace(piece, error);
+      }
+    }
+  }
+
+  /** @throws the error of a read, unless the pieces have changed so that it is worth repeating */
+  async #replace(piece: Piece | undefined, error: unknown): Promise<void> {
+    if (piece === undefined || error instanceof UnknownValueError) throw error;
+    if (piece.source !== this.#cluster) return this.#known.lose(piece, error);
+    if (!isEtcdError(error, 'Compacted') && !(error instanceof CompactedError)) throw error;
+    await this.#known.refresh();
+    if (this.#known.live?.first === piece.first) throw error;
+  }
+
+  /** Returns a key that the cluster has had since a compacted revision. That needs no backup. */
+  async #unchangedSince(key: Buffer, revision: number): Promise<KeyValue | undefined> {
+    const { live } = this.#known;
+    if (live === undefined || revision >= live.first) return undefined;
+    const present = await keyAt(live.source, key);
+    return present !== undefined && present.modRevision <= revision ? present : undefined;
+  }
+
+  /** A single key that the cluster still has needs no search after its last change. */
+  async #lastOfInterest(range: SourceRange, from: number, to: number): Promise<number> {
+    const { live } = this.#known;
+    if (live === undefined || from > live.first || range.rangeEnd.length > 0) return to;
+    return Math.min(to, (await keyAt(live.source, range.key))?.modRevision ?? to);
+  }
+
+  #keyAt(key: Buffer, revision: number): Promise<KeyValue | undefined> {
+    return this.#reading(revision, async (piece) => {
+      const isDoubted = await piece.source.doubts?.({ key, rangeEnd: EMPTY_BYTES }, revision);
+      return isDoubted ? this.#olderThan(piece, key, revision) : keyAt(piece.source, key, revision);
+    });
+  }
+
+  /** Takes a key that a log has not seen written from a backup that ends within the log. */
+  async #olderThan(log: Piece, key: Buffer, revision: number): Promise<KeyValue | undefined> {
+    const earlier = this.#known.all.filter(({ kind, last }) => kind !== 'log' && last < revision);
+    const backup = pieceAt(earlier, lastOf(earlier));
+    if (backup !== undefined && backup.last >= log.first) {
+      const request = {
+        range: { key, rangeEnd: EMPTY_BYTES },
+        from: backup.last + 1,
+        to: revision,
+      };
+      let count = 0;
+      for await (const changes of log.source.changes(request)) count += changes.length;
+      if (count === 0 && !log.source.missing?.length) return keyAt(backup.source, key, backup.last);
+    }
+    const message = `the log of ${log.source.name} does not tell what ${shownKey(key)} was at revision ${revision}`;
+    throw new UnknownValueError('failed', message, {
+      hint: 'add a backup of that time with --from',
+    });
+  }
+
+  /** @param reading gets the piece that a failure is due to */
+  async *#changesIn(
+    stretch: Stretch,
+    { from, to }: RevisionSpan,
+    range: SourceRange,
+    reading: { piece: Piece | undefined },
+  ): AsyncGenerator<readonly SourceChange[]> {
+    if (stretch.piece !== undefined)
+      return yield* stretch.piece.source.changes({ range, from, to });
+    const open = async (revision: number) => {
+      reading.piece = await this.#pieceAt(revision);
+      const { source } = reading.piece;
+      await source.page({ range, revision, limit: 1, keysOnly: true });
+      return { source, revision };
+    };
+    yield* netChanges(await open(stretch.from - 1), await open(stretch.to), range, { from, to });
+  }
+}
+
+/** How far the changes have been yielded, so that another piece can take over within a revision. */
+class Progress {
+  /** The first revision that may have further changes. */
+  next: number;
+  #keys: Buffer[] = [];
+  #yielded: ReadonlySet<string> | undefined;
+
+  constructor(next: number) {
+    this.next = next;
+  }
+
+  moveTo(revision: number): void {
+    [this.next, this.#keys, this.#yielded] = [revision, [], undefined];
+  }
+
+  /** Call it before {@link next} is read again. */
+  rewind(): void {
+    this.#yielded = new Set(this.#keys.map((key) => keyText(key)));
+  }
+
+  /** Returns the changes that have not been yielded. */
+  fresh(changes: readonly SourceChange[]): SourceChange[] {
+    return changes.filter(({ keyValue: { key, modRevision } }) => {
+      if (modRevision > this.next) this.moveTo(modRevision);
+      if (this.#yielded?.has(keyText(key))) return false;
+      this.#keys.push(key);
+      return true;
+    });
+  }
+}

@@ -1,0 +1,244 @@
+import { ToolError } from '../../../base/tool-error.js';
+import { backupError } from '../../backup/backup-error.js';
+import { SegmentDamage } from '../../backup/segments/segment-store.js';
+import type { KeySource, SourceRange, SourceRevisions } from '../source.js';
+import { OtherHistoryError } from './net-changes.js';
+import {
+  lastOf,
+  type Piece,
+  type PieceGroup,
+  type Place,
+  pieceAt,
+  pieceOf,
+  type Stretch,
+  stretchesOf,
+} from './piece.js';
+import { disagreement } from './same-history.js';
+
+/** A place of which this many pieces could not be read is given up. */
+const MAX_LOSSES = 4;
+
+export interface JoinOptions {
+  readonly name: string;
+  /** The running cluster, if it is a part of the history. The caller closes it. */
+  readonly cluster: KeySource | undefined;
+  /** Without a cluster, at least one is `named`. */
+  readonly places: readonly Place[];
+  readonly scope: SourceRange;
+  readonly onNotice?: ((line: string) => void) | undefined;
+}
+
+interface OpenPlace {
+  readonly place: Place;
+  readonly group: PieceGroup;
+  /** Those of the group that can be read. */
+  pieces: readonly Piece[];
+  losses: number;
+}
+
+/** The pieces of one history that have been found so far. */
+export class KnownPieces {
+  all: readonly Piece[] = [];
+  stretches: readonly Stretch[] = [];
+  open: readonly OpenPlace[] = [];
+  /** What the cluster had when it was last asked. */
+  live: Piece | undefined;
+  readonly #options: JoinOptions;
+  readonly #tried = new Set<Place>();
+  readonly #extended = new Set<KeySource>();
+  readonly #told = new Set<string>();
+  /** The places that the last refresh has replaced. Reads may still use them. */
+  #retired: readonly OpenPlace[] = [];
+  #isLifted = false;
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(options: JoinOptions) {
+    this.#options = options;
+  }
+
+  get revisions(): SourceRevisions {
+    const current = this.live?.last ?? lastOf(this.all);
+    const gaps = this.stretches.flatMap(({ from, to, piece }) => (piece ? [] : { from, to }));
+    return { current, compacted: (this.stretches[0]?.from ?? current + 1) - 1, gaps };
+  }
+
+  get sources(): KeySource[] {
+    return [...new Set(this.all.map(({ source }) => source))];
+  }
+
+  /** Asks the cluster again, and also the places if it has left them behind or was restored. */
+  refresh(): Promise<void> {
+    return this.#inTurn(async () => {
+      const before = this.live;
+      await this.#askCluster();
+      if (before === undefined || this.live === undefined || this.open.length === 0) return;
+      const { first, last } = this.live;
+      const reached = lastOf(this.open.flatMap(({ pieces }) => pieces));
+      if (last >= before.last && first <= Math.max(reached, before.first)) return;
+      for (const { group } of this.#retired) await group.close();
+      [this.#retired, this.open] = [this.open, []];
+      const hadLogs = this.#extended.size > 0;
+      this.#extended.clear();
+      for (const { place } of this.#retired) await this.#open(place);
+      if (hadLogs) await this.#readLogs(0);
+    });
+  }
+
+  /** @throws ToolError if a named place cannot be read, or has another history */
+  openAll(role: Place['role']): Promise<void> {
+    return this.#inTurn(async () => {
+      for (const place of this.#untried()) if (place.role === role) await this.#open(place);
+    });
+  }
+
+  /** Opens places, and then logs, until all changes after a revision are known. */
+  reach(revision: number): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.live === undefined) await this.#askCluster();
+      for (const place of this.#untried()) if (!this.#isWhole(revision)) await this.#open(place);
+      await this.#readLogs(revision);
+    });
+  }
+
+  /**
+   * Goes on without what could not be read, with a warning.
+   * @throws the error, if the user has named the piece's place, or the error is not the piece's
+   */
+  lose(piece: Piece, error: unknown): void {
+    const isOwner = ({ group }: OpenPlace): boolean =>
+      group.pieces.some(({ source }) => source === piece.source);
+    const owner = this.open.find(isOwner);
+    if (owner === undefined) throw error;
+    this.#drop(owner, piece, error);
+    this.#arrange();
+  }
+
+  /** @throws the error, unless the history can do without the place */
+  warn(place: Place, error: unknown, consequence: string): void {
+    const known = backupError(error);
+    if (!(known instanceof ToolError)) throw error;
+    if (place.role === 'named' && !(place.mayBeAway && known.kind === 'io')) throw error;
+    this.#tell(`Warning: ${consequence}: ${known.message}`);
+  }
+
+  #tell(line: string): void {
+    if (!this.#told.has(line)) this.#options.onNotice?.(line);
+    this.#told.add(line);
+  }
+
+  liftScope(): void {
+    this.#isLifted = true;
+    for (const source of this.sources) source.liftScope?.();
+  }
+
+  async close(): Promise<void> {
+    await this.#turn;
+    for (const { group } of [...this.#retired, ...this.open]) await group.close();
+  }
+
+  #untried(): Place[] {
+    return this.#options.places.filter((place) => !this.#tried.has(place));
+  }
+
+  #isWhole(revision: number): boolean {
+    const { compacted, gaps = [] } = this.revisions;
+    return compacted <= revision && gaps.every(({ to }) => to <= revision);
+  }
+
+  async #askCluster(): Promise<void> {
+    const { cluster } = this.#options;
+    if (cluster === undefined) return;
+    this.live = await pieceOf(cluster);
+    this.#arrange();
+  }
+
+  async #open(place: Place): Promise<void> {
+    const identity = await (this.#options.cluster ?? this.all[0]?.source)?.identity?.();
+    let group: PieceGroup | undefined;
+    try {
+      group = await place.open(identity?.clusterId);
+      // The cluster is asked last, so that no place of its own history is ahead of it.
+      await this.#askCluster();
+      const opened = { place, group, pieces: group.pieces, losses: 0 };
+      for (const { source } of this.#isLifted ? group.pieces : []) source.liftScope?.();
+      await this.#requireSameHistory(opened);
+      this.open = [...this.open, opened];
+      for (const line of (this.live && group.problems) ?? []) this.#tell(`Warning: ${line}`);
+    } catch (error) {
+      await group?.close();
+      this.warn(place, error, `${place.name} is left out`);
+    } finally {
+      this.#arrange();
+    }
+    this.#tried.add(place);
+  }
+
+  async #requireSameHistory(opened: OpenPlace): Promise<void> {
+    const { live } = this;
+    const others = this.open.map(({ place, pieces }) => ({ name: place.name, pieces }));
+    if (live !== undefined) others.unshift({ name: live.source.name, pieces: [live] });
+    for (const other of others) {
+      const reason = await this.#compare(opened, other.pieces);
+      if (reason !== undefined) throw new OtherHistoryError(opened.place.name, other.name, reason);
+      // Two places that agree with the cluster where it still has its history agree with each other.
+      if (live !== undefined && lastOf(opened.pieces) >= live.first) return;
+    }
+  }
+
+  /** If the newest piece of the place cannot be read, the one before it is compared. */
+  async #compare(opened: OpenPlace, others: readonly Piece[]): Promise<string | undefined> {
+    for (;;) {
+      const newest = pieceAt(opened.pieces, lastOf(opened.pieces));
+      if (newest === undefined) return undefined;
+      try {
+        return await disagreement(others, opened.pieces, this.#options.scope);
+      } catch (error) {
+        // The key of the backups is missing or wrong.
+        if (error instanceof ToolError && error.kind === 'invalid-input') throw error;
+        this.#drop(opened, newest, error);
+      }
+    }
+  }
+
+  #drop(owner: OpenPlace, piece: Piece, error: unknown): void {
+    if (error instanceof OtherHistoryError) throw error;
+    this.warn(owner.place, error, `a part of ${owner.place.name} is left out`);
+    // Several reads may have failed at the same time.
+    if (!owner.pieces.includes(piece)) return;
+    const cause = error instanceof ToolError ? error.cause : undefined;
+    const sound = cause instanceof SegmentDamage ? cause.soundRevision : -1;
+    owner.pieces = owner.pieces.flatMap((each) => {
+      if (each.source !== piece.source) return each;
+      return each.first > sound ? [] : { ...each, last: Math.min(each.last, sound) };
+    });
+    if (++owner.losses < MAX_LOSSES) return;
+    owner.pieces = [];
+    this.warn(owner.place, error, `all of ${owner.place.name} is left out`);
+  }
+
+  async #readLogs(revision: number): Promise<void> {
+    for (const owner of this.open) {
+      const source = owner.pieces.find(({ kind }) => kind === 'log')?.source;
+      if (source === undefined || this.#extended.has(source) || this.#isWhole(revision)) continue;
+      this.#extended.add(source);
+      try {
+        await source.extend?.();
+        owner.pieces = [await pieceOf(source)];
+      } catch (error) {
+        this.warn(owner.place, error, `the log of ${owner.place.name} is left out`);
+      }
+      this.#arrange();
+    }
+  }
+
+  #arrange(): void {
+    this.all = [...(this.live ? [this.live] : []), ...this.open.flatMap(({ pieces }) => pieces)];
+    this.stretches = stretchesOf(this.all);
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const result = this.#turn.then(work);
+    this.#turn = Promise.allSettled([result]);
+    return result;
+  }
+}

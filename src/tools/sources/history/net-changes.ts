@@ -1,0 +1,118 @@
+import { type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
+import { joinKeys } from '../../../base/key-join.js';
+import { shownKey } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { narrowPages } from '../narrow-pages.js';
+import {
+  deletionOf,
+  keyAt,
+  type RevisionSpan,
+  type SourceChange,
+  type SourceRange,
+} from '../source.js';
+import type { SourceState } from '../source-diff.js';
+
+/** Number of keys that are read at the same time. */
+const BATCH_KEYS = 32;
+/** The keys that differ across a gap are sorted by revision in memory. */
+const MAX_KEYS = 5_000_000;
+
+/** Two sources do not belong to one history. */
+export class OtherHistoryError extends ToolError {
+  override readonly name = 'OtherHistoryError';
+
+  constructor(one: string, other: string, reason: string) {
+    super('failed', `${one} and ${other} are not one history: ${reason}`, {
+      hint: 'they are of two clusters, or from before and after a restore; "history", "diff" and "undelete" read either one with --from',
+    });
+  }
+}
+
+/** Yields the keys of a state without their values. */
+export async function* keysOf(
+  { source, revision }: SourceState,
+  range: SourceRange,
+): AsyncGenerator<KeyValue> {
+  for await (const page of narrowPages(source, { range, revision, keysOnly: true }))
+    yield* page.keyValues;
+}
+
+/** Whether a key cannot have become `after`, if it was `before` at a revision. */
+export function contradicts(
+  before: KeyValue | undefined,
+  after: KeyValue | undefined,
+  revision: number,
+): boolean {
+  // A log does not tell the version of a key that is older than itself.
+  if (after === undefined || after.version === 0 || before?.version === 0) return false;
+  if (after.createRevision > revision) return false;
+  if (before?.createRevision !== after.createRevision) return true;
+  if (after.modRevision > revision) return after.version <= before.version;
+  return after.modRevision !== before.modRevision || after.version !== before.version;
+}
+
+/**
+ * Yields how the keys differ between the states around a gap, as changes in revision order.
+ * @param wanted limits the revisions. A deletion counts as made at the end of the gap.
+ * @throws OtherHistoryError
+ */
+export async function* netChanges(
+  early: SourceState,
+  late: SourceState,
+  range: SourceRange,
+  wanted: RevisionSpan,
+): AsyncGenerator<SourceChange[]> {
+  const gap = { from: early.revision + 1, to: late.revision };
+  const found = new ChangedKeys(wanted);
+  const pairs = joinKeys(keysOf(early, range), keysOf(late, range), 'value');
+  for await (const { key, before, after } of pairs) {
+    const isOdd = contradicts(before, after, early.revision);
+    // A log may lack a key that is older than itself.
+    if ((isOdd || after === undefined) && (await isDoubted([early, late], key))) continue;
+    if (isOdd)
+      throw new OtherHistoryError(early.source.name, late.source.name, differenceText(key));
+    found.add(key, after?.modRevision ?? gap.to);
+  }
+  for await (const changes of found.read(late)) yield changes.map((change) => ({ ...change, gap }));
+}
+
+export function differenceText(key: Buffer): string {
+  return `they disagree about ${shownKey(key)}`;
+}
+
+export async function isDoubted(states: readonly SourceState[], key: Buffer): Promise<boolean> {
+  const range = { key, rangeEnd: Buffer.alloc(0) };
+  for (const { source, revision } of states)
+    if (await source.doubts?.(range, revision)) return true;
+  return false;
+}
+
+class ChangedKeys {
+  readonly #wanted: RevisionSpan;
+  readonly #keys: [key: KeyText, revision: number][] = [];
+
+  constructor(wanted: RevisionSpan) {
+    this.#wanted = wanted;
+  }
+
+  add(key: Buffer, revision: number): void {
+    if (revision < this.#wanted.from || revision > this.#wanted.to) return;
+    if (this.#keys.push([keyText(key), revision]) <= MAX_KEYS) return;
+    throw new ToolError('failed', `more than ${MAX_KEYS} keys have changed in a gap`, {
+      hint: 'read them in parts, by longer prefixes',
+    });
+  }
+
+  async *read({ source, revision }: SourceState): AsyncGenerator<SourceChange[]> {
+    this.#keys.sort(([, a], [, b]) => a - b);
+    for (let at = 0; at < this.#keys.length; at += BATCH_KEYS) {
+      const reads = this.#keys.slice(at, at + BATCH_KEYS).map(async ([text]) => {
+        const key = keyBytes(text);
+        const keyValue = await keyAt(source, key, revision);
+        return keyValue ? { isDelete: false, keyValue } : deletionOf(key, revision);
+      });
+      yield await Promise.all(reads);
+    }
+  }
+}

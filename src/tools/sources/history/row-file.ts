@@ -1,0 +1,175 @@
+import { join } from 'node:path';
+import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
+import type { FileHandle } from '../../../base/platform/files/fs.js';
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { lowerBound } from '../../../base/sorted-keys.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { deletionOf, type SourceChange } from '../source.js';
+
+const PAGE_BYTES = 1024 * 1024;
+/** So many pages are never written, so that a small history needs no file. */
+const MEMORY_PAGES = 8;
+/** Maximum number of written pages whose memory waits to be used again. */
+const SPARE_PAGES = 8;
+/** Each key takes about 100 bytes of memory in addition to its length. */
+const MAX_KEYS = 10_000_000;
+const BLOCK_ROWS = 4096;
+
+/** The columns of the table. `earlier` is the row of the same key that was added before, or -1. */
+const Column = { revision: 0, key: 1, earlier: 2, page: 3, offset: 4, bytes: 5 } as const;
+const COLUMNS = Object.keys(Column).length;
+
+interface Page {
+  /** Undefined once the page is in the file. */
+  memory: Buffer | undefined;
+  used: number;
+  position: number;
+}
+
+/**
+ * Versions of keys, which are added in any order and numbered from 0. The keys are in memory. The
+ * values are in a file without a name, so that even a killed process leaves nothing behind.
+ */
+export class RowFile {
+  count = 0;
+  readonly #directory: () => Promise<string>;
+  readonly #ids = new Map<KeyText, number>();
+  readonly #keys: KeyText[] = [];
+  /** The last row that was added for each key. */
+  readonly #lastRows: number[] = [];
+  readonly #blocks: Float64Array[] = [];
+  readonly #pages: Page[] = [];
+  readonly #spare: Buffer[] = [];
+  #sorted: readonly KeyText[] = [];
+  #file: Promise<FileHandle> | undefined;
+  #fileBytes = 0;
+  #nextToWrite = MEMORY_PAGES;
+
+  /** @param directory creates an empty, private directory */
+  constructor(directory: () => Promise<string>) {
+    this.#directory = directory;
+  }
+
+  /**
+   * Call {@link flush} after a batch of rows.
+   * @param keyValue encoded; empty for a deletion
+   */
+  add(key: KeyText, revision: number, keyValue: Buffer): void {
+    const id = this.#ids.get(key) ?? this.#addKey(key);
+    const page = this.#pageFor(keyValue.length);
+    const at = (this.count % BLOCK_ROWS) * COLUMNS;
+    if (at === 0) this.#blocks.push(new Float64Array(BLOCK_ROWS * COLUMNS));
+    const block = this.#blocks.at(-1) as Float64Array;
+    block[at + Column.revision] = revision;
+    block[at + Column.key] = id;
+    block[at + Column.earlier] = this.#lastRows[id] ?? -1;
+    block[at + Column.page] = this.#pages.length - 1;
+    block[at + Column.offset] = page.used;
+    block[at + Column.bytes] = keyValue.length;
+    page.memory?.set(keyValue, page.used);
+    page.used += keyValue.length;
+    this.#lastRows[id] = this.count++;
+  }
+
+  /** Moves the full pages into the file. */
+  async flush(): Promise<void> {
+    while (this.#nextToWrite < this.#pages.length - 1) {
+      const page = this.#pages[this.#nextToWrite++] as Page;
+      const { memory = EMPTY_BYTES, used } = page;
+      page.position = this.#fileBytes;
+      this.#fileBytes += used;
+      await (await this.#open()).write([memory.subarray(0, used)], page.position);
+      page.memory = undefined;
+      if (memory.length === PAGE_BYTES && this.#spare.length < SPARE_PAGES)
+        this.#spare.push(memory);
+    }
+  }
+
+  keyOf(row: number): KeyText {
+    return this.#keys[this.#cell(row, Column.key)] as KeyText;
+  }
+
+  revisionOf(row: number): number {
+    return this.#cell(row, Column.revision);
+  }
+
+  isDeletion(row: number): boolean {
+    return this.#cell(row, Column.bytes) === 0;
+  }
+
+  /** Returns the last row of a key up to a revision, and its first one after it. */
+  around(key: KeyText, revision: number): { last?: number; next?: number } {
+    const found: { last?: number; next?: number } = {};
+    let [low, high] = [-1, Number.POSITIVE_INFINITY];
+    let row = this.#lastRows[this.#ids.get(key) ?? this.#keys.length] ?? -1;
+    for (; row >= 0; row = this.#cell(row, Column.earlier)) {
+      const at = this.revisionOf(row);
+      if (at <= revision && at > low) [found.last, low] = [row, at];
+      else if (at > revision && at <= high) [found.next, high] = [row, at];
+    }
+    return found;
+  }
+
+  /** Yields the keys that have a row, in order. */
+  *keysFrom(start: KeyText): Generator<KeyText> {
+    if (this.#sorted.length < this.#keys.length)
+      this.#sorted = this.#sorted.concat(this.#keys.slice(this.#sorted.length)).sort();
+    const sorted = this.#sorted;
+    for (let at = lowerBound(sorted, start); at < sorted.length; at++) yield sorted[at] as KeyText;
+  }
+
+  async read(row: number): Promise<SourceChange> {
+    if (this.isDeletion(row)) return deletionOf(keyBytes(this.keyOf(row)), this.revisionOf(row));
+    const { memory, position } = this.#pages[this.#cell(row, Column.page)] as Page;
+    const offset = this.#cell(row, Column.offset);
+    let bytes: Buffer = Buffer.allocUnsafe(this.#cell(row, Column.bytes));
+    if (memory !== undefined) memory.copy(bytes, 0, offset);
+    else {
+      const [file, at] = [await this.#open(), position + offset];
+      bytes = file.readSync?.(at, bytes) ?? (await file.read(at, bytes.length));
+    }
+    return { isDelete: false, keyValue: KeyValue.decode(bytes) };
+  }
+
+  async close(): Promise<void> {
+    // The caller of `flush` has had the error of a file that could not be created.
+    await (await this.#file?.catch(() => undefined))?.close();
+  }
+
+  #cell(row: number, column: number): number {
+    const block = this.#blocks[Math.floor(row / BLOCK_ROWS)] as Float64Array;
+    return block[(row % BLOCK_ROWS) * COLUMNS + column] as number;
+  }
+
+  #addKey(key: KeyText): number {
+    if (this.#keys.length === MAX_KEYS) {
+      throw new ToolError('failed', `a backup has more than ${MAX_KEYS} of these keys`, {
+        hint: 'read them in parts, by longer prefixes',
+      });
+    }
+    this.#ids.set(key, this.#keys.length);
+    this.#lastRows.push(-1);
+    return this.#keys.push(key) - 1;
+  }
+
+  #pageFor(bytes: number): Page {
+    const last = this.#pages.at(-1);
+    if (last?.memory !== undefined && last.used + bytes <= last.memory.length) return last;
+    const spare = bytes <= PAGE_BYTES ? this.#spare.pop() : undefined;
+    const memory = spare ?? Buffer.allocUnsafeSlow(Math.max(bytes, PAGE_BYTES));
+    const page = { memory, used: 0, position: 0 };
+    this.#pages.push(page);
+    return page;
+  }
+
+  #open(): Promise<FileHandle> {
+    this.#file ??= this.#directory().then(async (directory) => {
+      const path = join(directory, 'rows');
+      const file = await nodeFs.open(path, { read: true, write: true, exclusive: true });
+      await nodeFs.remove(path);
+      return file;
+    });
+    return this.#file;
+  }
+}

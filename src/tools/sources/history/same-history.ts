@@ -1,0 +1,136 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import { joinKeys } from '../../../base/key-join.js';
+import { errorFromReason, errorText } from '../../../client/errors.js';
+import { isEtcdError } from '../../../protocol/proto/errors.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import {
+  ALL_KEYS,
+  keyAt,
+  type SourceChange,
+  type SourceIdentity,
+  type SourceRange,
+} from '../source.js';
+import type { SourceState } from '../source-diff.js';
+import { contradicts, differenceText, isDoubted, keysOf } from './net-changes.js';
+import { lastOf, type Piece, pieceAt } from './piece.js';
+
+/** Number of revisions, and of keys, whose values are compared. The newest ones are taken. */
+const SAMPLE = 32;
+
+/**
+ * Returns why two groups of pieces cannot be one history. A restored cluster may have the id and
+ * the revisions that it had before, so the keys are compared where the older group ends.
+ * @param scope the keys to compare if the user may not read all
+ */
+export async function disagreement(
+  one: readonly Piece[],
+  other: readonly Piece[],
+  scope: SourceRange,
+): Promise<string | undefined> {
+  const [older, newer] = lastOf(one) < lastOf(other) ? [one, other] : [other, one];
+  const end = lastOf(older);
+  const next = newer.filter(({ first }) => first > end).sort((a, b) => a.first - b.first)[0];
+  const [early, late] = [pieceAt(older, end), pieceAt(newer, end) ?? next];
+  if (early === undefined || late === undefined) return undefined;
+  const [before, after] = [await early.source.identity?.(), await late.source.identity?.()];
+  const hasIds = before?.clusterId !== undefined && after?.clusterId !== undefined;
+  if (hasIds && before.clusterId !== after.clusterId) return 'their cluster ids differ';
+  if (early.kind === 'cluster' && late.kind !== 'cluster' && lastOf(newer) > end)
+    return `the cluster is at revision ${end}, and has not reached ${lastOf(newer)}`;
+  const isApart = late.first > end;
+  if (isApart && !hasIds && areStrangers(before, after)) return 'they have no member in common';
+  if (isApart && hasNewLog(before, after)) return 'the cluster was restored in between';
+  late.source.liftScope?.();
+  const compare = async (range: SourceRange): Promise<string | undefined> => {
+    const state = { source: late.source, revision: Math.max(end, late.first) };
+    const changes = isApart ? [] : await lastChanges(early, range);
+    const key = await (changes.length > 0
+      ? differingChange(changes, state)
+      : differingKey({ source: early.source, revision: end }, state, range));
+    return key && differenceText(key);
+  };
+  return compare(ALL_KEYS).catch((error: unknown) => {
+    if (!isEtcdError(errorFromReason(errorText(error)), 'PermissionDenied')) throw error;
+    return compare(scope);
+  });
+}
+
+/** A database file does not name its cluster. */
+function areStrangers(one: SourceIdentity | undefined, other: SourceIdentity | undefined): boolean {
+  const [some = [], others = []] = [one?.members, other?.members];
+  return some.length > 0 && others.length > 0 && !some.some((id) => others.includes(id));
+}
+
+/** A restore starts the Raft log again. Otherwise each revision takes an entry of it. */
+function hasNewLog(one: SourceIdentity | undefined, other: SourceIdentity | undefined): boolean {
+  const [before, after] = [one?.position, other?.position];
+  if (before === undefined || after === undefined || after.revision <= before.revision)
+    return false;
+  return (
+    (after.term > 0 && after.term < before.term) ||
+    after.index - before.index < after.revision - before.revision
+  );
+}
+
+async function lastChanges(
+  { source, first, last }: Piece,
+  range: SourceRange,
+): Promise<SourceChange[]> {
+  const found = new Map<KeyText, SourceChange>();
+  const from = Math.max(first, last - SAMPLE) + 1;
+  for await (const changes of from > last ? [] : source.changes({ range, from, to: last })) {
+    for (const change of changes) {
+      const key = keyText(change.keyValue.key);
+      found.delete(key);
+      found.set(key, change);
+      const [oldest = ''] = found.keys();
+      if (found.size > SAMPLE) found.delete(oldest);
+    }
+  }
+  const changes = [...found.values()];
+  // A key that is absent in both proves nothing.
+  return changes.every(({ isDelete }) => isDelete) ? [] : changes;
+}
+
+/** Returns a key that a state does not have as its last change left it. */
+async function differingChange(
+  changes: readonly SourceChange[],
+  state: SourceState,
+): Promise<Buffer | undefined> {
+  const { source, revision } = state;
+  const found = await Promise.all(changes.map((one) => keyAt(source, one.keyValue.key, revision)));
+  for (const [at, { isDelete, keyValue }] of changes.entries()) {
+    const other = found[at];
+    const isSame = isDelete
+      ? other === undefined
+      : other?.value.equals(keyValue.value) && !contradicts(keyValue, other, revision);
+    if (!isSame && !(await isDoubted([state], keyValue.key))) return keyValue.key;
+  }
+  return undefined;
+}
+
+/** Returns a key by which one state cannot have come from another. */
+async function differingKey(
+  early: SourceState,
+  late: SourceState,
+  range: SourceRange,
+): Promise<Buffer | undefined> {
+  early.source.liftScope?.();
+  const newest = (all: KeyValue[]): KeyValue[] =>
+    all.sort((a, b) => b.modRevision - a.modRevision).slice(0, SAMPLE);
+  let shared: KeyValue[] = [];
+  const pairs = joinKeys(keysOf(early, range), keysOf(late, range), 'value');
+  for await (const { key, before, after } of pairs) {
+    const isLost = after === undefined && early.revision === late.revision;
+    const isOdd = isLost || contradicts(before, after, early.revision);
+    if (isOdd && !(await isDoubted([early, late], key))) return key;
+    if (after === undefined || after.modRevision !== before?.modRevision) continue;
+    if (shared.push(after) > 2 * SAMPLE) shared = newest(shared);
+  }
+  const changes: SourceChange[] = [];
+  for (const { key } of newest(shared)) {
+    const keyValue = await keyAt(early.source, key, early.revision);
+    if (keyValue !== undefined) changes.push({ isDelete: false, keyValue });
+  }
+  return differingChange(changes, late);
+}

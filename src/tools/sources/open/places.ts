@@ -1,0 +1,100 @@
+import type { TimeEvidence } from '../../../base/time-span.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { type BackupTarget, backupTargets } from '../../backup/backup-location.js';
+import { storedChains } from '../../backup/restore/recovered-snapshot.js';
+import { lineageOf } from '../../backup/segments/history-plan.js';
+import { planRecovery } from '../../backup/segments/recovery-plan.js';
+import type { StoreAccess } from '../history/chain-rows.js';
+import { type PieceGroup, pieceOf } from '../history/piece.js';
+import { storedPieces } from '../history/stored-pieces.js';
+import type { KeySource, SourceRange, TimesRequest } from '../source.js';
+
+interface StoreRequest extends Omit<StoreAccess, 'store'> {
+  readonly location: string;
+  readonly scope: SourceRange;
+  /** Chooses among the backups of several clusters. */
+  readonly clusterId?: bigint | undefined;
+  /** The history ends at this time, and may so be one from before a restore. */
+  readonly timeMillis?: number | undefined;
+}
+
+/**
+ * Returns the pieces of the latest history in a store.
+ * @throws ToolError, StoreError
+ */
+export async function piecesOfStore(
+  targets: readonly BackupTarget[],
+  { location, scope, clusterId, timeMillis, ...access }: StoreRequest,
+): Promise<PieceGroup> {
+  const own = targets.filter(
+    ({ manifest }) =>
+      !(manifest instanceof Error) && manifest?.clusterId === clusterId?.toString(16),
+  );
+  const chains = await storedChains(location, own.length > 0 ? own : targets);
+  const [store, newest] = [targets[0]?.store, chains.at(-1)];
+  if (store === undefined || newest === undefined)
+    throw new ToolError('failed', `there is no usable backup in ${location}`);
+  const plan =
+    timeMillis === undefined
+      ? undefined
+      : await planRecovery(store, chains, { timeMillis }, access.keys);
+  const last = chains.find(({ manifest }) => manifest === plan?.manifest) ?? newest;
+  const lineage = lineageOf(chains, last);
+  const older = chains[chains.indexOf(last) - lineage.length]?.manifest;
+  if (older !== undefined) {
+    const how = clusterId === undefined ? '--time reads' : '--from with --time reads';
+    access.onNotice?.(
+      `left out the backups up to ${older.name}, because the cluster was restored after it; ${how} them`,
+    );
+  }
+  const problems = targets.flatMap(({ name, manifest }) =>
+    manifest instanceof Error ? `the backup ${name} is left out: ${manifest.message}` : [],
+  );
+  if (plan === undefined && last.cutOff !== undefined) {
+    const revisions = `${last.end.revision + 1} to ${last.cutOff.firstRevision - 1}`;
+    problems.push(`the segments with the revisions ${revisions} are missing`);
+  }
+  const group = storedPieces(lineage, { ...access, store }, scope);
+  const end = plan?.revision ?? Number.POSITIVE_INFINITY;
+  const pieces = group.pieces.flatMap((piece) =>
+    piece.first > end ? [] : { ...piece, last: Math.min(piece.last, end) },
+  );
+  return { ...group, pieces, problems };
+}
+
+/** Returns a file, a data directory or another member as one piece. */
+export async function piecesOfSource(
+  source: KeySource,
+  close: () => Promise<void>,
+): Promise<PieceGroup> {
+  return {
+    pieces: [await pieceOf(source)],
+    async *times(request) {
+      yield* source.times?.(await source.revisions(), request) ?? [];
+    },
+    close,
+  };
+}
+
+/** Returns what a store tells about the times in a state that was unpacked from one of its backups. */
+export async function timesOfBackup(
+  backup: string,
+  { location, scope, ...access }: StoreRequest,
+  request: TimesRequest,
+): Promise<TimeEvidence | undefined> {
+  const targets = await backupTargets(location);
+  const chains = await storedChains(location, targets);
+  const [store, last] = [
+    targets[0]?.store,
+    chains.find(({ manifest }) => manifest.name === backup),
+  ];
+  if (store === undefined || last === undefined) return undefined;
+  const group = storedPieces(lineageOf(chains, last), { ...access, store }, scope);
+  try {
+    // What follows comes from Kubernetes' Leases, which the unpacked state has too.
+    for await (const evidence of group.times({ listed: {}, ...request })) return evidence;
+    return undefined;
+  } finally {
+    await group.close();
+  }
+}
