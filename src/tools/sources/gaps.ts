@@ -80,11 +80,10 @@ export function revisionBefore({ gap, keyValue }: SourceChange): number {
 }
 
 /** @throws GapError if a run of revisions begins or ends inside a gap */
-export async function requireStates(
-  source: KeySource,
+export function requireStates(
+  revisions: SourceRevisions,
   runs: readonly { readonly first: number; readonly last: number }[],
-): Promise<void> {
-  const revisions = await source.revisions();
+): void {
   for (const revision of runs.flatMap(({ first, last }) => [first - 1, last])) {
     const gap = gapAround(revisions, revision);
     if (gap !== undefined) throw new GapError(revision, gap);

@@ -151,7 +151,7 @@ export class KeyPlan implements WritePlan {
   /** A damaged file may still show keys that were deleted long ago, so all are read once. */
   async requireSound(): Promise<void> {
     const { from, range } = this.#options;
-    if (from.source.kind === 'cluster') return;
+    if (((await from.source.at?.(from.revision)) ?? from.source).kind === 'cluster') return;
     await from.source.count(range, from.revision);
     await requireSound(from.source);
   }

@@ -14,6 +14,7 @@ import { pastObjectsOfRange } from '../kubernetes/objects/past-objects.js';
 import { Registry } from '../kubernetes/objects/registry.js';
 import { planRestore, type RestorePlan } from '../kubernetes/objects/restore-plan.js';
 import { isContainer, type StoredObject, VOLUMES } from '../kubernetes/objects/stored-object.js';
+import { requireStates } from '../sources/gaps.js';
 import { type KeySource, keyAt } from '../sources/source.js';
 import {
   type ChosenChanges,
@@ -71,6 +72,7 @@ interface ObjectRevert {
  */
 export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
   const { source, into, runs } = options;
+  if (runs[0] !== undefined) await source.extend?.(runs[0].first - 1);
   const revisions = await source.revisions();
   const { current, compacted } = revisions;
   const [first = current + 1, last = 0] = [runs[0]?.first, runs.at(-1)?.last];
@@ -89,9 +91,10 @@ export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
       hint:
         compacted === 0
           ? undefined
-          : '"etcdkit undelete --overwrite --from" takes earlier values from a backup or a data directory',
+          : '--from adds backups or a data directory that have it; "etcdkit undelete --overwrite --from" takes earlier values from any snapshot',
     });
   }
+  requireStates(revisions, runs);
   const touched = await findTouchedKeys(options, revisions);
   const revision = into === source ? current : (await into.revisions()).current;
   const comparison = new Comparison(options, touched, revision);
@@ -238,7 +241,7 @@ class Comparison {
 
   async #judge(
     { key, wanted, current }: Pick<RevertStep, 'key' | 'wanted' | 'current'>,
-    { last, foreign, lastForeign, isObject }: TouchedKey,
+    { last, foreign, isForeignNet, lastForeign, isObject }: TouchedKey,
   ): Promise<Pick<RevertStep, 'kind' | 'reason'>> {
     const { source, into, overwrites, onlyDeletions, lostLeases, decoding } = this.#options;
     const isSame = (a: KeyValue | undefined, b: KeyValue | undefined): boolean => {
@@ -257,7 +260,10 @@ class Comparison {
       return current ? { kind: 'conflict', reason: 'exists again' } : { kind: 'write' };
     if (foreign === 0 || (foreign > last && isSame(await keyAt(source, key, last), current)))
       return { kind: 'write' };
-    return { kind: 'conflict', reason: `was changed again at revision ${foreign}` };
+    return {
+      kind: 'conflict',
+      reason: `was changed again ${isForeignNet ? 'by' : 'at'} revision ${foreign}`,
+    };
   }
 
   /** @throws ToolError if the key belongs to a second API server */
@@ -299,7 +305,9 @@ async function readKeys(
   const found = new Map<string, KeyValue | undefined>();
   const read = async ([revision, keys]: [number, string[]]): Promise<void> => {
     let unread = keys;
-    if (keys.length >= MIN_RANGE_KEYS) {
+    // Backups find single keys sooner, and a log would leave out of a range what it does not know.
+    const isStored = source.parts?.(revision + 1, revision + 1)[0]?.isLive === false;
+    if (keys.length >= MIN_RANGE_KEYS && !isStored) {
       const rangeEnd = Buffer.concat([keyBytes(keys.at(-1) ?? ''), FROM_KEY_END]);
       const range = { key: keyBytes(keys[0] ?? ''), rangeEnd };
       const { keyValues, rest } = await source.page({ range, revision, limit: keys.length });

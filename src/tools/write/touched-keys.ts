@@ -1,4 +1,4 @@
-import { type KeyText, keyText } from '../../base/bytes.js';
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { boundsOf, isWithin } from '../../base/range-bounds.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
@@ -10,11 +10,15 @@ import { parseObjectKey } from '../decoding/object-key.js';
 import { NAMESPACES_DIRECTORY, type Selection } from '../decoding/object-selector.js';
 import { hasController, routineOfChange, routineOfKey } from '../decoding/routine-changes.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
+import { revisionBefore } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
-import { findRegistryPrefix, selectKeys } from '../sources/selected-objects.js';
+import { findRegistryPrefix, selectChanges } from '../sources/selected-objects.js';
 import {
+  deletionOf,
   type KeySource,
+  keyAt,
   prefixRange,
+  type RevisionSpan,
   type SourceChange,
   type SourceRange,
   type SourceRevisions,
@@ -22,6 +26,10 @@ import {
 
 /** Maximum number of keys that one plan takes back. Each takes about 200 bytes of memory. */
 const MAX_KEYS = 1_000_000;
+/** If backups have more revisions than this after the chosen ones, only their net result is read. */
+const MAX_LATER_REVISIONS = 10_000;
+/** Number of keys that are read at the same time. */
+const CONCURRENT_READS = 32;
 
 /** Consecutive revisions. Both ends are included. */
 export interface RevisionRun {
@@ -52,6 +60,8 @@ export interface TouchedKey {
   last: number;
   /** The first change after `base` that is neither chosen nor routine; 0 if there is none. */
   foreign: number;
+  /** Whether that change was made at `foreign` or before, which is all that is known. */
+  isForeignNet?: boolean;
   /** The last such change. */
   lastForeign: number;
   /** False for an object as long as its changes are routine, or outside the selection. */
@@ -119,8 +129,8 @@ class Search {
     const { current } = revisions;
     const from = Math.min(runs[0]?.first ?? Infinity, current + 1);
     source.liftScope?.();
-    const states = [from - 1, current].map((revision) => ({ source, revision }));
-    const selected = selection && (await selectKeys(states, selection, decoding));
+    const selected =
+      selection && (await selectChanges(source, [from - 1, current], selection, decoding));
     if (selected) requireKnownKinds(selected);
     const selector = selected?.selector;
     const registry = selector?.prefix ?? (await this.#findRegistry());
@@ -140,15 +150,53 @@ class Search {
       return false;
     };
     const range = selector ? prefixRange(Buffer.from(selector.prefix)) : this.#chosen.range;
-    const request = { range, from, to: current };
-    for await (const changes of from > current
-      ? []
-      : keyHistory(source, request, revisions, needsValues)) {
-      signal?.throwIfAborted();
-      for (const change of changes) this.#seeObject(change);
+    const read = async (span: RevisionSpan): Promise<void> => {
+      if (span.from > span.to) return;
+      for await (const changes of keyHistory(source, { range, ...span }, revisions, needsValues)) {
+        signal?.throwIfAborted();
+        for (const change of changes) this.#seeObject(change);
+      }
+    };
+    const skipped = this.#skippedSpan(current);
+    await read({ from, to: skipped ? skipped.from - 1 : current });
+    if (skipped !== undefined) {
+      for await (const change of this.#netChanges(skipped))
+        if (needsValues(change)) this.#seeObject(change);
+      await read({ from: skipped.to + 1, to: current });
     }
     for (const [key, { isWanted }] of this.#keys) if (!isWanted) this.#keys.delete(key);
     return { keys: this.#keys, registry, routineCount: this.#routineCount };
+  }
+
+  /** Returns the revisions between the chosen ones and the cluster's own, if they cost too much. */
+  #skippedSpan(current: number): RevisionSpan | undefined {
+    const { source, runs } = this.#chosen;
+    const from = (runs.at(-1)?.last ?? current) + 1;
+    const stored = source.parts?.(from, current).filter(({ isLive }) => !isLive) ?? [];
+    const to = stored.at(-1)?.to ?? 0;
+    return to - from >= MAX_LATER_REVISIONS || stored.some(({ isGap }) => isGap)
+      ? { from, to }
+      : undefined;
+  }
+
+  /** Yields what some revisions have done to the keys that were found so far. */
+  async *#netChanges(gap: RevisionSpan): AsyncGenerator<KeyChange> {
+    const { source, signal } = this.#chosen;
+    const keys = [...this.#keys].filter(([, { isWanted }]) => isWanted);
+    for (let at = 0; at < keys.length; at += CONCURRENT_READS) {
+      signal?.throwIfAborted();
+      const reads = keys.slice(at, at + CONCURRENT_READS).map(async ([text]) => {
+        const key = keyBytes(text);
+        const keyValue = await keyAt(source, key, gap.to);
+        if (keyValue !== undefined && keyValue.modRevision < gap.from) return [];
+        const previous = await keyAt(source, key, gap.from - 1);
+        const change = keyValue
+          ? { isDelete: false, keyValue }
+          : previous && deletionOf(key, gap.to);
+        return change ? [{ ...change, previous, gap }] : [];
+      });
+      yield* (await Promise.all(reads)).flat();
+    }
   }
 
   async #findRegistry(): Promise<string | undefined> {
@@ -181,33 +229,37 @@ class Search {
         [previous, current].some((side) => matchesContent(selection, side, decoding)));
     if (isMatch && isRoutine && (isDelete || !onlyDeletions)) this.#routineCount++;
     if (onlyDeletions && !isDelete && (!isRoutine || previous === undefined) && !isEnding(after))
-      this.#written.set(keyText(key), modRevision);
+      this.#written.set(keyText(key), change.gap?.to ?? modRevision);
     const isObject = sides.some((side) => side !== undefined);
     this.#see(change, { isObject, isRoutine, isWanted: isMatch && !isRoutine });
   }
 
   #see(
-    { isDelete, keyValue }: SourceChange,
+    change: SourceChange,
     { isObject, isRoutine, isWanted }: Record<'isObject' | 'isRoutine' | 'isWanted', boolean>,
   ): void {
+    const { isDelete, keyValue, gap } = change;
     const [key, revision] = [keyText(keyValue.key), keyValue.modRevision];
     const run = this.#runOf(revision);
     const known = this.#keys.get(key);
-    const touched = { last: revision, foreign: 0, lastForeign: 0, isWanted, isObject };
+    // No state inside a gap can be read.
+    const [before, last] = [revisionBefore(change), gap?.to ?? revision];
+    const touched = { last, foreign: 0, lastForeign: 0, isWanted, isObject };
     if (run === undefined || (this.#chosen.onlyDeletions && !(isDelete && isWanted))) {
       if (known !== undefined && !isRoutine) {
+        known.isForeignNet ??= gap !== undefined;
         known.foreign ||= revision;
         known.lastForeign = revision;
       }
     } else if (this.#chosen.onlyDeletions) {
       // Objects come from one state if possible, because each state is searched for dependents.
-      if (isObject) this.#firstDeletion ||= revision;
+      if (isObject) this.#firstDeletion ||= before + 1;
       const shared = Math.max(this.#firstDeletion - 1, this.#written.get(key) ?? 0);
-      this.#keys.set(key, { ...touched, base: isObject ? shared : revision - 1 });
+      this.#keys.set(key, { ...touched, base: isObject ? shared : before });
     } else if (known === undefined || (!known.isWanted && known.foreign > 0)) {
       this.#keys.set(key, { ...touched, base: run.first - 1 });
     } else {
-      known.last = revision;
+      known.last = last;
       known.isWanted ||= isWanted;
     }
     if (this.#keys.size + this.#written.size <= MAX_KEYS) return;

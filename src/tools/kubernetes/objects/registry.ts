@@ -5,6 +5,7 @@ import { DEFINITIONS_DIRECTORY, definedResource } from '../../decoding/definitio
 import { parseObjectKey } from '../../decoding/object-key.js';
 import type { Selection } from '../../decoding/object-selector.js';
 import { BUILT_IN_RESOURCES, pluralOf, type Resource } from '../../decoding/resources.js';
+import { GapError } from '../../sources/gaps.js';
 import { selectedObjects, selectKeys } from '../../sources/selected-objects.js';
 import { type KeySource, keyAt, keyPages, prefixRange } from '../../sources/source.js';
 import { type OwnerReference, pathOf, type StoredObject, storedObject } from './stored-object.js';
@@ -81,7 +82,12 @@ export class Registry {
     try {
       for (let left = MAX_TERMINATING_VERSIONS; version?.isTerminating; left--) {
         if (left === 0 || version.keyValue.version === 1) return undefined;
-        version = await this.get(object.path, version.keyValue.modRevision - 1);
+        version = await this.get(object.path, version.keyValue.modRevision - 1).catch(
+          (error: unknown) => {
+            if (!(error instanceof GapError)) throw error;
+            return this.get(object.path, error.gap.from - 1);
+          },
+        );
       }
     } catch (error) {
       if (isEtcdError(error, 'Compacted')) return undefined;
