@@ -38,7 +38,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
     const { terminal } = this;
     const names = copyNames(input, terminal);
     const format = this.requireFormat('simple', 'json');
-    const { request, wanted } = await stateRequest(flags.from || undefined, {
+    const { request, wanted } = await stateRequest(flags.from ? [flags.from] : [], {
       terminal,
       flags,
       format,

@@ -161,6 +161,8 @@ export default class History extends SourceCommand<typeof FLAGS> {
         const source = showsTimes ? ', and --from names a source without a key' : '';
         terminal.error(`--prefix shows all keys that begin with this one${source}\n`);
       }
+      if (source.doubts && span.from === 0 && reader.compacted > 0 && format === 'simple')
+        terminal.error('--start-rev 1 and --since also read what only the log has\n');
       await this.tellDamage(source);
       requireAllBackups(source);
     });

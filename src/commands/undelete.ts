@@ -103,7 +103,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const selection = restoredSelection(flags, given, KEY_FLAGS);
     const period = periodOf(flags);
     const format = this.requireFormat('simple', 'json');
-    const { request, wanted } = await stateRequest(flags.from || undefined, {
+    const { request, wanted } = await stateRequest(flags.from ? [flags.from] : [], {
       terminal,
       flags,
       format,

@@ -3,6 +3,7 @@ import { recordedRelease } from '../../tools/decoding/content-match.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { type ChangeSummary, describeChange } from '../../tools/read/describe-change.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
+import { reachBack } from '../../tools/sources/gaps.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { boundsText } from '../../tools/sources/time/choose-revision.js';
 import { isExact, type Timeline } from '../../tools/sources/time/timeline.js';
@@ -53,7 +54,7 @@ export class TimedView {
     part: { readonly from: number; readonly to: number | undefined },
   ): Promise<{ readonly from: number; readonly to: number }> {
     const { since, until, terminal } = this.#options;
-    if (since === undefined) await source.extend?.(Math.max(0, part.from - 1));
+    if (since === undefined) await reachBack(source, part.from);
     const listed = { since: since?.millis, until: until?.millis };
     const report = await TimeReport.of(source, { ...this.#options, listed }, since, until);
     const { timeline } = report.chooser;

@@ -16,6 +16,8 @@ export interface HistoryOptions extends OperationOptions {
   readonly key?: string | Uint8Array | undefined;
   /** The first revision. Default: the oldest one. */
   readonly from?: number | undefined;
+  /** Whether to yield the net difference across a gap, too. Default: only with `key`. */
+  readonly netChanges?: boolean | undefined;
   /** Called at the end for each range of revisions whose changes a compaction has removed. */
   readonly onGap?: ((from: number, to: number) => void) | undefined;
 }
@@ -43,7 +45,7 @@ export async function* history(
   source: Source,
   options: HistoryOptions = {},
 ): AsyncGenerator<KeyChange> {
-  const { from = 0, signal, onProgress, onGap } = options;
+  const { from = 0, signal, onProgress, onGap, netChanges = options.key !== undefined } = options;
   const { source: keys, revision, prefix, opened, request, range: all } = partsOf(source);
   const range =
     options.key === undefined ? all : { key: Buffer.from(options.key), rangeEnd: EMPTY_BYTES };
@@ -62,6 +64,7 @@ export async function* history(
     const reader = new HistoryReader({ range, signal, onProgress });
     for await (const changes of reader.changes(whole, { from, to: revision })) {
       for (const { isDelete, keyValue, previous: before, gap } of changes) {
+        if (gap !== undefined && !netChanges) continue;
         const { key, modRevision } = keyValue;
         const after = isDelete ? undefined : keyValue;
         yield { key, revision: modRevision, before, after, ...(gap && { gap }) };

@@ -4,7 +4,7 @@ import type { OperationOptions } from '../../base/operation.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { type OriginalChange, withOrigins } from '../sources/change-origins.js';
-import { clipped, knownKey } from '../sources/gaps.js';
+import { clipped, knownKey, reachBack } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
 import type { KeySource, RevisionSpan, SourceRange, SourceRevisions } from '../sources/source.js';
 import { ObjectHistory } from './object-history.js';
@@ -62,7 +62,7 @@ export class HistoryReader {
   ): AsyncGenerator<readonly OriginalChange[]> {
     const { signal, onProgress } = this.#options;
     signal?.throwIfAborted();
-    await source.extend?.(Math.max(0, from - 1));
+    await reachBack(source, from);
     const revisions = await source.revisions();
     const total = Math.min(to ?? revisions.current, revisions.current);
     const found = this.#changes(source, revisions, from, total);

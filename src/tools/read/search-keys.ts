@@ -4,6 +4,7 @@ import { isPlainList, isPlainObject, type PlainValue, plainJson } from '../../ba
 import { plainText, shownKey } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
+import { reachBack } from '../sources/gaps.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { ALL_KEYS, type KeySource, type SourceRange } from '../sources/source.js';
 import { compilePattern, matchAll, type PatternOptions } from './bounded-pattern.js';
@@ -108,7 +109,7 @@ async function* versionsOf(source: KeySource, options: SearchOptions): AsyncGene
   const { range = ALL_KEYS, revision, history, within } = options;
   const keysOnly = within === 'keys' && options.isWanted === undefined;
   if (history === undefined) return yield* narrowPages(source, { range, revision, keysOnly });
-  await source.extend?.(Math.max(0, (history.from ?? 0) - 1));
+  await reachBack(source, history.from);
   const { current, compacted } = await source.revisions();
   const [from, to] = [history.from ?? 0, Math.min(revision ?? current, current)];
   if (compacted > 0 && from <= compacted) {

@@ -104,3 +104,11 @@ export async function* newestFirst(source: KeySource): AsyncGenerator<RevisionSp
     to = from - 1;
   }
 }
+
+/**
+ * Makes the changes from a revision on readable. Without a first revision, a data directory by
+ * itself stands for its database.
+ */
+export async function reachBack(source: KeySource, from = 0): Promise<void> {
+  if (from > 0 || source.parts !== undefined) await source.extend?.(Math.max(0, from - 1));
+}
