@@ -31,6 +31,11 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
   'backup list': {
     1: 'there are no backups, and the place holds other things or is an unused prefix of a bucket',
   },
+  'backup prune': {
+    0: 'all that should go is removed, or is reported as locked',
+    1: 'there are no backups',
+    6: 'the directory or bucket cannot be read, or refuses a removal',
+  },
   'backup restore': {
     1: 'there is no such backup, or it is damaged; with `--into`, a key was not put back',
     3: 'the backup is encrypted, and the key is missing or wrong',
@@ -41,11 +46,11 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     1: "the member's database is damaged",
     2: 'no endpoint can be backed up, or the member refuses the snapshot: with authentication on, the user needs the role `root`',
     5: 'the download ended early',
-    6: 'the directory or bucket cannot be used, an old backup cannot be removed, or the metrics cannot be written',
+    6: 'the directory or bucket cannot be used, an old backup that is not locked cannot be removed, or the metrics cannot be written',
   },
   'backup verify': {
     0: 'all checked backups are sound',
-    1: 'a backup is damaged, or there is no backup',
+    1: 'a backup is damaged, there is no backup, or `--window` or `--max-age` is not met',
     3: 'a backup is encrypted, and the key is missing or wrong; or a file is not unpacked because of its format or size',
     6: 'a file cannot be read, or there is no space for temporary files',
   },

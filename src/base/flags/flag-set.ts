@@ -45,7 +45,7 @@ export function assignFlag(
 
 /** Whether a flag says what is saved, where, when or for whom, so that no value may be dropped. */
 export function refusesSecondValue(name: string): boolean {
-  return /^(backup-|save-|in)?(to|keep|schedule|recipients-file|passphrase-file)$|^(backup|seed)$/.test(
+  return /^(backup-|save-|in)?(to|keep|keep-within|schedule|recipients-file|passphrase-file)$|^(backup|seed)$/.test(
     name,
   );
 }

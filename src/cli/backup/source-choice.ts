@@ -1,8 +1,12 @@
+import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-source.js';
 import { withSnapshotHint } from '../cluster/snapshot-refusal.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { callFailure, type Session } from '../frame/connection/session.js';
+
+/** Time limit for reading the metrics of a member. */
+const METRICS_MILLIS = 2000;
 
 /**
  * Chooses the source of a backup: the first up-to-date endpoint in the list. All endpoints are
@@ -24,7 +28,12 @@ export async function chooseSource(session: Session): Promise<SnapshotSource> {
     const refusal = (error: unknown) => unusable(session, endpoint, error);
     try {
       const source = await answer;
-      return { ...source, snapshot: (signal) => begun(source.snapshot(signal), refusal) };
+      const quotaBytes = source.quotaBytes ?? (await quotaOf(session, endpoint));
+      return {
+        ...source,
+        quotaBytes,
+        snapshot: (signal) => begun(source.snapshot(signal), refusal),
+      };
     } catch (error) {
       failures.push(await refusal(error));
     }
@@ -36,6 +45,14 @@ export async function chooseSource(session: Session): Promise<SnapshotSource> {
     failures.map(({ message }) => message).join('\n'),
     { cause: first?.cause, ...(hint === '' ? {} : { hint }) },
   );
+}
+
+/** Before 3.6, etcd tells its quota only in its metrics. Without them, a restore estimates it. */
+async function quotaOf({ tls }: Session, endpoint: string): Promise<number | undefined> {
+  const { readMetrics } = await import('../../client/server-metrics.js');
+  const source = { endpoint, path: '/metrics', tls, environment: nodeEnvironment };
+  const text = await readMetrics(source, METRICS_MILLIS).catch(() => '');
+  return Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(text)?.[1]) || undefined;
 }
 
 /** Passes the parts on. An error before the first part is a refusal, not a cut-off download. */

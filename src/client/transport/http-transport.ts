@@ -1,6 +1,7 @@
 import { Agent, request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest, Agent as SecureAgent } from 'node:https';
 import type { Readable } from 'node:stream';
+import { createSecureContext } from 'node:tls';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { HttpProxy } from '../endpoint.js';
 import { type Environment, proxyForUrl } from '../proxy.js';
@@ -40,23 +41,33 @@ export interface HttpTransportOptions {
   readonly clock: Clock;
   /** How long a connection may carry no data. */
   readonly timeoutMillis: number;
+  /** The certificate authorities to trust, in place of the default ones. */
+  readonly ca?: string[] | undefined;
 }
 
 /** Returns a transport that uses proxies, and gives up on stalled connections. */
 export function httpTransport(options: HttpTransportOptions): HttpTransport {
   const { environment, clock, timeoutMillis } = options;
   const plain = new Agent(AGENT_OPTIONS);
-  const secure = new SecureAgent(AGENT_OPTIONS);
+  const { ca } = options;
+  // Parsing the authorities takes tens of milliseconds, so it is done once, and only for HTTPS.
+  const secureOptions = () => ({
+    ...AGENT_OPTIONS,
+    ...(ca && { secureContext: createSecureContext({ ca }) }),
+  });
+  let secure: SecureAgent | undefined;
   let tunnel: TunnelAgent | undefined;
   const tunnelTo = (proxy: HttpProxy): TunnelAgent => {
-    tunnel ??= new TunnelAgent(proxy, { clock, timeoutMillis }, AGENT_OPTIONS);
+    tunnel ??= new TunnelAgent(proxy, { clock, timeoutMillis }, secureOptions());
     return tunnel;
   };
   return async (request) => {
     const { url, headers, target = url.pathname + url.search } = request;
     const proxy = request.isDirect ? undefined : proxyForUrl(url, environment);
     if (url.protocol === 'https:') {
-      return exchange(request, proxy === undefined ? secure : tunnelTo(proxy), options);
+      if (proxy !== undefined) return exchange(request, tunnelTo(proxy), options);
+      secure ??= new SecureAgent(secureOptions());
+      return exchange(request, secure, options);
     }
     if (proxy === undefined) return exchange(request, plain, options);
     // Most proxies refuse a tunnel for plain HTTP. They take a request with a whole URL instead.

@@ -1,27 +1,21 @@
 import { offerNativeCrc32c } from '../../base/crc32c.js';
-import { errorMessage } from '../../base/errors.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
-import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
+import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { savedText } from '../../cli/backup/saved-text.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import type { Session } from '../../cli/frame/connection/session.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/sources/key-flags.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import type { Outcome } from '../../tools/backup/backup-metrics.js';
-import { type Compression, compressionOf } from '../../tools/backup/compression-kind.js';
-import type { EncryptionKeys } from '../../tools/backup/encryption-keys.js';
-import type { Manifest } from '../../tools/backup/manifest.js';
+import { compressionOf } from '../../tools/backup/compression-kind.js';
 import { OutcomeRecorder } from '../../tools/backup/outcome-recorder.js';
-import type { KeepRule } from '../../tools/backup/retention.js';
 import type { FollowerEvent } from '../../tools/backup/segments/follower-options.js';
 import type { BackupStore } from '../../tools/backup/store.js';
 
@@ -42,20 +36,10 @@ const FLAGS = {
     'exit with an error if no changes could be stored for this long (0 to keep trying)',
   ),
   ...COMPRESSION_FLAG,
-  ...KEEP_FLAG,
+  ...KEEP_FLAGS,
   ...METRICS_FLAG,
   ...ENCRYPTION_FLAGS,
 };
-
-/** What a full backup needs. */
-interface Plan {
-  readonly session: Session;
-  readonly store: BackupStore;
-  readonly compression: Compression;
-  readonly keys: EncryptionKeys | undefined;
-  readonly rules: readonly KeepRule[] | undefined;
-  readonly metrics: OutcomeRecorder;
-}
 
 /**
  * `backup follow`, which only etcdkit has: stores all changes so that any state can be restored.
@@ -63,13 +47,15 @@ interface Plan {
 export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stores all changes of a cluster, to restore it as of any time';
   static override description =
-    'Watches the cluster and adds all changes to the last full backup, until it is stopped. backup restore --time and --rev then restore any state. Makes a full backup if there is none, after a compaction or a long pause that left a gap, and when the changes take more space than the last one. Goes on after failures of the cluster and of the store, and exits with an error if they last longer than --give-up-after.';
+    'Watches the cluster and adds all changes to the last full backup, until it is stopped. backup restore --time and --rev then restore any state. Makes a full backup each day, if there is none or it is lost, when users or roles change, after a compaction or a long pause that left a gap, and when the changes take more space than the last one. Goes on after failures of the cluster and of the store, and exits with an error if they last longer than --give-up-after.';
   static override usage = 'backup follow --to <directory or bucket URL>';
-  static override examples = ['<%= config.bin %> backup follow --to backups --keep 1d:14'];
+  static override examples = [
+    '<%= config.bin %> backup follow --to backups --keep-within 14d',
+    '# Also one backup of each of 12 months\n<%= config.bin %> backup follow --to backups --keep-within 14d --keep 1M:12',
+  ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
-  #hasWarned = false;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
@@ -85,44 +71,40 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
       throw new CommandFailure(ExitCode.BadArguments, '--give-up-after must not be negative');
     }
     this.requireFormat('simple', 'json');
-    const rules = await keepRules(flags.keep);
+    const retention = await retentionOf(flags);
     offerNativeCrc32c(loadNativeCrc32c);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { openStore } = await import('../../tools/backup/open-store.js');
-    const { Follower } = await import('../../tools/backup/segments/follower.js');
+    const { followBackups } = await import('../../tools/backup/follow-backups.js');
     const { callFailure } = await import('../../cli/frame/connection/session.js');
     const { GaveUpError } = await import('../../tools/backup/segments/outage.js');
-    const { encryptionWarning } = await import('../../tools/backup/run-backup.js');
+    const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const metrics = new OutcomeRecorder(flags['metrics-file'], (problem) => this.#log(problem));
     await this.withSession(async (session) => {
       try {
         const keys = await encryptionKeysOf(flags, this.terminal);
         const store = await openStore(flags.to);
         const client = await session.client();
-        const plan = {
-          session,
-          store,
-          compression: compressionOf(flags.compression),
-          keys,
-          rules,
-          metrics,
-        };
         requireAllRevisions((await client.maintenance.status(session.deadline())).follow);
-        await store.prepare();
-        this.#warn(await encryptionWarning(store, keys));
-        await new Follower({
+        await followBackups({
           client,
           store,
           clock: nodeClock,
           keys,
-          backUp: (signal) => this.#backUp(plan, signal),
+          compression: compressionOf(flags.compression),
+          retention,
+          metrics,
+          environment: this.terminal.environment,
+          connect: () => {
+            const own = session.another();
+            return { source: () => chooseSource(own), close: () => own.close() };
+          },
           callOptions: () => session.deadline(),
           intervalMillis: flags.interval,
           giveUpMillis: flags['give-up-after'],
           onEvent: (event) => this.#tell(event, store),
-          onOutcome: (isSuccess) => metrics.record('follow', isSuccess ? success() : undefined),
           signal: abortedBySignals(),
-        }).run();
+        });
       } catch (error) {
         metrics.record('follow', undefined);
         const cause = error instanceof GaveUpError ? error.cause : error;
@@ -138,35 +120,6 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         await metrics.flush();
       }
     });
-  }
-
-  /** Makes a full backup, and removes the backups that no retention rule keeps. */
-  async #backUp(
-    { session, store, compression, keys, rules, metrics }: Plan,
-    signal: AbortSignal,
-  ): Promise<Manifest> {
-    const { makeBackup } = await import('../../tools/backup/make-backup.js');
-    const { chooseSource } = await import('../../cli/backup/source-choice.js');
-    const own = session.another();
-    const { manifest, laterFailures } = await makeBackup({
-      store,
-      compression,
-      keys,
-      rules,
-      signal,
-      environment: this.terminal.environment,
-      source: () => chooseSource(own),
-      onEvent: (event) => this.#warn(event.kind === 'warning' ? event.warning : undefined),
-      record: (outcome) => metrics.record('backup', outcome),
-    }).finally(() => own.close());
-    for (const error of laterFailures) this.#log(errorMessage(error));
-    return manifest;
-  }
-
-  #warn(warning: string | undefined): void {
-    if (warning === undefined || this.#hasWarned) return;
-    this.#hasWarned = true;
-    this.#log(`Warning: ${warning}`);
   }
 
   #log(line: string): void {
@@ -192,9 +145,4 @@ function requireAllRevisions(follow: FollowStatus | undefined): void {
   const message = 'this cluster follows some keys of another, so its revisions have gaps';
   const hint = `Until the promotion, run backup follow on ${follow.endpoints.join(',')}, or use backup run here.`;
   throw new CommandFailure(ExitCode.Error, message, { hint });
-}
-
-function success(): Outcome {
-  const endedAt = nodeClock.wallMillis();
-  return { endedAt, isSuccess: true, durationMillis: undefined, bytes: undefined };
 }

@@ -1,5 +1,5 @@
+import { boolFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
-import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -8,8 +8,11 @@ import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { columns } from '../../cli/output/columns.js';
 import type { CatalogEntry } from '../../tools/backup/catalog.js';
 import { problemOf } from '../../tools/backup/manifest.js';
+import type { Chain } from '../../tools/backup/segments/chain.js';
 
-type NoFlags = Record<string, never>;
+const FLAGS = {
+  spans: boolFlag('list only the spans of revisions and times that can be restored'),
+};
 
 const COLUMNS = ['NAME', 'AGE', 'SIZE', 'REVISION', 'KEYS', 'LAST CHECK'];
 /** This column is shown only if changes were stored after a backup. */
@@ -23,61 +26,77 @@ const AGE_UNITS = [
 ] as const;
 
 /** `backup list`, which only etcdkit has: lists backups. */
-export default class BackupList extends OfflineCommand<NoFlags> {
+export default class BackupList extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Lists backups with their age, size and last check';
   static override description =
-    'Lists the backups in a directory or bucket, oldest first: how old and how large they are, what they contain, and when they last passed a check (backup verify) or a drill (backup verify --drill). If backup follow has stored the changes since a backup, also shows until when. Warns where the cluster has lost its data, was restored or was emptied, and names the last backup before that. Reads only the manifests.';
+    'Lists the backups in a directory or bucket, oldest first: how old and how large they are, what they contain, and when they last passed a check (backup verify) or a drill (backup verify --drill). If backup follow has stored changes, also shows the spans of revisions and times that can be restored, and the gaps between them. Warns where the cluster has lost its data, was restored or was emptied, and names the last backup before that. Reads only the manifests.';
   static override usage = 'backup list <directory or bucket URL>';
   static override examples = ['<%= config.bin %> backup list backups'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({
+    flags,
+    positionals,
+  }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const path = singleArgument(positionals, 'backup list requires exactly one argument');
     const format = this.requireFormat('simple', 'json', 'table');
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { openStore } = await import('../../tools/backup/open-store.js');
-    const { readCatalog } = await import('../../tools/backup/catalog.js');
-    const { storedChanges } = await import('../../tools/backup/segments/stored-changes.js');
-    const { readChains } = await import('../../tools/backup/segments/recovery-plan.js');
+    const { clockWarning, readInventory } = await import('../../tools/backup/inventory.js');
+    const { changesOf } = await import('../../tools/backup/segments/stored-changes.js');
+    const { spanJson, spansText } = await import('../../cli/backup/span-report.js');
     const { changeText, historyChanges } = await import('../../tools/backup/history-change.js');
     const read = async () => {
       const store = await openStore(path);
-      const entries = await readCatalog(store);
-      if (entries.length === 0) {
+      const inventory = await readInventory(store);
+      if (inventory.entries.length === 0) {
         const { noBackups } = await import('../../tools/backup/no-backups.js');
         const { message, isUnused } = await noBackups(path, store);
         if (!isUnused) throw new CommandFailure(ExitCode.Error, message);
         this.terminal.error(`Warning: ${message}\n`);
       }
-      const manifests = entries.flatMap(({ manifest }) =>
-        manifest instanceof Error ? [] : [manifest],
-      );
-      const breaks = historyChanges(await readChains(store, entries));
-      for (const each of breaks) this.terminal.error(`Warning: ${changeText(store, each)}\n`);
-      return { entries, breaks, changes: await storedChanges(store, manifests) };
+      const breaks = historyChanges(inventory.chains);
+      for (const text of [
+        ...breaks.map((each) => changeText(store, each)),
+        clockWarning(inventory),
+      ]) {
+        if (text !== undefined) this.terminal.error(`Warning: ${text}\n`);
+      }
+      return { ...inventory, breaks };
     };
-    const { entries, breaks, changes } = await read().catch((error: unknown) => {
+    const { entries, chains, spans, breaks, nowMillis } = await read().catch((error: unknown) => {
       throw backupFailure(error);
     });
+    const byName = new Map(chains.map((chain) => [chain.manifest.name, chain]));
+    const changesAfter = ({ name }: CatalogEntry) => {
+      const chain = byName.get(name);
+      return chain && changesOf(chain.restorable ?? chain);
+    };
     if (format === 'json') {
-      for (const entry of entries) {
-        const later = changes.get(entry.name);
+      const entryJson = (entry: CatalogEntry): object => {
         const found = breaks.find(({ after }) => after.name === entry.name);
         const history_change = found && { kind: found.kind, last_backup_before: found.before.name };
-        const json = { ...jsonOf(entry), changes: later, history_change };
+        const restorable = byName.get(entry.name)?.restorable !== undefined;
+        return { ...jsonOf(entry), changes: changesAfter(entry), history_change, restorable };
+      };
+      for (const json of flags.spans ? spans.map(spanJson) : entries.map(entryJson)) {
         await this.write(`${JSON.stringify(json)}\n`);
       }
       return;
     }
-    const now = nodeClock.wallMillis();
-    const heads = changes.size === 0 ? COLUMNS : [...COLUMNS, CHANGES_COLUMN];
-    const rows = entries.map((entry) => [
-      ...cells(entry, now),
-      ...(changes.size === 0 ? [] : [changes.get(entry.name)?.until ?? '']),
-    ]);
     const { table } = await import('../../cli/output/table-printer.js');
-    await this.write(format === 'table' ? table(heads, rows) : columns([heads, ...rows]));
+    const layout = (heads: string[], rows: string[][]): string =>
+      format === 'table' ? table(heads, rows).toString() : columns([heads, ...rows]);
+    if (flags.spans) return this.write(spansText(spans, layout));
+    const isFollowed = chains.some(({ stored }) => stored.length > 0);
+    const rows = entries.map((entry) => [
+      ...cells(entry, byName.get(entry.name), nowMillis),
+      ...(isFollowed ? [changesAfter(entry)?.until ?? ''] : []),
+    ]);
+    await this.write(layout(isFollowed ? [...COLUMNS, CHANGES_COLUMN] : COLUMNS, rows));
+    if (isFollowed) await this.write(`\n${spansText(spans, layout)}`);
   }
 }
 
@@ -85,11 +104,19 @@ function jsonOf({ name, manifest }: CatalogEntry): object {
   return manifest instanceof Error ? { name, problem: manifest.message } : manifest;
 }
 
-function cells({ name, manifest }: CatalogEntry, now: number): string[] {
-  if (manifest instanceof Error) return [name, '', '', '', '', `damaged: ${manifest.message}`];
+function cells({ name, manifest }: CatalogEntry, chain: Chain | undefined, now: number): string[] {
+  if (manifest instanceof Error)
+    return [
+      name,
+      '',
+      '',
+      '',
+      '',
+      `${manifest.refusal ? 'unreadable' : 'damaged'}: ${manifest.message}`,
+    ];
   const { startedAt, file, revision, keys, verification } = manifest;
   const { verifiedAt, drilledAt } = verification;
-  const problem = problemOf(manifest);
+  const problem = problemOf(manifest) ?? verification.changes_problem;
   const age = (time: string) => ageText(now - Date.parse(time));
   const passed = [
     ...(drilledAt === undefined ? [] : [`drilled ${age(drilledAt)} ago`]),
@@ -97,7 +124,8 @@ function cells({ name, manifest }: CatalogEntry, now: number): string[] {
       ? []
       : [`verified ${age(verifiedAt)} ago`]),
   ].join(', ');
-  const check = problem === undefined ? passed || 'never' : `damaged: ${problem}`;
+  const state = chain?.restorable === undefined ? 'archived' : passed || 'never';
+  const check = problem === undefined ? state : `damaged: ${problem}`;
   return [name, age(startedAt), humanizeBytes(file.bytes), String(revision), String(keys), check];
 }
 

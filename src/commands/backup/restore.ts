@@ -94,6 +94,7 @@ export default class BackupRestore extends RestoreCommand {
     { flags: given, given: names }: ParsedArguments<typeof FLAGS>,
     isDisposable: boolean,
   ): Promise<void> {
+    await this.prepareBackup(snapshot);
     const flags = await bumped(snapshot, given);
     const { restoreCluster } = await import('../../tools/backup/restore/data-directories.js');
     const listed = names.has('initial-cluster') ? flags['initial-cluster'] : undefined;

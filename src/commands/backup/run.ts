@@ -5,7 +5,7 @@ import { formatGoMillis } from '../../base/go-format.js';
 import { loadNativeCrc32c } from '../../base/platform/process/native-crc32c.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
-import { KEEP_FLAG, keepRules } from '../../cli/backup/keep-flag.js';
+import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { savedText } from '../../cli/backup/saved-text.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
@@ -21,7 +21,7 @@ import { type Compression, compressionOf } from '../../tools/backup/compression-
 import type { EncryptionKeys } from '../../tools/backup/encryption-keys.js';
 import type { BackupEvent } from '../../tools/backup/make-backup.js';
 import { recordOutcome } from '../../tools/backup/outcome-recorder.js';
-import type { KeepRule } from '../../tools/backup/retention.js';
+import type { Retention } from '../../tools/backup/retention.js';
 import type { Schedule } from '../../tools/backup/schedule.js';
 import type { BackupStore } from '../../tools/backup/store.js';
 
@@ -32,7 +32,7 @@ const FLAGS = {
     'where to store the backup: a directory, s3://BUCKET/PREFIX, az://CONTAINER/PREFIX?account=NAME, gs://BUCKET/PREFIX, or - for standard output',
   ),
   ...COMPRESSION_FLAG,
-  ...KEEP_FLAG,
+  ...KEEP_FLAGS,
   schedule: valueFlag(
     'string',
     '',
@@ -52,7 +52,7 @@ interface Plan {
   readonly store: BackupStore;
   readonly compression: Compression;
   readonly keys: EncryptionKeys | undefined;
-  readonly rules: readonly KeepRule[] | undefined;
+  readonly retention: Retention | undefined;
   /** Empty if no metrics file is written. */
   readonly metricsFile: string;
 }
@@ -80,9 +80,9 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
     this.requireFormat('simple', 'json');
-    const rules = await keepRules(flags.keep);
+    const retention = await retentionOf(flags);
     const schedule = await scheduleOf(flags.schedule);
-    const needsStore = flags.keep + flags.schedule + flags['metrics-file'] !== '';
+    const needsStore = retention !== undefined || flags.schedule + flags['metrics-file'] !== '';
     if (flags.to === STDOUT && needsStore) {
       const message = '--keep, --schedule and --metrics-file need a directory or a bucket in --to';
       throw new CommandFailure(ExitCode.BadArguments, message);
@@ -92,7 +92,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     await this.withSession(async (session) => {
       try {
         if (flags.to === STDOUT) return await this.#writeOut(session, flags);
-        const plan = { ...(await this.#open(flags)), session, rules };
+        const plan = { ...(await this.#open(flags)), session, retention };
         await undoneBySignals((signal) =>
           schedule === undefined
             ? this.#runOnce(plan, signal)
@@ -105,7 +105,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   }
 
   /** Reads the keys and opens the store. If that fails, the metrics show a failed backup. */
-  async #open(flags: FlagValues<typeof FLAGS>): Promise<Omit<Plan, 'session' | 'rules'>> {
+  async #open(flags: FlagValues<typeof FLAGS>): Promise<Omit<Plan, 'session' | 'retention'>> {
     const { openStore } = await import('../../tools/backup/open-store.js');
     const { to, 'metrics-file': metricsFile } = flags;
     try {
@@ -173,7 +173,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
 
   /** Makes a backup. Returns the failures of the steps after it. */
   async #backUp(
-    { session, store, compression, keys, rules, metricsFile }: Plan,
+    { session, store, compression, keys, retention, metricsFile }: Plan,
     signal: AbortSignal,
     due?: number,
   ): Promise<readonly unknown[]> {
@@ -185,7 +185,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
       store,
       compression,
       keys,
-      rules,
+      retention,
       due,
       signal,
       environment: this.terminal.environment,

@@ -1,4 +1,5 @@
-import { boolFlag } from '../../base/flags/declaration.js';
+import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { ToolError } from '../../base/tool-error.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
@@ -9,11 +10,24 @@ import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import { isLatest } from '../../tools/backup/recovery-target.js';
 import type { BackupCheck } from '../../tools/backup/restore/check-backups.js';
+import type { WindowDemand } from '../../tools/backup/spans.js';
 import { unpacking } from '../../tools/sources/open/open-source.js';
+
+const DEFAULT_MAX_AGE = '1h';
 
 const FLAGS = {
   all: boolFlag('check all backups of the directory, not only the latest one'),
   drill: boolFlag('also restore the backup, start a member on it, and use it'),
+  window: valueFlag(
+    'string',
+    '',
+    'fail unless every state of this period can be restored, such as 14d; checks all backups that it needs',
+  ),
+  'max-age': valueFlag(
+    'string',
+    '',
+    `fail if the newest state is older than this, such as 5m (default with --window: ${DEFAULT_MAX_AGE})`,
+  ),
   ...METRICS_FLAG,
   ...SOURCE_FLAGS,
 };
@@ -22,10 +36,11 @@ const FLAGS = {
 export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Checks whether backups are sound, and whether they can be restored';
   static override description =
-    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. The result is recorded in the manifest. Takes the latest backup of a directory or bucket, the one that has the state of --rev or --time, or a file: that of a backup, or any snapshot of etcd, which may be packed with gzip, zip or zstd and encrypted with age. Exits with 1 if a backup is damaged, and with 3 if one is encrypted and the key is missing or wrong.';
+    'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. The result is recorded in the manifest. Takes the latest backup of a directory or bucket, the one that has the state of --rev or --time, or a file: that of a backup, or any snapshot of etcd, which may be packed with gzip, zip or zstd and encrypted with age. The changes that are stored after a backup are checked and drilled with it. Exits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the store refuses a file.';
   static override usage = 'backup verify <directory or file>';
   static override examples = [
     '<%= config.bin %> backup verify backups --drill',
+    '# Can every state of the last two weeks be restored?\n<%= config.bin %> backup verify backups --window 14d --max-age 5m',
     '# Any snapshot of etcd\n<%= config.bin %> backup verify snapshot.db --drill',
   ];
   static override section: Section = 'Cluster maintenance commands';
@@ -37,13 +52,24 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     const path = singleArgument(positionals, 'backup verify requires exactly one argument');
     const format = this.requireFormat('simple', 'json');
     const metricsFile = flags['metrics-file'];
-    if (metricsFile !== '' && !flags.drill) {
-      throw new CommandFailure(ExitCode.BadArguments, '--metrics-file needs --drill');
+    const demand = await demandOf(flags.window, flags['max-age']);
+    if (metricsFile !== '' && !flags.drill && demand === undefined) {
+      throw new CommandFailure(
+        ExitCode.BadArguments,
+        '--metrics-file needs --drill, --window or --max-age',
+      );
     }
     const state = chosenState(flags);
     if (flags.all && !isLatest(state)) {
       throw new CommandFailure(ExitCode.BadArguments, '--all excludes --rev and --time');
     }
+    if (demand !== undefined && !isLatest(state)) {
+      throw new CommandFailure(
+        ExitCode.BadArguments,
+        '--window and --max-age exclude --rev and --time',
+      );
+    }
+    const { windowJson, windowText } = await import('../../cli/backup/span-report.js');
     const { checkBackups } = await import('../../tools/backup/restore/check-backups.js');
     const { drillInProcess } = await import('../../cli/backup/drill-member.js');
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
@@ -53,20 +79,36 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
         all: flags.all,
         state,
         drillIn: flags.drill ? drillInProcess : undefined,
+        demand,
         metricsFile,
       }),
     );
     const states = new Set<BackupCheck['state']>();
+    let refusal: string | undefined;
     for await (const check of checks) {
       states.add(check.state);
-      await this.write(`${format === 'json' ? jsonOf(check) : textOf(check, flags.drill)}\n`);
+      if (check.state === 'refused') refusal ??= check.problem;
+      if (check.part === 'window')
+        await this.write((format === 'json' ? windowJson : windowText)(check));
+      else await this.write(`${format === 'json' ? jsonOf(check) : textOf(check, flags.drill)}\n`);
     }
     if (states.has('damaged')) throw new CommandFailure(ExitCode.Error);
+    if (refusal !== undefined) throw new ToolError('io', refusal);
     if (states.has('unreadable')) throw new CommandFailure(ExitCode.InvalidInput);
   }
 }
 
-const IS_SOUND = { sound: true, damaged: false, unreadable: null } as const;
+/** @throws ToolError */
+async function demandOf(window: string, maxAge: string): Promise<WindowDemand | undefined> {
+  if (window + maxAge === '') return undefined;
+  const { parseLength } = await import('../../tools/backup/period.js');
+  return {
+    windowMillis: window === '' ? 0 : parseLength(window, '--window'),
+    maxAgeMillis: parseLength(maxAge || DEFAULT_MAX_AGE, '--max-age'),
+  };
+}
+
+const IS_SOUND = { sound: true, damaged: false, unreadable: null, refused: null } as const;
 
 function jsonOf({ name, part, state, ...facts }: BackupCheck): string {
   const result = { isSound: IS_SOUND[state], ...facts };

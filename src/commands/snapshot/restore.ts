@@ -42,7 +42,8 @@ export default class SnapshotRestore extends RestoreCommand {
     });
     await withSource({ ...source, keptPrefix: await this.keptPrefix(flags) }, async (opened) => {
       const path = await opened.path();
-      const { isDisposable } = opened;
+      const { isDisposable, backup } = opened;
+      if (backup !== undefined) await this.prepareBackup(backup);
       const { directory } = await this.restore(path, flags, isDisposable);
       await this.tellAlarms(isDisposable ? directory : path);
       if (!isDisposable) await this.tellLaterChanges(path);

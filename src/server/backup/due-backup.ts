@@ -5,7 +5,7 @@ import { lastDrill, type Outcome } from '../../tools/backup/backup-metrics.js';
 import { encryptionKeys } from '../../tools/backup/encryption-keys.js';
 import { type BackupEvent, makeBackup } from '../../tools/backup/make-backup.js';
 import { openStore } from '../../tools/backup/open-store.js';
-import { parseKeepRules } from '../../tools/backup/retention.js';
+import { parseRetention } from '../../tools/backup/retention.js';
 import type { SnapshotSource } from '../../tools/backup/snapshot-source.js';
 import type { BackupConfig } from '../config/backup-config.js';
 
@@ -32,7 +32,7 @@ export type BackupReport =
  * latest drill (a test restore) that are recorded in the store.
  */
 export async function makeDueBackup({ config, source, due, signal, report }: DueBackup) {
-  const { to, keep, recipientsFile, passphraseFile } = config;
+  const { to, keep, keepWithin, recipientsFile, passphraseFile } = config;
   const store = await openStore(to);
   const keys = await encryptionKeys(nodeFs, {
     recipients: [],
@@ -52,7 +52,7 @@ export async function makeDueBackup({ config, source, due, signal, report }: Due
     store,
     compression: config.compression,
     keys,
-    rules: parseKeepRules(keep),
+    retention: parseRetention(keep, keepWithin),
     due,
     signal,
     environment: nodeEnvironment,

@@ -8,7 +8,7 @@ import type { BackgroundJob } from '../../member/background-job.js';
 import type { LocalMember } from '../../member/local-member.js';
 import { OutcomeGauges } from '../../tools/backup/backup-metrics.js';
 import { openStore } from '../../tools/backup/open-store.js';
-import { parseKeepRules } from '../../tools/backup/retention.js';
+import { parseRetention } from '../../tools/backup/retention.js';
 import { runOnSchedule, Schedule } from '../../tools/backup/schedule.js';
 import { StoreError } from '../../tools/backup/store.js';
 import type { BackupConfig } from '../config/backup-config.js';
@@ -49,10 +49,8 @@ export class LeaderBackups {
 
   /** @throws Error if a setting is wrong */
   static async open(options: LeaderBackupsOptions): Promise<LeaderBackups> {
-    const { to, schedule, keep } = options.config;
-    if (keep !== '' && parseKeepRules(keep) === undefined) {
-      throw new Error(`invalid --backup-keep "${keep}": it must be a list such as 1h:24,1d:14`);
-    }
+    const { to, schedule, keep, keepWithin } = options.config;
+    parseRetention(keep, keepWithin, '--backup-keep');
     // Only an invalid location is a configuration error. Missing access keys for a bucket are
     // reported when a backup is due, because a member can serve clients without them.
     await openStore(to).catch((error: unknown) => {

@@ -7,13 +7,14 @@ import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-s
 /** Information about the member, in a form that can be sent to a worker thread. */
 export type SourceFacts = Omit<SnapshotSource, 'snapshot'>;
 
-export function sourceFacts({ cluster, term, store }: LocalMember): SourceFacts {
+export function sourceFacts({ cluster, term, store, quota }: LocalMember): SourceFacts {
   return {
     clusterId: cluster.id,
     memberId: cluster.localMemberId,
     serverVersion: ETCD_VERSION,
     raftTerm: term,
     revision: store.currentRevision,
+    quotaBytes: quota.bytes,
   };
 }
 

@@ -9,6 +9,8 @@ export interface BackupConfig {
   readonly schedule: string;
   /** Which backups to keep; empty: all. */
   readonly keep: string;
+  /** Every state of this period is kept; empty: none. */
+  readonly keepWithin: string;
   readonly compression: Compression;
   /** The file with the age recipients; empty: none. */
   readonly recipientsFile: string;
@@ -24,6 +26,7 @@ export function parseBackup(settings: Settings): BackupConfig | undefined {
     to,
     schedule: settings.get('backup-schedule'),
     keep: settings.get('backup-keep'),
+    keepWithin: settings.get('backup-keep-within'),
     compression: compressionOf(settings.get('backup-compression')),
     recipientsFile: settings.get('backup-recipients-file'),
     passphraseFile: settings.get('backup-passphrase-file'),

@@ -218,6 +218,11 @@ export const FEATURES = {
     'When the leader makes a backup, as in a crontab.',
   ),
   'backup-keep': valueFlag('string', '', 'Backups to keep, such as 1h:24,1d:14. If not set: all.'),
+  'backup-keep-within': valueFlag(
+    'string',
+    '',
+    'Also keep all backups and stored changes of this period, such as 14d.',
+  ),
   'backup-compression': valueFlag(
     COMPRESSION_TYPE,
     'gzip',

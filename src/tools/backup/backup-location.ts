@@ -3,7 +3,8 @@ import { unescape as percentDecoded } from 'node:querystring';
 import { quoteGo } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { ToolError } from '../../base/tool-error.js';
-import { readCatalog, readEntry } from './catalog.js';
+import type { CatalogOptions } from './catalog.js';
+import { type Inventory, readInventory } from './inventory.js';
 import { backupOf, type Manifest, ManifestError } from './manifest.js';
 import { isBucket, isUrl, openStore } from './open-store.js';
 import { type BackupStore, StoreError } from './store.js';
@@ -28,6 +29,8 @@ export interface BackupTarget {
    * manifest.
    */
   readonly isNamed?: boolean | undefined;
+  /** Of the whole store; undefined if the snapshot has no manifest. */
+  readonly inventory?: Inventory | undefined;
 }
 
 /**
@@ -35,21 +38,27 @@ export interface BackupTarget {
  * that the file belongs to.
  * @throws ToolError if there are no backups; StoreError
  */
-export async function backupTargets(location: string): Promise<readonly BackupTarget[]> {
+export async function backupTargets(
+  location: string,
+  index?: CatalogOptions['index'],
+): Promise<readonly BackupTarget[]> {
   const object = isBucket(location) ? objectAt(location) : undefined;
   const file = isBucket(location) ? undefined : await fileAt(location);
-  if (file !== undefined) return [await fileTarget(file)];
-  if (object !== undefined && FILE_EXTENSION.test(object.file)) return [await fileTarget(object)];
+  if (file !== undefined) return [await fileTarget(file, index)];
+  if (object !== undefined && FILE_EXTENSION.test(object.file))
+    return [await fileTarget(object, index)];
   const store = await openStore(location);
-  const catalog = await readCatalog(store).catch(async (error: unknown) => {
+  const inventory = await readInventory(store, { index }).catch(async (error: unknown) => {
     // Credentials may allow reading one object, but no listing.
     const mayBeObject = object !== undefined && error instanceof StoreError;
     if (mayBeObject && (await isReadable(object).catch(() => false))) return undefined;
     throw error;
   });
-  if (catalog?.length) return catalog.map((entry) => ({ ...entry, store }));
-  if (object !== undefined && (catalog === undefined || (await isReadable(object)))) {
-    return [await fileTarget(object)];
+  if (inventory?.entries.length) {
+    return inventory.entries.map((entry) => ({ ...entry, store, inventory }));
+  }
+  if (object !== undefined && (inventory === undefined || (await isReadable(object)))) {
+    return [await fileTarget(object, index)];
   }
   const others = (await store.list()).slice(-SHOWN_FILES).map(({ name }) => quoteGo(name));
   const hint = `to read the snapshot of another tool, name its file; among the files are ${others.join(', ')}`;
@@ -87,11 +96,20 @@ async function fileAt(location: string): Promise<FileLocation | undefined> {
   return { parent: dirname(location), file: basename(location) };
 }
 
-async function fileTarget({ parent, file }: FileLocation): Promise<BackupTarget> {
+async function fileTarget(
+  { parent, file }: FileLocation,
+  index: CatalogOptions['index'],
+): Promise<BackupTarget> {
   const store = await openStore(parent);
   const name = backupOf(file);
   if (name === undefined) return { store, name: file, file, manifest: undefined };
-  const entry = await readEntry(store, name);
-  const isAlone = entry.manifest instanceof ManifestError && entry.manifest.isMissing;
-  return isAlone ? { store, name, file, manifest: undefined } : { ...entry, store, isNamed: true };
+  const inventory = await readInventory(store, { index });
+  const entry = inventory.entries.find((each) => each.name === name);
+  if (
+    entry === undefined ||
+    (entry.manifest instanceof ManifestError && entry.manifest.isMissing)
+  ) {
+    return { store, name, file, manifest: undefined };
+  }
+  return { ...entry, store, inventory, isNamed: true };
 }

@@ -1,6 +1,7 @@
 import type { Gauge } from '../../base/metrics.js';
-import { readManifest } from './catalog.js';
-import { backupOf, type Manifest, ManifestError, manifestFile } from './manifest.js';
+import { readCatalog } from './catalog.js';
+import { type Manifest, problemOf } from './manifest.js';
+import type { Period } from './period.js';
 import type { BackupStore } from './store.js';
 
 const METRIC_PREFIX = 'etcdkit_backup_';
@@ -57,6 +58,30 @@ export class OutcomeGauges {
   }
 }
 
+/** Gauges for both ends of the newest span. */
+export class RestorableGauges {
+  readonly #from: { with(): Gauge };
+  readonly #until: { with(): Gauge };
+
+  constructor(registry: GaugeRegistry) {
+    const gauge = (end: string, help: string) =>
+      registry.labelledGauge(`${METRIC_PREFIX}restorable_${end}_timestamp_seconds`, help);
+    this.#from = gauge('from', 'Since when every state can be restored; 0 if none can.');
+    this.#until = gauge('until', 'Time of the newest state that can be restored; 0 if none can.');
+  }
+
+  record({ fromMillis, untilMillis }: Period): void {
+    this.#from.with().set(fromMillis / 1000);
+    this.#until.with().set(untilMillis / 1000);
+  }
+}
+
+/** Returns what {@link RestorableGauges} show for the spans of a store. */
+export function restorablePeriod(spans: readonly Period[]): Period {
+  const { fromMillis = 0, untilMillis = 0 } = spans.at(-1) ?? {};
+  return { fromMillis, untilMillis };
+}
+
 const HELP = {
   last_timestamp_seconds: 'When the last % ended, successful or not.',
   last_success_timestamp_seconds: 'When the last successful % ended.',
@@ -77,21 +102,16 @@ export function backupOutcome({ startedAt, durationMillis, file }: Manifest): Ou
  * @throws StoreError
  */
 export async function lastDrill(store: BackupStore): Promise<Outcome | undefined> {
-  const files = (await store.list()).map(({ name }) => name);
-  const names = files.filter((file) => manifestFile(backupOf(file) ?? '') === file);
-  for (const file of names.reverse().slice(0, MAX_MANIFESTS)) {
-    const manifest = await readManifest(store, backupOf(file) ?? '').catch((error: unknown) => {
-      if (error instanceof ManifestError) return undefined;
-      throw error;
-    });
-    const { drilledAt, drillProblemAt } = manifest?.verification ?? {};
+  for (const { manifest } of (await readCatalog(store, { limit: MAX_MANIFESTS })).toReversed()) {
+    if (manifest instanceof Error) continue;
+    const { drilledAt, drillProblemAt, changes_problem, drillMillis } = manifest.verification;
     const at = drillProblemAt ?? drilledAt;
     if (at === undefined) continue;
     return {
       endedAt: Date.parse(at),
-      isSuccess: drillProblemAt === undefined,
-      durationMillis: manifest?.verification.drillMillis,
-      bytes: manifest?.file.bytes,
+      isSuccess: (problemOf(manifest) ?? changes_problem) === undefined,
+      durationMillis: drillMillis,
+      bytes: manifest.file.bytes,
     };
   }
   return undefined;

@@ -1,6 +1,8 @@
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { backupNames, inOrderOfMaking } from './backup-order.js';
+import { mapInParallel } from './chunks.js';
 import {
   backupName,
-  backupOf,
   decodeManifest,
   encodeManifest,
   type Manifest,
@@ -10,7 +12,16 @@ import {
   snapshotFile,
   snapshotFiles,
 } from './manifest.js';
-import { type BackupStore, StoreError } from './store.js';
+import { indexKey, isIndexed, readIndex, writeIndex } from './manifest-index.js';
+import {
+  type BackupStore,
+  isFileRefusal,
+  PARALLEL_REQUESTS,
+  readStored,
+  type StoredFile,
+  StoreError,
+  writeStored,
+} from './store.js';
 
 /**
  * Size limit for reading a manifest. Real manifests are much smaller, so a larger file counts as
@@ -28,76 +39,97 @@ export interface CatalogEntry {
 }
 
 /** Writes the manifest of a backup, replacing an existing one. */
-export async function writeManifest(store: BackupStore, manifest: Manifest): Promise<void> {
-  const file = await store.create(manifestFile(manifest.name));
-  try {
-    await file.write(Buffer.from(encodeManifest(manifest)));
-    await file.publish();
-  } finally {
-    await file.discard();
-  }
+export function writeManifest(store: BackupStore, manifest: Manifest): Promise<void> {
+  return writeStored(store, manifestFile(manifest.name), Buffer.from(encodeManifest(manifest)));
 }
 
 /** @throws ManifestError, StoreError */
 export async function readManifest(store: BackupStore, name: string): Promise<Manifest> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  try {
-    for await (const chunk of store.read(manifestFile(name))) {
-      chunks.push(chunk);
-      bytes += chunk.length;
-      if (bytes > MAX_MANIFEST_BYTES) throw new ManifestError('the manifest is damaged');
-    }
-  } catch (error) {
-    const isMissing = error instanceof StoreError && error.isMissing;
-    throw isMissing ? new ManifestError('the manifest is missing', true) : error;
-  }
-  return decodeManifest(name, Buffer.concat(chunks).toString());
+  const content = await readStored(store, manifestFile(name), MAX_MANIFEST_BYTES).catch(
+    (error: unknown) => {
+      const isMissing = error instanceof StoreError && error.isMissing;
+      throw isMissing ? new ManifestError('the manifest is missing', true) : error;
+    },
+  );
+  return decodeManifest(name, content.toString('utf8', 0, MAX_MANIFEST_BYTES));
+}
+
+export interface CatalogOptions {
+  /** The listing of the store, if the caller has it. */
+  readonly files?: readonly StoredFile[] | undefined;
+  /** Only this many backups are read: those with the latest names. */
+  readonly limit?: number | undefined;
+  /** What to do with the index of a bucket. Default: `use`. */
+  readonly index?: 'use' | 'update' | 'ignore' | 'rebuild' | undefined;
+  readonly nowMillis?: number | undefined;
 }
 
 /**
- * Returns all backups, oldest first, including those with a damaged or missing manifest.
- * @param limit read only this many of the latest
- * @throws StoreError
+ * Returns all backups in the order in which they were made, including those whose manifest is
+ * damaged, missing or refused.
+ * @throws StoreError, also if no manifest may be read
  */
 export async function readCatalog(
   store: BackupStore,
-  limit: number = Number.POSITIVE_INFINITY,
+  options: CatalogOptions = {},
 ): Promise<readonly CatalogEntry[]> {
-  const sizes = await sizesIn(store);
-  const names = new Set([...sizes.keys()].flatMap((file) => backupOf(file) ?? []));
-  const entries: CatalogEntry[] = [];
-  for (const name of [...names].sort().slice(-limit))
-    entries.push(await readEntry(store, name, sizes));
-  return entries;
+  const { limit = Infinity, index = 'use', nowMillis = nodeClock.wallMillis() } = options;
+  const listing = options.files ?? (await store.list());
+  const files = byName(listing);
+  const names = backupNames(listing).slice(-limit);
+  const mode = isIndexed(store, names.length) ? index : 'ignore';
+  const copies = mode === 'use' || mode === 'update' ? await readIndex(store) : undefined;
+  const current = new Map<string, string>();
+  const entries = await mapInParallel(names, PARALLEL_REQUESTS, async (name) => {
+    const listed = files.get(manifestFile(name));
+    const manifest = await manifestOrProblem(store, name, listed && copies?.get(indexKey(listed)));
+    if ((mode === 'update' || mode === 'rebuild') && listed && !(manifest instanceof Error)) {
+      current.set(indexKey(listed), encodeManifest(manifest));
+    }
+    return entryOf(name, manifest, files);
+  });
+  if ([...current.keys()].some((key) => !copies?.has(key))) await writeIndex(store, current);
+  const denials = entries.map(({ manifest }) => manifest instanceof Error && manifest.refusal);
+  const isDenial = (error: unknown) => isFileRefusal(error) && error.refusal !== 'archived';
+  if (denials.length > 0 && denials.every(isDenial)) throw denials[0];
+  return inOrderOfMaking(entries, nowMillis);
 }
 
 /**
- * Returns one backup, even if it has no usable manifest.
- * @param sizes maps each file name in the store to its size; read from the store if omitted
- * @throws StoreError
+ * Returns a manifest, or why it cannot be used.
+ * @param copy its text in the index
+ * @throws StoreError if the store itself fails
  */
-export async function readEntry(
+async function manifestOrProblem(
   store: BackupStore,
   name: string,
-  sizes?: ReadonlyMap<string, number>,
-): Promise<CatalogEntry> {
-  const present = sizes ?? (await sizesIn(store));
-  const manifest = await readManifest(store, name).catch((error: unknown) => {
-    if (error instanceof ManifestError) return error;
-    throw error;
-  });
+  copy?: string,
+): Promise<Manifest | ManifestError> {
+  try {
+    return copy === undefined ? await readManifest(store, name) : decodeManifest(name, copy);
+  } catch (error) {
+    if (isFileRefusal(error)) return new ManifestError(error.message, false, error);
+    if (!(error instanceof ManifestError)) throw error;
+    return copy === undefined ? error : manifestOrProblem(store, name);
+  }
+}
+
+function entryOf(
+  name: string,
+  manifest: Manifest | ManifestError,
+  files: ReadonlyMap<string, StoredFile>,
+): CatalogEntry {
   if (manifest instanceof ManifestError) {
-    const file = snapshotFiles(name).find((each) => present.has(each)) ?? snapshotFile(name, false);
+    const file = snapshotFiles(name).find((each) => files.has(each)) ?? snapshotFile(name, false);
     return { name, file, manifest };
   }
   const file = manifest.file.name;
-  return { name, file, manifest: withFileProblem(manifest, present.get(file)) };
+  return { name, file, manifest: withFileProblem(manifest, files.get(file)?.bytes) };
 }
 
 /**
- * Returns the manifest of the latest backup of a cluster. Returns undefined if there is no backup,
- * or if the latest one has a known problem. Backups without a usable manifest are ignored.
+ * Returns the manifest of a cluster's backup with the latest date. Returns undefined if there is no
+ * backup, or if that one has a known problem. Backups without a usable manifest are ignored.
  * @param until backups that were started after this time are ignored
  * @throws StoreError
  */
@@ -106,19 +138,19 @@ export async function latestBackup(
   clusterId: string,
   until?: number,
 ): Promise<Manifest | undefined> {
-  const sizes = await sizesIn(store);
-  const names = new Set([...sizes.keys()].flatMap((file) => backupOf(file) ?? []));
-  for (const name of [...names].sort().reverse()) {
+  const listing = await store.list();
+  const files = byName(listing);
+  for (const name of backupNames(listing).reverse()) {
     if (until !== undefined && name > backupName(until)) continue;
-    const { manifest } = await readEntry(store, name, sizes);
+    const { manifest } = entryOf(name, await manifestOrProblem(store, name), files);
     if (manifest instanceof ManifestError || manifest.clusterId !== clusterId) continue;
     return problemOf(manifest) === undefined ? manifest : undefined;
   }
   return undefined;
 }
 
-async function sizesIn(store: BackupStore): Promise<ReadonlyMap<string, number>> {
-  return new Map((await store.list()).map(({ name, bytes }) => [name, bytes]));
+function byName(files: readonly StoredFile[]): ReadonlyMap<string, StoredFile> {
+  return new Map(files.map((file) => [file.name, file]));
 }
 
 /** Marks a backup as damaged if its file is missing or has the wrong size. */

@@ -61,3 +61,18 @@ export async function* inParallel<Item, Result>(
     await items.return(undefined);
   }
 }
+
+/** Returns the results of `work` for all items, of which up to `limit` are worked on at once. */
+export async function mapInParallel<Item, Result>(
+  items: Iterable<Item>,
+  limit: number,
+  work: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  for await (const result of inParallel(oneByOne(items), limit, work)) results.push(result);
+  return results;
+}
+
+export async function* oneByOne<Item>(items: Iterable<Item>): AsyncGenerator<Item> {
+  yield* items;
+}

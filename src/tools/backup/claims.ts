@@ -1,5 +1,13 @@
-import { backupName, backupOf, manifestFile } from './manifest.js';
-import { type BackupStore, type Claim, type StoredFile, StoreError } from './store.js';
+import { mapInParallel } from './chunks.js';
+import { backupName, backupOf, manifestFile, snapshotFiles } from './manifest.js';
+import {
+  type BackupStore,
+  type Claim,
+  PARALLEL_REQUESTS,
+  type StoredFile,
+  StoreError,
+  unlessRefused,
+} from './store.js';
 
 const CLAIM_FILE = /^\.(.+)\.claim$/;
 /** Number of names that {@link claimName} tries. Names are timestamps, a millisecond apart. */
@@ -67,9 +75,7 @@ export class Claims {
       const isComplete = entries.some((entry) => entry.name === manifestFile(backup));
       const removal = isComplete ? this.#files.remove(name) : this.#removeFiles(backup, entries);
       // Ignore a failed removal: this cleanup must not prevent the caller from making a backup.
-      await removal.catch((error: unknown) => {
-        if (!(error instanceof StoreError)) throw error;
-      });
+      await removal.catch(unlessRefused);
     }
   }
 
@@ -81,8 +87,11 @@ export class Claims {
   async #removeFiles(backup: string, entries: readonly StoreEntry[]): Promise<void> {
     const manifest = manifestFile(backup);
     await this.#files.remove(manifest);
-    for (const { name } of entries) {
-      if (name !== manifest && name.startsWith(`${backup}.`)) await this.#files.remove(name);
+    const names = entries.map(({ name }) => name).filter((name) => name.startsWith(`${backup}.`));
+    const snapshots = names.filter((name) => snapshotFiles(backup).includes(name));
+    // The changes of a snapshot that is locked stay with it.
+    for (const some of [snapshots, names.filter((name) => backupOf(name) === undefined)]) {
+      await mapInParallel(some, PARALLEL_REQUESTS, (name) => this.#files.remove(name));
     }
     await this.#files.remove(manifest);
     await this.#files.remove(claimFile(backup));
@@ -99,7 +108,7 @@ export function publishedFiles(entries: readonly StoreEntry[]): readonly StoredF
   };
   return entries
     .filter(({ name }) => !name.startsWith('.') && !isIncomplete(name))
-    .map(({ name, bytes }) => ({ name, bytes }))
+    .map(({ ageMillis: _age, ...file }) => file)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 

@@ -5,7 +5,7 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import { removeIfPresent, WholeFile } from '../../base/platform/files/whole-file.js';
 import type { Random } from '../../base/platform/random/random.js';
 import type { Clock } from '../../base/platform/time/clock.js';
-import { sha256Of } from './chunks.js';
+import { mapInParallel, sha256Of } from './chunks.js';
 import {
   ABANDONED_MILLIS,
   type ClaimFiles,
@@ -16,6 +16,8 @@ import {
 import {
   type BackupStore,
   type Claim,
+  type FileRefusal,
+  PARALLEL_REQUESTS,
   type StoredFile,
   StoreError,
   type UnpublishedFile,
@@ -26,6 +28,10 @@ import {
  * `SnapshotFile` adds a second `.part`.
  */
 const UNPUBLISHED = /^\..+\.[0-9a-f]{16}\.part(?:\.part)?$/;
+/** How often a directory is read while files vanish from it. */
+const MAX_LISTINGS = 4;
+/** Most files are small. */
+const FIRST_READ_BYTES = 32 * 1024;
 const READ_BYTES = 1024 * 1024;
 
 export interface DirectoryStoreOptions {
@@ -91,20 +97,31 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
   }
 
   entries(): Promise<readonly StoreEntry[]> {
-    const { fs, clock, path } = this.#options;
+    const { fs, path } = this.#options;
     return guarded('open', path, async () => {
       const files: StoreEntry[] = [];
-      for (const name of await fs.readDirectory(path)) {
-        const stat = await fs.stat(this.locate(name));
-        if (stat === undefined || stat.isDirectory) continue;
-        const changed = name.startsWith('.')
-          ? await fs.changedMillis?.(this.locate(name))
-          : undefined;
-        const ageMillis = changed === undefined ? undefined : clock.wallMillis() - changed;
-        files.push({ name, bytes: stat.size, ageMillis });
+      const seen = new Set<string>();
+      // A file that has vanished may have been replaced by one that is not listed yet.
+      for (let left = MAX_LISTINGS, hasVanished = true; hasVanished && left > 0; left--) {
+        hasVanished = false;
+        const names = (await fs.readDirectory(path)).filter((name) => !seen.has(name));
+        await mapInParallel(names, PARALLEL_REQUESTS, async (name) => {
+          seen.add(name);
+          const stat = await fs.stat(this.locate(name));
+          hasVanished ||= stat === undefined;
+          if (stat === undefined || stat.isDirectory) return;
+          const ageMillis = name.startsWith('.') ? await this.#ageOf(name) : undefined;
+          files.push({ name, bytes: stat.size, ageMillis });
+        });
       }
       return files;
     });
+  }
+
+  async #ageOf(name: string): Promise<number | undefined> {
+    const { fs, clock } = this.#options;
+    const changed = await fs.changedMillis?.(this.locate(name));
+    return changed === undefined ? undefined : clock.wallMillis() - changed;
   }
 
   createExclusively(name: string): Promise<boolean> {
@@ -129,11 +146,10 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
     const path = this.locate(name);
     const file = await guarded('open', path, () => this.#options.fs.open(path, { read: true }));
     try {
-      for (let at = 0; ; ) {
-        const chunk = await guarded('read', path, () => file.read(at, READ_BYTES));
-        if (chunk.length === 0) return;
-        at += chunk.length;
-        yield chunk;
+      for (let at = 0, length = FIRST_READ_BYTES; ; at += length, length = READ_BYTES) {
+        const chunk = await guarded('read', path, () => file.read(at, length));
+        if (chunk.length > 0) yield chunk;
+        if (chunk.length < length) return;
       }
     } finally {
       await file.close();
@@ -185,6 +201,12 @@ async function guarded<T>(operation: string, path: string, work: () => Promise<T
     return await work();
   } catch (error) {
     if (!isSystemError(error)) throw error;
-    throw new StoreError(fileErrorText(operation, path, error), error, isErrno(error, 'ENOENT'));
+    throw new StoreError(fileErrorText(operation, path, error), error, refusalOf(error));
   }
+}
+
+function refusalOf(error: unknown): FileRefusal | undefined {
+  if (isErrno(error, 'ENOENT')) return 'missing';
+  if (isErrno(error, 'EPERM')) return 'locked';
+  return isErrno(error, 'EACCES', 'EIO') ? 'unreadable' : undefined;
 }

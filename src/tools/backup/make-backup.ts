@@ -3,19 +3,22 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeRandom } from '../../base/platform/random/node-random.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { backupOutcome, type Outcome } from './backup-metrics.js';
+import { isInFuture } from './backup-order.js';
 import { readCatalog } from './catalog.js';
 import type { Compression } from './compression-kind.js';
 import type { EncryptionKeys } from './encryption-keys.js';
-import { changeText, hasDiverged, historyChanges, unrecoveredChange } from './history-change.js';
+import { changeText, historyChanges, newestState, unrecoveredChange } from './history-change.js';
+import { readInventory } from './inventory.js';
 import { machineSecret, machineSecretPath } from './machine-secret.js';
 import type { Manifest } from './manifest.js';
 import { snapshotPath } from './open-store.js';
-import { type KeepRule, removeExpired } from './retention.js';
+import { removeExpired } from './prune.js';
+import { NO_WINDOW_WARNING, type Retention } from './retention.js';
 import { type RunBackupOptions, runBackup } from './run-backup.js';
 import { backupSince } from './schedule.js';
-import { readChains } from './segments/recovery-plan.js';
+import { type Chain, chainOf } from './segments/chain.js';
 import type { SnapshotSource } from './snapshot-source.js';
-import type { BackupStore } from './store.js';
+import { type BackupStore, isFileRefusal, unlessRefused } from './store.js';
 
 /** A new backup is compared with this many of the latest, each of which costs a request. */
 const COMPARED_BACKUPS = 32;
@@ -31,7 +34,9 @@ export interface BackupJob {
   readonly compression: Compression;
   readonly keys: EncryptionKeys | undefined;
   /** Undefined to keep all backups. */
-  readonly rules: readonly KeepRule[] | undefined;
+  readonly retention: Retention | undefined;
+  /** A backup whose stored changes the cluster is known not to continue. */
+  readonly leftBackup?: string | undefined;
   /** Says where the secret of this machine is kept. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Chooses the member to back up. */
@@ -61,9 +66,9 @@ export interface BackupResult {
  * @throws the errors of {@link runBackup}, if there is no new backup
  */
 export async function makeBackup(job: BackupJob): Promise<BackupResult> {
-  const { store, rules, signal, onEvent } = job;
+  const { store, signal, onEvent } = job;
   const record = async (outcome: Outcome | undefined): Promise<void> => job.record(outcome);
-  const { manifest, isNew } = await dueBackup(job).catch(async (error: unknown) => {
+  const { manifest, earlier } = await dueBackup(job).catch(async (error: unknown) => {
     if (signal.aborted) throw error;
     await record(undefined).catch((refusal: unknown) => {
       onEvent({
@@ -76,30 +81,58 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   const laterFailures: unknown[] = [];
   const remember = (error: unknown): void => void laterFailures.push(error);
   await record(backupOutcome(manifest)).catch(remember);
-  if (isNew) onEvent({ kind: 'saved', manifest });
-  const warning = isNew ? await historyWarning(store, manifest) : undefined;
-  if (warning !== undefined) onEvent({ kind: 'warning', warning });
-  if (isNew && rules !== undefined) {
-    const removed = await removeExpired(store, rules, manifest).catch(remember);
-    if (removed?.length) onEvent({ kind: 'removed', count: removed.length });
+  if (earlier === undefined) return { manifest, laterFailures };
+  onEvent({ kind: 'saved', manifest });
+  const change = unrecoveredChange(historyChanges([...earlier, chainOf(manifest, [])]), manifest);
+  if (change !== undefined) onEvent({ kind: 'warning', warning: changeText(store, change) });
+  const ahead = earlier.at(-1)?.manifest;
+  if (ahead && isInFuture(Date.parse(ahead.startedAt), Date.parse(manifest.startedAt))) {
+    const warning = `the previous backup, ${ahead.name}, is dated after this one: a clock is or was wrong`;
+    onEvent({ kind: 'warning', warning });
   }
+  await applyRetention(job, manifest).catch(remember);
+  if (store.isRemote) await readCatalog(store, { index: 'update' }).catch(unlessRefused);
   return { manifest, laterFailures };
 }
 
-async function historyWarning(store: BackupStore, latest: Manifest): Promise<string | undefined> {
-  try {
-    const chains = await readChains(store, await readCatalog(store, COMPARED_BACKUPS));
-    const change = unrecoveredChange(historyChanges(chains), latest);
-    return change && changeText(store, change);
-  } catch (error) {
-    return `the backup was not compared with the earlier ones: ${errorMessage(error)}`;
+/**
+ * Removes the backups that have expired with a new one, and tells what went and what is locked.
+ * @throws StoreError
+ */
+export async function applyRetention(
+  { store, retention, onEvent }: Pick<BackupJob, 'store' | 'retention' | 'onEvent'>,
+  latest: Manifest,
+): Promise<void> {
+  if (retention === undefined) return;
+  const { rules, withinMillis } = retention;
+  const outcomes = await removeExpired(store, rules, latest, withinMillis);
+  const removed = outcomes.filter(({ action }) => action === 'remove');
+  if (removed.length > 0) onEvent({ kind: 'removed', count: removed.length });
+  if (withinMillis === undefined && removed.some(({ hasChanges }) => hasChanges)) {
+    onEvent({ kind: 'warning', warning: NO_WINDOW_WARNING });
   }
+  const [locked, ...others] = outcomes.filter(({ action }) => action === 'locked');
+  if (locked === undefined) return;
+  const more = others.length === 0 ? 'is' : `and ${others.length} more are`;
+  const warning = `the old backup ${locked.name} ${more} locked, and will be removed later: ${locked.reason}`;
+  onEvent({ kind: 'warning', warning });
 }
 
-async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: boolean }> {
+/** `earlier` has the backups before a new one. It is absent if no backup was due. */
+async function dueBackup(
+  job: BackupJob,
+): Promise<{ manifest: Manifest; earlier?: readonly Chain[] }> {
   const { store, keys, environment, due, signal, onProgress, onEvent } = job;
+  // The store is read first: a member that is up to date afterwards must have all that it has.
+  const [listed] = await Promise.allSettled([readInventory(store, { limit: COMPARED_BACKUPS })]);
   const source = await job.source();
+  if (listed.status === 'rejected' && !isFileRefusal(listed.reason)) throw listed.reason;
+  const { chains = [], histories = [] } = listed.status === 'fulfilled' ? listed.value : {};
   await store.prepare();
+  if (listed.status === 'rejected' && !listed.reason.isMissing) {
+    const warning = `the backup is not compared with the earlier ones: ${errorMessage(listed.reason)}`;
+    onEvent({ kind: 'warning', warning });
+  }
   if (due !== undefined) {
     const made = await backupSince(
       store,
@@ -107,7 +140,7 @@ async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: b
       due,
       nodeClock.wallMillis(),
     );
-    if (made !== undefined) return { manifest: made, isNew: false };
+    if (made !== undefined) return { manifest: made };
   }
   if (source.warning !== undefined) onEvent({ kind: 'warning', warning: source.warning });
   const temporaryPath = await snapshotPath(store, keys !== undefined);
@@ -121,7 +154,7 @@ async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: b
       fs: nodeFs,
       clock: nodeClock,
       source,
-      diverged: await hasDiverged(store, source),
+      newest: await newestState(histories, source, job.leftBackup),
       store,
       compression: job.compression,
       keys,
@@ -131,7 +164,7 @@ async function dueBackup(job: BackupJob): Promise<{ manifest: Manifest; isNew: b
       onWarning: (warning) => onEvent({ kind: 'warning', warning }),
       signal,
     });
-    return { manifest, isNew: true };
+    return { manifest, earlier: chains };
   } finally {
     signal.removeEventListener('abort', remove);
     keepAtExit?.();

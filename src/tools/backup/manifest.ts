@@ -28,6 +28,10 @@ export interface Verification {
   readonly drillProblemAt?: string | undefined;
   /** How long the last drill took, including the checks that preceded it. */
   readonly drillMillis?: number | undefined;
+  /** What the last check found wrong with the stored changes. */
+  readonly changes_problem?: string | undefined;
+  /** The file of changes that has this problem. */
+  readonly damaged_file?: string | undefined;
 }
 
 /** The file that holds the snapshot. */
@@ -73,8 +77,20 @@ export interface Manifest {
    * if the data did not change between them. Undefined if no fingerprint could be computed.
    */
   readonly content?: string | undefined;
-  /** Set if the cluster had other data at the revision of the previous backup than that backup. */
+  /** Set if the cluster did not continue the newest state that the store had. */
   readonly diverged?: true | undefined;
+  /** The backup that had that state. */
+  readonly diverged_from?: string | undefined;
+  /**
+   * The backups that existed when this one began, although their names are later. Empty unless a
+   * clock was wrong. Earlier releases wrote neither this field nor those below.
+   */
+  readonly made_after?: readonly string[] | undefined;
+  /** Grows with each change of users, roles and passwords. */
+  readonly auth_revision?: number | undefined;
+  readonly auth_enabled?: boolean | undefined;
+  /** The member's `--quota-backend-bytes`, if it has told it. */
+  readonly quota_bytes?: number | undefined;
   readonly verification: Verification;
 }
 
@@ -83,9 +99,12 @@ export class ManifestError extends Error {
   override readonly name = 'ManifestError';
   /** Whether the manifest is missing. */
   readonly isMissing: boolean;
+  /** Set if the store does not hand the manifest out. It may be sound. */
+  readonly refusal: Error | undefined;
 
-  constructor(message: string, isMissing = false) {
+  constructor(message: string, isMissing = false, refusal?: Error) {
     super(message);
+    this.refusal = refusal;
     this.isMissing = isMissing;
   }
 }

@@ -8,7 +8,9 @@ import {
   type Outcome,
   OutcomeGauges,
   type OutcomeKind,
+  RestorableGauges,
 } from './backup-metrics.js';
+import type { Period } from './period.js';
 
 /** The file is world-readable, because node_exporter may run as another user. */
 const FILE_MODE = 0o644;
@@ -54,21 +56,25 @@ export interface MetricsFileOptions {
 /**
  * Writes the outcome of a backup or of a drill to a file for node_exporter. The other backup
  * metrics in the file are kept. Readers see either the old or the new content.
+ * @param restorable the newest span, if it is known
  * @throws ErrnoException
  */
 export async function updateMetricsFile(
   { fs, path }: MetricsFileOptions,
   what: OutcomeKind,
-  outcome: Outcome,
+  outcome: Outcome | undefined,
+  restorable?: Period,
 ): Promise<void> {
   const metrics = new FileMetrics();
   const gauges = {
     backup: new OutcomeGauges(metrics, 'backup'),
     drill: new OutcomeGauges(metrics, 'drill'),
     follow: new OutcomeGauges(metrics, 'follow'),
+    restorable: new RestorableGauges(metrics),
   };
   metrics.restore(await readSmallFile(fs, path));
-  gauges[what].record(outcome);
+  if (outcome !== undefined) gauges[what].record(outcome);
+  if (restorable !== undefined) gauges.restorable.record(restorable);
   await replaceFile(fs, path, metrics.text(), { mode: FILE_MODE });
 }
 

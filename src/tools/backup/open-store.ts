@@ -28,7 +28,14 @@ const CLOUDS = new Map<string, () => Promise<OpenBucket>>([
  */
 export async function openStore(location: string): Promise<BackupStore> {
   const load = cloudOf(location);
-  if (load !== undefined) return (await load())(location, bucketOptions());
+  if (load !== undefined) {
+    const { trustedAuthorities } = await import('./bucket/authorities.js');
+    const options = bucketOptions();
+    return (await load())(location, {
+      ...options,
+      ca: await trustedAuthorities(location, options),
+    });
+  }
   if (isUrl(location)) {
     // The query of another tool's URL may be a signature.
     const shown = location.replace(/\/\/.*@/, '//***@').replace(/\?.*/s, '');
@@ -73,12 +80,21 @@ export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Pr
   return join(directory, `etcdkit-backup-snapshot-${nodeRandom.bytes(8).toString('hex')}`);
 }
 
+/** The warnings name settings of this process, so they are few. */
+const given = new Set<string>();
+
+function warnOnce(warning: string): void {
+  if (!given.has(warning)) process.emitWarning(warning);
+  given.add(warning);
+}
+
 function bucketOptions(): BucketOptions {
   return {
     environment: nodeEnvironment,
     homeDirectory: homedir(),
     temporaryDirectory: tmpdir(),
     readText,
+    onWarning: warnOnce,
     clock: nodeClock,
     random: nodeRandom,
   };

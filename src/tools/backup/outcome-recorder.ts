@@ -2,6 +2,7 @@ import { errorMessage } from '../../base/errors.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Outcome, OutcomeKind } from './backup-metrics.js';
+import type { Period } from './period.js';
 
 /**
  * Writes outcomes to the metrics file in the background. It writes one at a time, because each write
@@ -13,6 +14,7 @@ export class OutcomeRecorder {
   readonly #waiting = new Map<OutcomeKind, Outcome | undefined>();
   #writing: Promise<void> = Promise.resolve();
   #isFailing = false;
+  #restorable: Period | undefined;
 
   /** @param onProblem called once for each series of failed writes */
   constructor(path: string, onProblem: (problem: string) => void) {
@@ -26,6 +28,11 @@ export class OutcomeRecorder {
     this.#waiting.set(kind, outcome);
   }
 
+  /** Sets the newest span, which is written with the next outcome. */
+  setRestorable(period: Period): void {
+    this.#restorable = period;
+  }
+
   /** Waits until all outcomes are written. */
   flush(): Promise<void> {
     return this.#writing;
@@ -35,7 +42,7 @@ export class OutcomeRecorder {
     const outcome = this.#waiting.get(kind);
     this.#waiting.delete(kind);
     try {
-      await recordOutcome(this.#path, kind, outcome);
+      await recordOutcome(this.#path, kind, outcome, this.#restorable);
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing) this.#onProblem(`the metrics are not written: ${errorMessage(error)}`);
@@ -54,6 +61,7 @@ export async function recordOutcome(
   path: string,
   what: OutcomeKind,
   outcome: Outcome | undefined,
+  restorable?: Period,
 ): Promise<void> {
   if (path === '') return;
   const { updateMetricsFile } = await import('./metrics-file.js');
@@ -63,5 +71,5 @@ export async function recordOutcome(
     durationMillis: undefined,
     bytes: undefined,
   };
-  await updateMetricsFile({ fs: nodeFs, path }, what, outcome ?? failure);
+  await updateMetricsFile({ fs: nodeFs, path }, what, outcome ?? failure, restorable);
 }

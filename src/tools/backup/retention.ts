@@ -1,14 +1,15 @@
-import { type CatalogEntry, readCatalog } from './catalog.js';
+import { quoteGo } from '../../base/go-format.js';
+import { ToolError } from '../../base/tool-error.js';
 import { backupsAroundChanges, historyChanges } from './history-change.js';
-import { type Manifest, ManifestError, problemOf } from './manifest.js';
-import { chainOf } from './segments/chain.js';
-import { parseSegment } from './segments/segment.js';
-import { type BackupStore, StoreError } from './store.js';
+import type { Inventory } from './inventory.js';
+import { type Manifest, problemOf } from './manifest.js';
+import { DAY, HOUR, lengthText, MINUTE, parseLength, WEEK } from './period.js';
+import { chainsWithin } from './recovery-window.js';
+import { type Chain, completeMillis } from './segments/chain.js';
 
-const MINUTE = 60 * 1000;
-const HOUR = 60 * MINUTE;
-const DAY = 24 * HOUR;
-const WEEK = 7 * DAY;
+/** Without a window, every state stays for this long if changes are stored. */
+const DEFAULT_WINDOW_MILLIS = DAY;
+export const NO_WINDOW_WARNING = `--keep keeps single backups, and all stored changes only for ${lengthText(DEFAULT_WINDOW_MILLIS)}; --keep-within sets that period`;
 /** Offset that makes weeks begin on Monday. The Unix epoch was a Thursday. */
 const FIRST_MONDAY = 4 * DAY;
 
@@ -19,6 +20,48 @@ export interface KeepRule {
   /** Returns the number of the interval that contains a time. */
   readonly intervalOf: (time: Date) => number;
   readonly count: number;
+  /** As the user has written it. */
+  readonly text?: string;
+}
+
+/** What stays in a store. */
+export interface Retention {
+  /** Keep single backups. */
+  readonly rules: readonly KeepRule[];
+  /** Keeps every state of this period. */
+  readonly withinMillis?: number | undefined;
+}
+
+type Backups = Pick<Inventory, 'entries' | 'chains' | 'orphans' | 'nowMillis'>;
+
+/** Whether a backup stays, and why. */
+export interface Verdict {
+  readonly name: string;
+  readonly action: 'keep' | 'remove' | 'remove-changes';
+  readonly reason: string;
+}
+
+/**
+ * Parses the values of `--keep` and `--keep-within`. Of several windows the longest counts. Returns
+ * undefined if all backups are kept.
+ * @param flag the name of the first flag, for messages
+ * @throws ToolError
+ */
+export function parseRetention(
+  keep: string,
+  within: string,
+  flag = '--keep',
+): Retention | undefined {
+  if (keep === '' && within === '') return undefined;
+  const rules = keep === '' ? [] : parseKeepRules(keep);
+  if (rules === undefined) {
+    const message = `invalid ${flag} ${quoteGo(keep)}: it must be a list such as 1h:24,1d:14`;
+    throw new ToolError('invalid-argument', message);
+  }
+  const windows = (within === '' ? [] : within.split(',')).map((text) =>
+    parseLength(text, `${flag}-within`),
+  );
+  return { rules, withinMillis: windows.length === 0 ? undefined : Math.max(...windows) };
 }
 
 /**
@@ -32,7 +75,7 @@ export function parseKeepRules(text: string): readonly KeepRule[] | undefined {
     const [, length, unit = '', count] = /^(\d{1,6})([mhdwMy]):(\d{1,6})$/.exec(part.trim()) ?? [];
     const rule = { intervalOf: intervals(Number(length), unit), count: Number(count) };
     if (!(Number(length) > 0 && rule.count > 0)) return undefined;
-    rules.push(rule);
+    rules.push({ ...rule, text: part.trim() });
   }
   return rules;
 }
@@ -48,76 +91,121 @@ function intervals(length: number, unit: string): KeepRule['intervalOf'] {
 }
 
 /**
- * Returns the backups that no rule keeps, oldest first. The result depends only on the times of the
- * backups, not on the current time, so neither a pause in backups nor a wrong clock removes them
- * all. These backups are always kept: the latest, the latest verified, the latest drilled, and
- * every backup with a known problem. A backup with a problem does not count toward a rule.
- * @param catalog all backups of one cluster, oldest first
+ * Returns the backups that stay for their own state, each with the reason. The result depends only
+ * on the times of the backups, not on the current time, so neither a pause in backups nor a wrong
+ * clock removes them all.
+ * @param manifests the sound backups of one cluster, oldest first
  */
-export function expiredBackups(
-  catalog: readonly CatalogEntry[],
+function singleBackups(
+  manifests: readonly Manifest[],
   rules: readonly KeepRule[],
-): readonly Manifest[] {
-  const manifests = catalog.flatMap(({ manifest }) =>
-    manifest instanceof ManifestError || problemOf(manifest) !== undefined ? [] : [manifest],
-  );
-  const kept = new Set([
-    manifests.at(-1),
-    manifests.findLast(({ verification }) => verification.verifiedAt !== undefined),
-    manifests.findLast(({ verification }) => verification.drilledAt !== undefined),
+): ReadonlyMap<Manifest | undefined, string> {
+  const lastWith = (check: 'verifiedAt' | 'drilledAt') =>
+    manifests.findLast(({ verification }) => verification[check] !== undefined);
+  const kept = new Map([
+    [lastWith('verifiedAt'), 'it is the last that passed a check'],
+    [lastWith('drilledAt'), 'it is the last that passed a drill'],
   ]);
-  for (const { intervalOf, count } of rules) {
+  for (const { intervalOf, count, text } of rules.toReversed()) {
     const covered = new Set<number>();
     for (const manifest of manifests.toReversed()) {
       const interval = intervalOf(new Date(manifest.startedAt));
       if (covered.has(interval)) continue;
       if (covered.size === count) break;
       covered.add(interval);
-      kept.add(manifest);
+      kept.set(manifest, `the rule ${text} keeps it`);
     }
   }
-  return manifests.filter((manifest) => !kept.has(manifest));
+  return kept;
 }
 
 /**
- * Removes the backups that no rule keeps, except the one that `backup follow` extends and those
- * that have what the cluster has lost. Returns the removed backups.
- * @param latest the backup that was just made. It stays, even if the clock went back
- * @throws StoreError, also if the store does not have the new backup or a later one
+ * Says for each backup of a store whether it stays, oldest first.
+ * @param made the backup that was just made. Default: the latest sound one. Only backups of its
+ *   cluster can go
  */
-export async function removeExpired(
-  store: BackupStore,
-  rules: readonly KeepRule[],
-  latest: Manifest,
-): Promise<readonly Manifest[]> {
-  const ofCluster = (await readCatalog(store)).filter(
-    ({ manifest }) => manifest instanceof ManifestError || manifest.clusterId === latest.clusterId,
+export function judgeBackups(inventory: Backups, retention: Retention, made?: Manifest): Verdict[] {
+  const { entries, chains, nowMillis } = inventory;
+  const { rules, withinMillis } = retention;
+  const latest = made ?? chains.findLast(isSound)?.manifest;
+  const own = chains.filter(({ manifest }) => manifest.clusterId === latest?.clusterId);
+  const sound = own.filter(isSound);
+  const window = lengthText(withinMillis ?? DEFAULT_WINDOW_MILLIS);
+  const recent = chainsWithin(sound, withinMillis ?? DEFAULT_WINDOW_MILLIS, nowMillis);
+  const within = new Set(withinMillis !== undefined || recent.some(hasChanges) ? recent : []);
+  const singles = singleBackups(
+    sound.map(({ manifest }) => manifest),
+    rules,
   );
-  // Another process may already have replaced the new backup with a later one.
-  const hasNewBackup = ofCluster.some(
-    ({ name, manifest }) =>
-      name >= latest.name && !(manifest instanceof ManifestError) && !problemOf(manifest),
-  );
-  if (!hasNewBackup) {
-    const message = `${store.locate(latest.file.name)} is missing or damaged, so no old backup was removed`;
-    throw new StoreError(message, undefined);
-  }
-  const names = new Set(ofCluster.map(({ name }) => name));
-  // Keep the backup that `backup follow` extends: its segments may have changes that the new backup
-  // lacks.
-  const segments = (await store.list()).flatMap((file) => parseSegment(file) ?? []);
-  const followed = segments.findLast(({ backup }) => names.has(backup))?.backup;
-  const chains = ofCluster.flatMap(({ manifest }) =>
-    manifest instanceof ManifestError ? [] : [chainOf(manifest, segments)],
-  );
-  const kept = new Set([latest.name, followed, ...backupsAroundChanges(historyChanges(chains))]);
-  // Keep backups with a later revision. They have data that the cluster has since lost, for example
-  // because it was restarted with an empty data directory. A backup without keys displaces only
-  // others without keys.
-  const expired = expiredBackups(ofCluster, rules).filter(
-    ({ name, revision, keys }) =>
-      !kept.has(name) && revision <= latest.revision && (latest.keys > 0 || keys === 0),
-  );
-  for (const { name } of expired) await store.removeBackup(name);
-  return expired;
+  const guard = guardOf(own, latest);
+  const judge = (chain: Chain): Omit<Verdict, 'name'> => {
+    const needed = within.has(chain) ? `it has states of the last ${window}` : guard(chain);
+    if (needed !== undefined) return { action: 'keep', reason: needed };
+    const single = singles.get(chain.manifest);
+    const isWindowed = withinMillis !== undefined;
+    if (single === undefined) {
+      const age = isWindowed ? `its states are older than ${window}, and ` : '';
+      return { action: 'remove', reason: `${age}no rule keeps it` };
+    }
+    if (!isWindowed || !hasChanges(chain)) return { action: 'keep', reason: single };
+    return {
+      action: 'remove-changes',
+      reason: `${single}, but its changes are older than ${window}`,
+    };
+  };
+  const byName = new Map(chains.map((chain) => [chain.manifest.name, chain]));
+  return [
+    ...judgeOrphans(inventory, withinMillis === undefined ? undefined : recent[0]),
+    ...entries.map(({ name, manifest }): Verdict => {
+      if (!(manifest instanceof Error)) return { name, ...judge(byName.get(name) as Chain) };
+      return { name, action: 'keep', reason: `it cannot be judged: ${manifest.message}` };
+    }),
+  ];
+}
+
+/**
+ * Returns a function that says why a backup stays with all its changes, whatever the rules say.
+ * @param own the backups of the cluster of `latest`
+ */
+function guardOf(
+  own: readonly Chain[],
+  latest: Manifest | undefined,
+): (chain: Chain) => string | undefined {
+  const around = backupsAroundChanges(historyChanges(own));
+  const [last, followed] = [own.findLast(isSound), own.findLast(hasChanges)];
+  return (chain) => {
+    const { name, clusterId, keys } = chain.manifest;
+    if (!isSound(chain)) return `it is damaged: ${problemOf(chain.manifest)}`;
+    if (clusterId !== latest?.clusterId)
+      return 'it belongs to another cluster than the latest backup';
+    if (chain === last || name === latest.name) return 'it is the latest';
+    if (chain === followed) return 'it is the last that backup follow has extended';
+    if (around.has(name)) return 'the history has changed right before or after it';
+    if (chain.end.revision > latest.revision)
+      return 'it has later revisions than the latest backup';
+    return latest.keys === 0 && keys > 0 ? 'the latest backup has no keys' : undefined;
+  };
+}
+
+/**
+ * Judges the changes whose backup is gone. They stay while the window includes them, because
+ * somebody may bring the backup back.
+ * @param first the first backup of the window
+ */
+function judgeOrphans({ entries, orphans }: Backups, first: Chain | undefined): Verdict[] {
+  const lastTimes = new Map(orphans.map(({ backup, untilMillis }) => [backup, untilMillis]));
+  for (const { name } of entries) lastTimes.delete(name);
+  return [...lastTimes].map(([name, untilMillis]) => ({
+    name,
+    action: first && untilMillis < completeMillis(first.manifest) ? 'remove' : 'keep',
+    reason: 'only changes are left of it',
+  }));
+}
+
+function isSound({ manifest }: Chain): boolean {
+  return problemOf(manifest) === undefined;
+}
+
+function hasChanges({ stored }: Chain): boolean {
+  return stored.length > 0;
 }

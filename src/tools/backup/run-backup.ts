@@ -2,18 +2,20 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
 import { FileGrowth } from '../../storage/file-growth.js';
 import { SnapshotFile } from '../files/snapshots/snapshot-save.js';
+import { laterNames } from './backup-order.js';
 import { writeManifest } from './catalog.js';
 import { claimName } from './claims.js';
 import type { EncryptionKeys } from './encryption-keys.js';
+import type { NewestState } from './history-change.js';
 import type { Manifest } from './manifest.js';
 import type { BackupStore } from './store.js';
 import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
 
 export interface RunBackupOptions extends StoreSnapshotOptions {
   readonly clock: Clock;
-  /** See {@link Manifest.diverged}. */
-  readonly diverged?: boolean | undefined;
-  /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
+  /** Read before the source was known to be up to date, so a lower revision shows a loss. */
+  readonly newest?: NewestState | undefined;
+  /** Where  /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
   readonly temporaryPath: string;
   /** Called with the text of {@link encryptionWarning}, if there is one. */
   readonly onWarning?: ((warning: string) => void) | undefined;
@@ -43,9 +45,10 @@ export async function encryptionWarning(
  * @throws what snapshotFacts throws if the member's database is damaged
  */
 export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
-  const { fs, clock, source, store, temporaryPath, signal } = options;
+  const { fs, clock, source, store, temporaryPath, signal, newest } = options;
   const warning = options.onWarning && (await encryptionWarning(store, options.keys));
   if (warning !== undefined) options.onWarning?.(warning);
+  const files = await store.list();
   // Both clocks are read together, because the start plus the duration must give the end.
   const [startedWallMillis, startedMillis] = [clock.wallMillis(), clock.monotonicMillis()];
   const growth = new FileGrowth();
@@ -60,6 +63,7 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   const { name, startedAt } = claimed;
   try {
     const stored = await storeSnapshot(name, { file: snapshot, growth }, options);
+    const hasDiverged = newest && (newest.isLeft || stored.revision < newest.revision);
     const manifest: Manifest = {
       name,
       startedAt: startedAt.toISOString(),
@@ -71,7 +75,9 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       ...stored,
       ...(options.keys === undefined ? {} : { hashKv: undefined }),
       raftTerm: stored.raftTerm || source.raftTerm,
-      ...(options.diverged ? { diverged: true } : {}),
+      ...(hasDiverged && { diverged: true, diverged_from: newest.backup }),
+      made_after: laterNames(files, startedAt.getTime()),
+      ...(source.quotaBytes && { quota_bytes: source.quotaBytes }),
       verification: {},
     };
     await writeManifest(store, manifest);

@@ -21,10 +21,33 @@ import type { Manifest } from './manifest.js';
 /** A row of the bucket `key` has an element in its page, and a revision as its key. */
 const MIN_ROW_BYTES = ELEMENT_BYTES + REVISION_KEY_BYTES;
 
+/** Some rows of the bucket `key`, by their numbers: one bit for each that a file has room for. */
+export class RowSet {
+  readonly #bits: Uint8Array;
+
+  constructor(fileBytes: number) {
+    this.#bits = new Uint8Array(Math.ceil(fileBytes / MIN_ROW_BYTES / 8));
+  }
+
+  readonly add = (row: number): void => {
+    this.#bits[row >>> 3] = (this.#bits[row >>> 3] ?? 0) | (1 << (row & 7));
+  };
+
+  has(row: number): boolean {
+    return ((this.#bits[row >>> 3] ?? 0) & (1 << (row & 7))) !== 0;
+  }
+}
+
 /** The manifest fields that can be read from the snapshot file itself. */
 export type SnapshotFacts = Pick<
   Manifest,
-  'revision' | 'compactRevision' | 'raftTerm' | 'raftIndex' | 'keys'
+  | 'revision'
+  | 'compactRevision'
+  | 'raftTerm'
+  | 'raftIndex'
+  | 'keys'
+  | 'auth_revision'
+  | 'auth_enabled'
 > & { readonly hashKv: number };
 
 export interface FactsOptions {
@@ -62,8 +85,9 @@ async function readMarks(fs: Fs, path: string): Promise<Omit<SnapshotFacts, 'has
   try {
     const { currentRevision, compactRevision } = await openKeyspace(database);
     const meta = await findBucket(database, 'meta');
-    const number = async (key: string): Promise<number> => {
-      const value = await meta?.get(Buffer.from(key));
+    const auth = await findBucket(database, 'auth');
+    const number = async (key: string, bucket = meta): Promise<number> => {
+      const value = await bucket?.get(Buffer.from(key));
       return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
     };
     return {
@@ -71,6 +95,8 @@ async function readMarks(fs: Fs, path: string): Promise<Omit<SnapshotFacts, 'has
       compactRevision,
       raftTerm: await number('term'),
       raftIndex: await number('consistent_index'),
+      auth_revision: Math.max(1, await number('authRevision', auth)),
+      auth_enabled: (await auth?.get(Buffer.from('authEnabled')))?.[0] === 1,
     };
   } finally {
     await database.close();
@@ -91,12 +117,8 @@ async function readKeys(
     hashKv = crc32c(bytes, hashKv);
   });
   const isCompacted = compactRevision >= 0;
-  // One bit for each row that the file has room for.
-  const live = new Uint8Array(isCompacted ? Math.ceil(file.bytes / MIN_ROW_BYTES / 8) : 0);
-  const markLive = (row: number): void => {
-    live[row >>> 3] = (live[row >>> 3] ?? 0) | (1 << (row & 7));
-  };
-  const count = new LiveKeyCount(undefined, isCompacted ? markLive : undefined);
+  const live = new RowSet(isCompacted ? file.bytes : 0);
+  const count = new LiveKeyCount(undefined, isCompacted ? live.add : undefined);
   const keys = await scanSnapshot(file, count, (name) => {
     content?.addBucket(name);
     const isHashed = name === 'key' && !isCompacted;
@@ -113,7 +135,7 @@ async function readKeys(
     for (let index = 0; index < 2 * rows; index += 2, row++) {
       const keyAt = places[index] as number;
       const main = mainRevisionOf(bytes, keyAt);
-      if (main > compactRevision || ((live[row >>> 3] ?? 0) & (1 << (row & 7))) !== 0) continue;
+      if (main > compactRevision || live.has(row)) continue;
       const isLastTombstone =
         main === compactRevision && isTombstoneKey(bytes, keyAt, places[index + 1]);
       if (keys === 0 && !isLastTombstone) continue;

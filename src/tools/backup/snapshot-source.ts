@@ -17,6 +17,8 @@ export interface SnapshotSource {
   readonly raftTerm: number;
   /** The revision of the member shortly before the snapshot, if it is known. */
   readonly revision?: number | undefined;
+  /** Negative if the member has no quota; undefined if it does not tell. */
+  readonly quotaBytes?: number | undefined;
   /** What the user must know about a backup from this member. */
   readonly warning?: string | undefined;
   /** Returns HashKV at a revision, or undefined if the member was compacted or cannot tell cheaply. */
@@ -41,9 +43,8 @@ export async function memberSource(
   client: Client,
   options: () => CallOptions,
 ): Promise<SnapshotSource> {
-  const { header, version, raftTerm, follow, errors, dbSize } = await client.maintenance.status(
-    options(),
-  );
+  const { header, version, raftTerm, follow, errors, dbSize, dbSizeQuota } =
+    await client.maintenance.status(options());
   const follows = follow !== undefined && follow.phase !== 'promoted';
   let warning: string | undefined;
   // A linearizable read waits until the member has applied everything that was committed before.
@@ -68,6 +69,7 @@ export async function memberSource(
     serverVersion: version,
     raftTerm,
     revision: header?.revision,
+    quotaBytes: dbSizeQuota || undefined,
     warning,
     async uncompactedHash(revision) {
       if (dbSize > MAX_HASHED_BYTES) return undefined;

@@ -2,6 +2,10 @@
 export interface StoredFile {
   readonly name: string;
   readonly bytes: number;
+  /** For a manifest in a bucket: changes with its content. */
+  readonly version?: string | undefined;
+  /** Set if the file is in a tier from which it must be restored before it can be read. */
+  readonly isArchived?: true | undefined;
 }
 
 /** A new file of a store. Nobody sees it under its name until it is published. */
@@ -28,6 +32,8 @@ export interface Claim {
  * {@link StoreError}.
  */
 export interface BackupStore {
+  /** Whether each file costs a request. */
+  readonly isRemote?: boolean;
   /**
    * Prepares the store for new backups, and removes what killed processes left there. Throws if the
    * store cannot be used.
@@ -73,14 +79,68 @@ export class StoreLocationError extends Error {
   override readonly name = 'StoreLocationError';
 }
 
+/**
+ * A cause of failure that may concern only one file. `locked`: a retention policy, a hold or the
+ * immutable flag protects it.
+ */
+export type FileRefusal = 'missing' | 'unreadable' | 'archived' | 'locked';
+
 /** A store refused an operation. */
 export class StoreError extends Error {
   override readonly name = 'StoreError';
+  /** Undefined if the store itself has failed. */
+  readonly refusal: FileRefusal | undefined;
   /** Whether the operation failed because the file does not exist. */
   readonly isMissing: boolean;
 
-  constructor(message: string, cause: unknown, isMissing = false) {
+  constructor(message: string, cause: unknown, refusal?: FileRefusal) {
     super(message, { cause });
-    this.isMissing = isMissing;
+    this.refusal = refusal;
+    this.isMissing = refusal === 'missing';
+  }
+}
+
+/** Whether the other files of the store may still work after an error. */
+export function isFileRefusal(error: unknown): error is StoreError {
+  return error instanceof StoreError && error.refusal !== undefined;
+}
+
+/** For a cache or a cleanup, whose failure must not prevent a backup. The next one tries again. */
+export function unlessRefused(error: unknown): undefined {
+  if (error instanceof StoreError) return undefined;
+  throw error;
+}
+
+/** Number of small requests that are sent to a store at once. */
+export const PARALLEL_REQUESTS = 16;
+
+/** Returns the content of a file. Stops reading once it has more than `maxBytes`. */
+export async function readStored(
+  store: BackupStore,
+  name: string,
+  maxBytes = Number.POSITIVE_INFINITY,
+): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of store.read(name)) {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes > maxBytes) break;
+  }
+  return Buffer.concat(chunks);
+}
+
+/** Publishes a small or empty file, replacing an existing one. */
+export async function writeStored(
+  store: BackupStore,
+  name: string,
+  content?: Uint8Array,
+): Promise<void> {
+  const file = await store.create(name);
+  try {
+    if (content !== undefined) await file.write(content);
+    await file.publish();
+  } finally {
+    await file.discard();
   }
 }

@@ -11,7 +11,7 @@ import { BackupKeyError, type DecryptionKeys } from './encryption-keys.js';
 import type { Manifest } from './manifest.js';
 import { type BackupStore, StoreError } from './store.js';
 import { withoutLayers } from './unpacking/layers.js';
-import { MAX_UNPACKED_BYTES } from './unpacking/refusal.js';
+import { MAX_UNPACKED_BYTES, UnpackRefusal } from './unpacking/refusal.js';
 
 export interface UnpackOptions {
   readonly fs: Fs;
@@ -71,8 +71,8 @@ export async function unpackBackup(options: UnpackOptions): Promise<void> {
     }
     await appender.finish();
   } catch (error) {
-    // Damage can look like a wrong key, so check the file's hash, which needs no key.
-    if (error instanceof BackupKeyError) await checkFile(options);
+    // Damage can look like a wrong key or an unsupported form, so check the file's hash.
+    if (error instanceof BackupKeyError || error instanceof UnpackRefusal) await checkFile(options);
     if (!isZlibError(error)) throw error;
     throw new BackupDamage(`it cannot be decompressed: ${error.message}`, { cause: error });
   } finally {

@@ -5,6 +5,7 @@ import { damagePhrase } from '../files/database/verify-file.js';
 import { readManifest, writeManifest } from './catalog.js';
 import { BackupDamage, DrillFailure } from './damage.js';
 import { type Manifest, ManifestError, manifestFile, type Verification } from './manifest.js';
+import { SegmentDamage } from './segments/continuation.js';
 import { type SnapshotFacts, snapshotFacts } from './snapshot-facts.js';
 import type { BackupStore } from './store.js';
 import { type UnpackOptions, unpackBackup } from './unpack.js';
@@ -29,6 +30,8 @@ const FACT_NAMES: Readonly<Record<keyof SnapshotFacts, string>> = {
   raftIndex: 'Raft index',
   hashKv: 'HashKV',
   keys: 'number of keys',
+  auth_revision: 'revision of users and roles',
+  auth_enabled: 'setting of authentication',
 };
 
 /**
@@ -63,8 +66,8 @@ function compare(facts: SnapshotFacts, manifest: Manifest): void {
     // Snapshots of etcd 3.4 do not contain the term, so the manifest has the term that the member
     // reported.
     if (fact === 'raftTerm' && facts.raftTerm === 0) continue;
-    // The manifest of an encrypted backup has no hash.
-    if (fact === 'hashKv' && manifest.hashKv === undefined) continue;
+    // The manifest of an encrypted backup has no hash, and that of an earlier release fewer facts.
+    if (manifest[fact] === undefined) continue;
     const found = `${FACT_NAMES[fact]} ${facts[fact]}`;
     throw new BackupDamage(`it has the ${found}, and the manifest says ${manifest[fact]}`);
   }
@@ -74,6 +77,8 @@ function compare(facts: SnapshotFacts, manifest: Manifest): void {
 export interface CheckResult {
   /** Undefined if the backup is sound. */
   readonly damage: BackupDamage | undefined;
+  /** What is wrong with the changes that are stored after a sound backup. */
+  readonly changesDamage?: BackupDamage | undefined;
   /** Whether the check included a drill. */
   readonly isDrilled: boolean;
   readonly durationMillis?: number | undefined;
@@ -107,7 +112,7 @@ export async function recordVerification(
 /** Merges a new result into the earlier ones. Only the fields that the new check covers change. */
 function verificationAfter(
   before: Verification,
-  { damage, isDrilled, durationMillis }: CheckResult,
+  { damage, changesDamage, isDrilled, durationMillis }: CheckResult,
   now: string,
 ): Verification {
   const { problem: _problem, problemAt: _problemAt, ...others } = before;
@@ -121,6 +126,10 @@ function verificationAfter(
     };
   }
   if (damage !== undefined) return { ...others, problem: damage.message, problemAt: now };
-  if (!isDrilled) return { ...others, verifiedAt: now };
-  return { verifiedAt: now, drilledAt: now, drillMillis: durationMillis };
+  const changes = {
+    changes_problem: changesDamage?.message,
+    damaged_file: changesDamage instanceof SegmentDamage ? changesDamage.segment.file : undefined,
+  };
+  if (!isDrilled) return { ...others, verifiedAt: now, ...changes };
+  return { verifiedAt: now, drilledAt: now, drillMillis: durationMillis, ...changes };
 }

@@ -2,6 +2,7 @@ import { createRequire } from 'node:module';
 import type { Transform } from 'node:stream';
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
+import type { XXHashAPI } from 'xxhash-wasm';
 import { errorMessage } from '../../base/errors.js';
 import { ToolError } from '../../base/tool-error.js';
 
@@ -15,6 +16,9 @@ const LEVEL = 1;
 /** zstd's numbers of the parameters. */
 const LEVEL_PARAMETER = 100;
 const CHECKSUM_PARAMETER = 201;
+/** Where a frame says that it has a checksum. */
+const DESCRIPTOR_AT = 4;
+const CHECKSUM_FLAG = 4;
 const OUTPUT_BYTES = 1024 * 1024;
 const MAX_IDLE_STEPS = 16;
 
@@ -55,13 +59,25 @@ export function zstdCompressor(): FrameFunction {
   }
   try {
     const encoder = new (loadNative().Encoder)(LEVEL);
-    return (block) => encoder.encode(block);
+    return async (block) => withChecksum(await encoder.encode(block), block);
   } catch (cause) {
     const message = `this installation cannot compress with zstd: ${errorMessage(cause).split('\n')[0]}`;
     const hint =
       'use Node.js 22.15 or later, install etcdkit with its optional packages, or use gzip';
     throw new ToolError('failed', message, { cause, hint });
   }
+}
+
+let hasher: Promise<XXHashAPI> | undefined;
+
+/** The native package cannot write a checksum. It is the lower half of the content's XXH64. */
+async function withChecksum(frame: Uint8Array, content: Uint8Array): Promise<Uint8Array> {
+  hasher ??= import('xxhash-wasm').then((library) => library.default());
+  const checksum = Buffer.alloc(8);
+  checksum.writeBigUInt64LE((await hasher).h64Raw(content));
+  const checked = Buffer.concat([frame, checksum.subarray(0, 4)]);
+  checked.writeUInt8(checked.readUInt8(DESCRIPTOR_AT) | CHECKSUM_FLAG, DESCRIPTOR_AT);
+  return checked;
 }
 
 /** Returns a function that decompresses a whole frame on another thread, if there is one. */

@@ -48,6 +48,12 @@ export async function makeBackup(
   if (!COMPRESSIONS.includes(compression)) {
     throw new ToolError('invalid-argument', `the compression must be ${COMPRESSIONS.join(' or ')}`);
   }
+  const unset = ['passphrase', 'recipients'].find((name) => name in options);
+  if (unset !== undefined && !passphrase && !recipients) {
+    const warning = `the option ${unset} has no value, so the backup is not encrypted`;
+    if (onNotice === undefined) process.emitWarning(warning);
+    else onNotice(`Warning: ${warning}`);
+  }
   const clients: Client[] = [];
   const source = async (): Promise<SnapshotSource> => {
     const { endpoints } = cluster;
@@ -79,7 +85,7 @@ export async function makeBackup(
         source,
         signal,
         onProgress,
-        rules: undefined,
+        retention: undefined,
         environment: nodeEnvironment,
         onEvent: (event) => event.kind === 'warning' && onNotice?.(`Warning: ${event.warning}`),
         record() {},
@@ -111,8 +117,12 @@ export async function verifyBackup(
     if (location === '') throw new ToolError('invalid-argument', 'the location is empty');
     const settings = { keys: keysOf(options), signal, onProgress, onNotice };
     for await (const check of checkBackups(location, settings)) {
+      if (check.part === 'window') continue;
       const subject = `the backup ${check.name}`;
-      if (check.state === 'sound') sound = { name: check.name, revision: check.revision };
+      if (check.state === 'sound') {
+        if (check.revision >= sound.revision)
+          sound = { name: check.name, revision: check.revision };
+      } else if (check.state === 'refused') failure = new ToolError('io', check.problem);
       else if (check.state === 'damaged')
         failure = new ToolError('failed', `${subject} is damaged: ${check.problem}`);
       else failure = new ToolError('invalid-input', `${subject} cannot be read: ${check.problem}`);

@@ -7,9 +7,9 @@ import History from '../../../src/commands/history.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { writeManifest } from '../../../src/tools/backup/catalog.js';
 import { openStore } from '../../../src/tools/backup/open-store.js';
-import { readChains } from '../../../src/tools/backup/segments/recovery-plan.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
+import { readChains } from '../../tools/backup/support.js';
 import { startBackedUp } from './support.js';
 
 async function start(options?: Parameters<typeof startBackedUp>[0]) {

@@ -236,6 +236,7 @@ export const TABLE: readonly Row[] = [
   bucket('backup run', '--to=NEW_BUCKET', { result: storedIn('NEW_BUCKET') }),
   bucket('backup follow', '--to=NEW_BUCKET --give-up-after=1s', { isEndless: true }),
   bucket('backup list', 'BUCKET -w=json', { result: json(({ file }) => file) }),
+  bucket('backup prune', 'BUCKET --keep-within=14d', { result: ({ stdout }) => stdout }),
   bucket('backup verify', 'BUCKET', { result: ({ stdout }) => stdout.includes('sound') }),
   bucket('backup restore', 'BUCKET --data-dir=OUT/data', { result: restored }),
   bucket('snapshot restore', 'BUCKET --data-dir=OUT/data', { result: restored }),
@@ -333,6 +334,7 @@ export const TABLE: readonly Row[] = [
   writer('doctor', 'IN/data --bundle=OUT/bundle.json', 'OUT/bundle.json', fieldsOf, 'earlier run'),
 
   files('backup list', 'IN/backups'),
+  files('backup prune', 'IN/backups --keep-within=14d'),
   files('backup verify', 'IN/backups'),
   files('backup restore', 'IN/backups --data-dir=OUT/data'),
   files('backup run', '--to=IN/backups'),

@@ -6,7 +6,7 @@ import BackupVerify from '../../../src/commands/backup/verify.js';
 import { readCatalog } from '../../../src/tools/backup/catalog.js';
 import { backupOf, ManifestError, manifestFile } from '../../../src/tools/backup/manifest.js';
 import { openStore } from '../../../src/tools/backup/open-store.js';
-import { expiredBackups, parseKeepRules } from '../../../src/tools/backup/retention.js';
+import { parseKeepRules } from '../../../src/tools/backup/retention.js';
 import type { BackupStore } from '../../../src/tools/backup/store.js';
 import { binaryPath } from '../../support/binary.js';
 import type { ClusterProcesses } from '../../support/cluster-processes.js';
@@ -16,6 +16,7 @@ import { runCommand } from '../../support/run-command.js';
 import { hasS3Server, S3_KEYS, S3_START_MILLIS, startS3Server } from '../../support/s3-server.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
+import { expiredBackups } from '../../tools/backup/support.js';
 
 /**
  * How long the test keeps killing leaders, in seconds. Set the variable to 300 for a thorough run.

@@ -8,7 +8,7 @@ import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { readCatalog } from '../../../src/tools/backup/catalog.js';
 import { DirectoryStore } from '../../../src/tools/backup/directory-store.js';
 import type { Manifest } from '../../../src/tools/backup/manifest.js';
-import { removeExpired } from '../../../src/tools/backup/retention.js';
+import { removeExpired } from '../../../src/tools/backup/prune.js';
 import { runBackup } from '../../../src/tools/backup/run-backup.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { snapshotImage, sourceOf } from './support.js';

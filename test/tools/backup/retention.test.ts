@@ -1,11 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { CatalogEntry } from '../../../src/tools/backup/catalog.js';
 import { backupName, type Manifest, ManifestError } from '../../../src/tools/backup/manifest.js';
-import {
-  expiredBackups,
-  type KeepRule,
-  parseKeepRules,
-} from '../../../src/tools/backup/retention.js';
+import { type KeepRule, parseKeepRules } from '../../../src/tools/backup/retention.js';
+import { expiredBackups } from './support.js';
 
 const MINUTE = 60 * 1000;
 const DAY = 24 * 60 * MINUTE;

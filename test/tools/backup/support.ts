@@ -1,5 +1,10 @@
 import { createHash } from 'node:crypto';
+import type { CatalogEntry } from '../../../src/tools/backup/catalog.js';
+import { readInventory } from '../../../src/tools/backup/inventory.js';
+import { judgeBackups, type KeepRule, type Verdict } from '../../../src/tools/backup/retention.js';
+import { type Chain, chainOf } from '../../../src/tools/backup/segments/chain.js';
 import type { SnapshotSource } from '../../../src/tools/backup/snapshot-source.js';
+import type { BackupStore } from '../../../src/tools/backup/store.js';
 import { bboltImage, keyRow } from '../files/support.js';
 
 /** Returns a snapshot with this number of keys, each with its own revision. */
@@ -25,4 +30,20 @@ export function sourceOf(snapshot: Buffer, pieceBytes = 4096): SnapshotSource {
       }
     },
   };
+}
+
+export async function readChains(store: BackupStore): Promise<readonly Chain[]> {
+  return (await readInventory(store)).chains;
+}
+
+/** Returns the backups without stored changes that some rules remove. */
+export function expiredBackups(
+  catalog: readonly CatalogEntry[],
+  rules: readonly KeepRule[],
+): readonly Verdict[] {
+  const chains = catalog.flatMap(({ manifest }) =>
+    manifest instanceof Error ? [] : [chainOf(manifest, [])],
+  );
+  const inventory = { entries: catalog, chains, orphans: [], nowMillis: Date.now() };
+  return judgeBackups(inventory, { rules }).filter(({ action }) => action === 'remove');
 }

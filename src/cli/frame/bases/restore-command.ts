@@ -5,6 +5,7 @@ import type {
   DirectoryOptions,
   RestoredMember,
 } from '../../../tools/backup/restore/data-directories.js';
+import type { RecoveredSnapshot } from '../../../tools/backup/restore/recovered-snapshot.js';
 import type { RestoreFormat } from '../../../tools/files/snapshot-restore/snapshot-restore.js';
 import { badArguments } from '../../exit.js';
 import type { RESTORE_FLAGS, RestoreFlags } from '../../files/member-flags.js';
@@ -90,6 +91,17 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
       ),
       onProgress: progressDisplay(this.terminal, this.format),
     };
+  }
+
+  /** Makes a state from backups fit its quota, and warns if its users are of another time. */
+  protected async prepareBackup(backup: RecoveredSnapshot): Promise<void> {
+    const { fitQuota } = await import('../../../tools/backup/restore/fit-quota.js');
+    const notice = await fitQuota(nodeFs, backup);
+    if (notice !== undefined) this.terminal.error(`${notice}\n`);
+    if (!backup.hasOtherUsers) return;
+    this.terminal.error(
+      `Warning: users, roles and passwords are restored as of ${backup.manifest?.startedAt}. They were changed around revision ${backup.revision}, so check them.\n`,
+    );
   }
 
   /** Warns about the alarms in a restored snapshot or data directory, and returns them. */

@@ -40,6 +40,8 @@ export class AzureBucket implements Bucket {
           objects: blobItems.map(({ name, properties }) => ({
             key: name,
             bytes: properties.contentLength ?? 0,
+            version: properties.etag,
+            isArchived: properties.accessTier === 'Archive',
             ageMillis: this.#requests.ageMillis(properties.lastModified),
           })),
           prefixes: blobPrefixes.map(({ name }) => name),

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
 import { errorMessage, isError } from '../../../base/errors.js';
-import { StoreError } from '../store.js';
+import { type FileRefusal, StoreError } from '../store.js';
 
 const ENTITIES: Readonly<Record<string, string>> = {
   amp: '&',
@@ -59,6 +59,20 @@ export interface Explanation {
   readonly concernsCredentials: boolean;
 }
 
+/** How the services say that an object is protected. Some have no code for it, but only words. */
+const LOCKED =
+  /immutable|object ?lock|\bWORM\b|retention|(legal|active|temporary|event-based) ?hold|LeaseIdMissing/i;
+const ARCHIVED_CODES = ['InvalidObjectState', 'BlobArchived', 'BlobBeingRehydrated'];
+
+function refusalOf(status: number, explanation: Explanation): FileRefusal | undefined {
+  const { code, reason, isMissing, isTemporary } = explanation;
+  if (isMissing) return 'missing';
+  if (isTemporary) return undefined;
+  if (ARCHIVED_CODES.includes(code)) return 'archived';
+  if (LOCKED.test(`${code} ${reason}`)) return 'locked';
+  return status === 403 || code.startsWith('KMS.') ? 'unreadable' : undefined;
+}
+
 /** A service refused a request. */
 export class ServiceError extends StoreError {
   readonly status: number;
@@ -68,7 +82,7 @@ export class ServiceError extends StoreError {
 
   /** @param place URL of the object or of the bucket, as shown to users */
   constructor(place: string, status: number, explanation: Explanation) {
-    super(`${place}: ${explanation.reason}`, undefined, explanation.isMissing);
+    super(`${place}: ${explanation.reason}`, undefined, refusalOf(status, explanation));
     this.status = status;
     this.code = explanation.code;
     this.isTemporary = explanation.isTemporary;
@@ -79,12 +93,6 @@ export class ServiceError extends StoreError {
 /** Returns undefined if the error says that an object does not exist, and throws it otherwise. */
 export function unlessMissing(error: unknown): undefined {
   if (error instanceof ServiceError && error.isMissing) return undefined;
-  throw error;
-}
-
-/** For a cleanup, whose failure must not prevent a backup. The next backup tries again. */
-export function unlessRefused(error: unknown): undefined {
-  if (error instanceof StoreError) return undefined;
   throw error;
 }
 

@@ -6,6 +6,7 @@ import {
   publishedFiles,
   type StoreEntry,
 } from '../claims.js';
+import { backupOf, manifestFile } from '../manifest.js';
 import {
   type BackupStore,
   type Claim,
@@ -27,6 +28,7 @@ const BACKUP_FILE = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z\.[^/]+$/;
 
 /** Stores backups in a bucket of any cloud. Several processes can use it at the same time. */
 export class BucketStore implements BackupStore, ClaimFiles {
+  readonly isRemote = true;
   readonly #bucket: Bucket;
   readonly #location: BucketLocation;
   readonly #options: BucketOptions;
@@ -148,9 +150,16 @@ export class BucketStore implements BackupStore, ClaimFiles {
     const tokens = new Set<string>();
     for (let token: string | undefined; ; ) {
       const page = await this.#page(prefix, token);
-      for (const { key, bytes, ageMillis } of page.objects) {
+      for (const { key, bytes, ageMillis, version, isArchived } of page.objects) {
         const name = key.slice(prefix.length);
-        if (name !== '' && !name.includes('/')) entries.push({ name, bytes, ageMillis });
+        if (name === '' || name.includes('/')) continue;
+        entries.push({
+          name,
+          bytes,
+          ageMillis,
+          ...(name === manifestFile(backupOf(name) ?? '') && { version }),
+          ...(isArchived && { isArchived }),
+        });
       }
       token = page.next || undefined;
       if (token === undefined && page.isTruncated !== true) return entries;

@@ -1,5 +1,5 @@
-import { StoreError, type UnpublishedFile } from '../store.js';
-import { ServiceError, unlessRefused } from './answers.js';
+import { StoreError, type UnpublishedFile, unlessRefused } from '../store.js';
+import { ServiceError } from './answers.js';
 import type { Bucket, ObjectRequest, PartUpload } from './bucket.js';
 
 /**

@@ -16,6 +16,10 @@ export interface BucketOptions {
   readonly readText: (path: string) => Promise<string | undefined>;
   readonly clock: Clock;
   readonly random: Random;
+  /** The certificate authorities to trust. Default: those of Node.js. */
+  readonly ca?: string[] | undefined;
+  /** Gets the settings that are passed over. */
+  readonly onWarning?: ((warning: string) => void) | undefined;
   /** Replaces the network. */
   readonly transport?: HttpTransport | undefined;
   /** How long an upload is retried after a lost connection. */
@@ -51,6 +55,9 @@ export interface Page {
   readonly objects: readonly {
     readonly key: string;
     readonly bytes: number;
+    /** Changes with the content. */
+    readonly version: string | undefined;
+    readonly isArchived?: boolean;
     /** By the service's clock. */
     readonly ageMillis: number | undefined;
   }[];

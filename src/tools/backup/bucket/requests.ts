@@ -33,8 +33,10 @@ export interface Service<Credentials, Client> {
 }
 
 export function transportFor(location: BucketLocation, options: BucketOptions): HttpTransport {
-  const { environment, clock, transport } = options;
-  return transport ?? httpTransport({ environment, clock, timeoutMillis: location.timeoutMillis });
+  const { environment, clock, transport, ca } = options;
+  return (
+    transport ?? httpTransport({ environment, clock, ca, timeoutMillis: location.timeoutMillis })
+  );
 }
 
 /**

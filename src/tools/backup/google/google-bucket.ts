@@ -51,9 +51,10 @@ export class GoogleBucket implements Bucket {
       const { status, data } = await objects.list(input, options);
       if (data.kind !== 'storage#objects') throw noResult(status);
       return {
-        objects: (data.items ?? []).map(({ name, size, timeCreated }) => ({
+        objects: (data.items ?? []).map(({ name, size, timeCreated, generation }) => ({
           key: name ?? '',
           bytes: Number(size ?? 0),
+          version: generation ?? undefined,
           ageMillis: this.#requests.ageMillis(timeCreated ? new Date(timeCreated) : undefined),
         })),
         prefixes: data.prefixes ?? [],

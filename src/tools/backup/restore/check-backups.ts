@@ -1,3 +1,5 @@
+import { join } from 'node:path';
+import { errorMessage } from '../../../base/errors.js';
 import { runStep } from '../../../base/operation.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../../../base/platform/files/temporary-directory.js';
@@ -6,16 +8,25 @@ import { ToolError } from '../../../base/tool-error.js';
 import { alarmWarnings, storedAlarms } from '../../files/database/stored-alarms.js';
 import { backupError } from '../backup-error.js';
 import { type BackupTarget, backupTargets } from '../backup-location.js';
+import { restorablePeriod } from '../backup-metrics.js';
 import { BackupDamage } from '../damage.js';
 import type { DrillOptions } from '../drill.js';
 import { BackupKeyError } from '../encryption-keys.js';
+import { type Inventory, laterOrphan, readInventory } from '../inventory.js';
 import { backupOf } from '../manifest.js';
-import { recordOutcome } from '../outcome-recorder.js';
+import { updateMetricsFile } from '../metrics-file.js';
+import type { Period } from '../period.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
-import { planRecovery } from '../segments/recovery-plan.js';
+import { chainsWithin } from '../recovery-window.js';
+import { type Chain, furthestOf } from '../segments/chain.js';
+import { SegmentDamage } from '../segments/continuation.js';
+import { rebuildDatabase } from '../segments/rebuild-database.js';
+import { planRecovery, planWith } from '../segments/recovery-plan.js';
+import { SegmentRefusal } from '../segments/segment-store.js';
 import { verifyChanges } from '../segments/stored-changes.js';
-import type { SnapshotFacts } from '../snapshot-facts.js';
-import { StoreError } from '../store.js';
+import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
+import { type Span, type WindowDemand, windowProblems } from '../spans.js';
+import { isFileRefusal, StoreError } from '../store.js';
 import { recordVerification, verifyBackup } from '../verify-backup.js';
 import { requireLatest, storedChains, type UnpackSettings } from './recovered-snapshot.js';
 
@@ -26,7 +37,9 @@ export interface CheckOptions extends UnpackSettings {
   readonly state?: RecoveryTarget | undefined;
   /** Prepares a drill in a temporary directory. Without it, there is no drill. */
   readonly drillIn?: ((directory: string) => Promise<DrillOptions>) | undefined;
-  /** Gets the outcome of each drill. */
+  /** Or the backups that a window needs are checked, and then the window itself. */
+  readonly demand?: WindowDemand | undefined;
+  /** Gets the outcome of the drill, and the newest span. */
   readonly metricsFile?: string | undefined;
 }
 
@@ -44,13 +57,28 @@ export type BackupCheck = { readonly name: string } & (
       readonly revision: number;
       readonly until: string;
     }
-  /** `unreadable`: the file is unchanged, but its contents cannot be checked without its key. */
+  /**
+   * `unreadable`: the file is unchanged, but its contents cannot be checked without its key.
+   * `refused`: the store does not hand it out.
+   */
   | {
       readonly part: 'snapshot' | 'changes';
-      readonly state: 'damaged' | 'unreadable';
+      readonly state: 'damaged' | 'unreadable' | 'refused';
       readonly problem: string;
     }
 );
+
+/** The result for a {@link WindowDemand}. */
+export interface WindowCheck {
+  readonly part: 'window';
+  readonly state: 'sound' | 'damaged';
+  readonly problems: readonly string[];
+  /** The newest span. */
+  readonly span: Span | undefined;
+}
+
+/** What a check can find instead of a result. */
+type Problem = BackupDamage | BackupKeyError | StoreError;
 
 /**
  * Checks backups, and writes the results into their manifests.
@@ -60,120 +88,197 @@ export type BackupCheck = { readonly name: string } & (
 export async function* checkBackups(
   location: string,
   options: CheckOptions,
-): AsyncGenerator<BackupCheck> {
-  let checked = 0;
+): AsyncGenerator<BackupCheck | WindowCheck> {
+  const { demand, metricsFile = '', drillIn } = options;
+  const started = nodeClock.monotonicMillis();
+  const record = async (isSuccess: boolean, bytes?: number, restorable?: Period): Promise<void> => {
+    if (metricsFile === '') return;
+    const durationMillis = Math.round(nodeClock.monotonicMillis() - started);
+    const outcome = drillIn && {
+      endedAt: nodeClock.wallMillis(),
+      isSuccess,
+      durationMillis,
+      bytes,
+    };
+    await updateMetricsFile({ fs: nodeFs, path: metricsFile }, 'drill', outcome, restorable);
+  };
   try {
-    for (const target of await chosenTargets(location, options)) {
-      const started = nodeClock.monotonicMillis();
-      const found = await checkSnapshot(target, options);
-      const durationMillis = Math.round(nodeClock.monotonicMillis() - started);
-      const { name } = target;
-      if (found instanceof BackupDamage && (await isRemoved(target))) {
-        options.onNotice?.(`${name} was removed before it was checked`);
-        continue;
-      }
-      checked++;
-      if (found instanceof Error) {
-        const state = found instanceof BackupDamage ? 'damaged' : 'unreadable';
-        yield { name, part: 'snapshot', state, problem: found.message };
-      } else {
-        yield {
-          name,
-          part: 'snapshot',
-          state: 'sound',
-          revision: found.revision,
-          keys: found.keys,
-        };
-      }
-      await record(target, found instanceof Error ? found : undefined, durationMillis, options);
-      if (!(found instanceof Error)) yield* checkChanges(target, options);
+    const targets = await chosenTargets(location, options);
+    const states = new Set<BackupCheck['state']>();
+    const lost = new Set<string>();
+    for await (const check of checkTargets(targets, lost, options)) {
+      states.add(check.state);
+      yield check;
     }
+    const last = targets.at(-1);
+    if (last === undefined || states.size === 0) {
+      throw new ToolError('failed', 'no backup was checked');
+    }
+    // The manifests have changed, and a follower may have gone on.
+    const after = last.inventory && (await readInventory(last.store, { index: 'rebuild', lost }));
+    if (demand !== undefined && after !== undefined) {
+      const problems = windowProblems(after.spans, demand, after.nowMillis);
+      const state = problems.length === 0 ? 'sound' : 'damaged';
+      yield { part: 'window', state, problems, span: after.spans.at(-1) };
+    }
+    const bytes = last.manifest instanceof Error ? undefined : last.manifest?.file.bytes;
+    const isSound = states.size === 1 && states.has('sound');
+    await record(isSound, bytes, after && restorablePeriod(after.spans));
   } catch (error) {
+    await record(false).catch((refusal: unknown) => {
+      options.onNotice?.(`the metrics are not written: ${errorMessage(refusal)}`);
+    });
     throw backupError(error);
   }
-  if (checked === 0) throw new ToolError('failed', 'no backup was checked');
 }
 
 async function chosenTargets(
   location: string,
-  { all, state = {}, keys }: CheckOptions,
+  { all, state = {}, keys, demand }: CheckOptions,
 ): Promise<readonly BackupTarget[]> {
-  const targets = await backupTargets(location);
-  const [first] = targets;
-  if (all) return targets;
-  if (first === undefined || isLatest(state)) return targets.slice(-1);
-  if (first.manifest === undefined) requireLatest(location, state);
-  const plan = await planRecovery(first.store, await storedChains(location, targets), state, keys);
-  return targets.filter(({ manifest }) => manifest === plan.manifest);
+  const targets = await backupTargets(location, 'ignore');
+  const { store, inventory, isNamed } = targets[0] as BackupTarget;
+  if (demand !== undefined && (inventory === undefined || isNamed)) {
+    const message = `${location} is a file, but only a directory or a bucket has a window`;
+    throw new ToolError('invalid-argument', message);
+  }
+  if (inventory === undefined) requireLatest(location, state);
+  if (all || inventory === undefined) return targets;
+  if (!isLatest(state)) {
+    const chains = await storedChains(location, targets, state);
+    const plan = await planRecovery(store, chains, state, keys);
+    return targets.filter(({ manifest }) => manifest === plan.manifest);
+  }
+  const needed = new Set(neededChains(inventory, demand).map(({ manifest }) => manifest.name));
+  return targets.filter((target) => target === targets.at(-1) || needed.has(target.name));
 }
 
+/** Returns the backups that have the newest state, and those of the window. */
+function neededChains({ histories, spans, nowMillis }: Inventory, demand?: WindowDemand): Chain[] {
+  const history = histories.at(-1) ?? [];
+  const newest = furthestOf(history);
+  const revision = newest?.end.revision ?? 0;
+  const inSpan = spans.at(-1)?.chains ?? [];
+  const within = demand?.windowMillis ? chainsWithin(inSpan, demand.windowMillis, nowMillis) : [];
+  const first = history.findIndex(({ manifest }) => manifest === within[0]?.manifest);
+  return history.filter(
+    (chain, at) =>
+      chain === newest ||
+      (first >= 0 && at >= first) ||
+      chain.stored.some(({ end }) => end.revision > revision),
+  );
+}
+
+/** @param lost gets the files that turn out to be damaged or refused */
+async function* checkTargets(
+  targets: readonly BackupTarget[],
+  lost: Set<string>,
+  options: CheckOptions,
+): AsyncGenerator<BackupCheck> {
+  for (const target of targets) yield* checkTarget(target, lost, options);
+  const { inventory, isNamed } = targets[0] ?? {};
+  if (inventory === undefined || isNamed || !isLatest(options.state ?? {})) return;
+  const newest = furthestOf(inventory.histories.at(-1) ?? []);
+  const name = newest && laterOrphan(inventory, newest)?.backup;
+  if (name === undefined || targets.some((target) => target.name === name)) return;
+  yield { name, part: 'changes', state: 'damaged', problem: 'their backup is missing or damaged' };
+}
+
+async function* checkTarget(
+  target: BackupTarget,
+  lost: Set<string>,
+  options: CheckOptions,
+): AsyncGenerator<BackupCheck> {
+  const { name, file, store, inventory } = target;
+  const started = nodeClock.monotonicMillis();
+  const chain = inventory?.chains.find(({ manifest }) => manifest === target.manifest);
+  const changes =
+    chain && (await verifyChanges(store, chain.manifest, options.keys, chain).catch(asProblem));
+  const sound = changes instanceof Error ? undefined : chain;
+  const found = await checkSnapshot(target, sound, options).catch(asProblem);
+  const durationMillis = Math.round(nodeClock.monotonicMillis() - started);
+  const [damage, changesDamage] = [found, changes].map((result) =>
+    result instanceof BackupDamage ? result : undefined,
+  );
+  if ((damage ?? changesDamage) && (await isRemoved(target))) {
+    options.onNotice?.(`${name} was removed before it was checked`);
+    return;
+  }
+  if (found instanceof Error) {
+    if (!(found instanceof BackupKeyError)) lost.add(file);
+    yield { name, part: 'snapshot', ...stateOf(found) };
+  } else {
+    yield { name, part: 'snapshot', state: 'sound', revision: found.revision, keys: found.keys };
+  }
+  if (changes instanceof SegmentDamage || changes instanceof SegmentRefusal) {
+    lost.add(changes.segment.file);
+  }
+  const isChecked = !(found instanceof Error) && (sound ?? changesDamage) !== undefined;
+  if (chain !== undefined && (damage !== undefined || isChecked)) {
+    const result = {
+      damage,
+      changesDamage,
+      isDrilled: options.drillIn !== undefined,
+      durationMillis,
+    };
+    await recordVerification(store, nodeClock, name, result).catch((error: unknown) => {
+      if (!(error instanceof StoreError)) throw error;
+      options.onNotice?.(`the result is not in the manifest: ${error.message}`);
+    });
+  }
+  if (found instanceof Error || changes === undefined) return;
+  if (changes instanceof Error) yield { name, part: 'changes', ...stateOf(changes) };
+  else yield { name, part: 'changes', state: 'sound', ...changes };
+}
+
+/** Returns an error that concerns only one backup, and throws any other. */
+function asProblem(error: unknown): Problem {
+  if (error instanceof BackupKeyError || error instanceof BackupDamage) return error;
+  if (isFileRefusal(error) && !error.isMissing) return error;
+  throw error;
+}
+
+function stateOf(error: Problem): { state: 'damaged' | 'unreadable' | 'refused'; problem: string } {
+  const problem = error.message;
+  if (error instanceof StoreError) return { state: 'refused', problem };
+  return { state: error instanceof BackupDamage ? 'damaged' : 'unreadable', problem };
+}
+
+/** @param chain if it is given, the drill includes its changes */
 async function checkSnapshot(
   { store, name, file, manifest }: BackupTarget,
+  chain: Chain | undefined,
   options: CheckOptions,
-): Promise<SnapshotFacts | BackupDamage | BackupKeyError> {
-  if (manifest instanceof Error) return new BackupDamage(manifest.message);
-  const { drillIn, onNotice } = options;
+): Promise<SnapshotFacts> {
+  if (manifest instanceof Error) throw manifest.refusal ?? new BackupDamage(manifest.message);
+  const { drillIn, onNotice, keys, signal } = options;
   const temporary = await temporaryDirectory('etcdkit-backup-');
   try {
     const member = await drillIn?.(temporary.path);
     const drill =
       member &&
-      (async (path: string, facts: SnapshotFacts) => {
+      (async (snapshot: string, facts: SnapshotFacts) => {
         const { drillSnapshot } = await import('../drill.js');
         // The drill disarms the alarms, which a real restore does not.
-        const warnings = alarmWarnings(await storedAlarms(nodeFs, path));
+        const warnings = alarmWarnings(await storedAlarms(nodeFs, snapshot));
         if (warnings !== '') onNotice?.(warnings.trimEnd());
-        await drillSnapshot(path, facts, member);
+        if (chain === undefined || chain.end.revision === facts.revision) {
+          return drillSnapshot(snapshot, facts, member);
+        }
+        const path = join(temporary.path, 'rebuilt.db');
+        const plan = planWith(chain, chain.end.revision);
+        await rebuildDatabase({ ...plan, fs: nodeFs, store, keys, snapshot, path, signal });
+        await nodeFs.remove(snapshot);
+        return drillSnapshot(path, await snapshotFacts(nodeFs, path), member);
       });
     const onWarning = (warning: string) => onNotice?.(`Warning: ${warning}`);
     const files = { fs: nodeFs, store, file, manifest, temporaryDirectory: temporary.path };
     return await runStep(`verifying ${name}`, options, (onProgress) =>
       verifyBackup({ ...options, ...files, onWarning, onProgress, drill }),
     );
-  } catch (error) {
-    if (error instanceof BackupKeyError || error instanceof BackupDamage) return error;
-    throw error;
   } finally {
     await temporary.remove();
   }
-}
-
-/** Checks the changes that `backup follow` has stored after a backup, if there are any. */
-async function* checkChanges(
-  { store, name, manifest }: BackupTarget,
-  { keys }: CheckOptions,
-): AsyncGenerator<BackupCheck> {
-  if (manifest === undefined || manifest instanceof Error) return;
-  try {
-    const changes = await verifyChanges(store, manifest, keys);
-    if (changes !== undefined) yield { name, part: 'changes', state: 'sound', ...changes };
-  } catch (error) {
-    if (!(error instanceof BackupDamage)) throw error;
-    yield { name, part: 'changes', state: 'damaged', problem: error.message };
-  }
-}
-
-/** Writes a result to the manifest, unless the store refuses that, and to the metrics. */
-async function record(
-  { store, manifest: read }: BackupTarget,
-  problem: BackupDamage | BackupKeyError | undefined,
-  durationMillis: number,
-  { drillIn, metricsFile = '', onNotice }: CheckOptions,
-): Promise<void> {
-  const manifest = read instanceof Error ? undefined : read;
-  if (manifest !== undefined && !(problem instanceof BackupKeyError)) {
-    const result = { damage: problem, isDrilled: drillIn !== undefined, durationMillis };
-    await recordVerification(store, nodeClock, manifest.name, result).catch((error: unknown) => {
-      if (!(error instanceof StoreError)) throw error;
-      onNotice?.(`the result is not in the manifest: ${error.message}`);
-    });
-  }
-  await recordOutcome(metricsFile, 'drill', {
-    endedAt: nodeClock.wallMillis(),
-    isSuccess: problem === undefined,
-    durationMillis,
-    bytes: manifest?.file.bytes,
-  });
 }
 
 /** Returns whether all files of a backup have been removed since its manifest was read. */

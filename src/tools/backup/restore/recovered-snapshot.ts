@@ -1,24 +1,38 @@
 import { join } from 'node:path';
+import { errorMessage } from '../../../base/errors.js';
 import { type OperationOptions, runStep } from '../../../base/operation.js';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { removeIfPresent } from '../../../base/platform/files/whole-file.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { refuseUnusedDatabase } from '../../files/database/unused-database.js';
 import { type BackupTarget, backupTargets } from '../backup-location.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../encryption-keys.js';
-import { changeText, historyChanges, unrecoveredChange } from '../history-change.js';
+import { historiesOf } from '../history-change.js';
 import { type Manifest, manifestFile } from '../manifest.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
-import { type Chain, chainOf } from '../segments/chain.js';
-import { rivalOf } from '../segments/history-plan.js';
+import { type Chain, furthestOf } from '../segments/chain.js';
+import { SegmentDamage } from '../segments/continuation.js';
 import { rebuildDatabase } from '../segments/rebuild-database.js';
-import { planRecovery, type RecoveryPlan, readChains } from '../segments/recovery-plan.js';
-import type { Segment } from '../segments/segment.js';
-import { listSegments, SegmentDamage } from '../segments/segment-store.js';
+import { planRecovery, plansFor, type RecoveryPlan } from '../segments/recovery-plan.js';
+import { SegmentRefusal } from '../segments/segment-store.js';
 import type { BackupStore } from '../store.js';
 import { unpackBackup } from '../unpack.js';
+import {
+  choiceWarnings,
+  hasOtherUsers,
+  isLostFile,
+  requireNoLaterChanges,
+  requireOneCluster,
+  withAdvice,
+} from './restore-advice.js';
+
+const UNPACKED = 'snapshot.db';
+const REBUILT = 'rebuilt.db';
+/** Number of backups that are tried for one state. */
+const MAX_ATTEMPTS = 3;
 
 /** A snapshot file, unpacked from a backup or rebuilt from several files. */
 export interface RecoveredSnapshot {
@@ -33,6 +47,8 @@ export interface RecoveredSnapshot {
   readonly knownMillis: number | undefined;
   /** Whether the backup was chosen from a directory or bucket, and not named by the user. */
   readonly isChosen: boolean;
+  /** Whether the cluster may have had other users or roles at that revision than the snapshot. */
+  readonly hasOtherUsers: boolean;
 }
 
 export interface UnpackSettings extends OperationOptions {
@@ -65,43 +81,81 @@ export interface RecoverOptions extends UnpackOptions {
 export async function recoverSnapshot(options: RecoverOptions): Promise<RecoveredSnapshot> {
   const { location, keys, state, readsRevisions } = options;
   const targets = await backupTargets(location);
-  requireOneCluster(location, targets);
+  const chains = await storedChains(location, targets, state);
   const latest = targets.at(-1);
   if (latest === undefined) throw new Error('no backup was found');
-  const { store, manifest: latestManifest } = latest;
+  const { store, manifest: latestManifest, inventory, isNamed = false } = latest;
   if (latestManifest === undefined) {
     requireLatest(location, readsRevisions ? { timeMillis: state.timeMillis } : state);
   }
-  if (latestManifest === undefined || (isLatest(state) && latestManifest instanceof Error)) {
-    const path = await unpack(latest, options);
+  if (
+    inventory === undefined ||
+    ((isNamed || isLatest(state)) && latestManifest instanceof Error)
+  ) {
+    const path = await unpack(latest, options).catch((error: unknown) => {
+      throw isNamed ? error : withAdvice(error, store, inventory, latest.name);
+    });
     await refuseUnusedDatabase(nodeFs, path, location);
     return { ...NO_MANIFEST, path };
   }
-  const chains =
-    latest.isNamed === true && isLatest(state)
-      ? chainsOf(targets, [])
-      : await storedChains(location, targets);
-  const plan = await planRecovery(store, chains, state, keys);
+  const named = isNamed && isLatest(state) ? chains[0] : undefined;
+  const wanted = named ? { revision: named.manifest.revision } : state;
+  const first = await planRecovery(store, chains, wanted, keys);
+  const history = historiesOf(chains).find((each) => chainOfPlan(each, first)) ?? [];
+  if (isLatest(wanted)) requireNoLaterChanges(inventory, history);
+  const others = plansFor(history, first.revision).filter((at) => at.manifest !== first.manifest);
+  const { plan, path } = await unpackAny(store, first, others, options).catch((error: unknown) => {
+    throw isLatest(wanted) ? withAdvice(error, store, inventory, first.manifest.name) : error;
+  });
+  const chosen = chainOfPlan(history, plan) as Chain;
   const { manifest, revision } = plan;
-  const chosen = chains.find((chain) => chain.manifest === manifest);
-  const rival = chosen && state.revision !== undefined && rivalOf(chains, chosen, revision);
-  if (rival) {
-    const [used, other] = [manifest, rival.manifest].map(({ file }) => store.locate(file.name));
-    options.onNotice?.(
-      `Warning: the cluster was restored, so revision ${revision} may differ between ${used}, which is used, and ${other}; name one of these files to choose`,
-    );
+  for (const warning of choiceWarnings({ store, inventory, chosen, revision, state, isNamed })) {
+    options.onNotice?.(`Warning: ${warning}`);
   }
-  if (state.revision === undefined && latest.isNamed !== true) {
-    const changes = historyChanges(chains).filter(({ after }) => after.name <= manifest.name);
-    const change = unrecoveredChange(changes, manifest) ?? changes.at(-1);
-    if (change)
-      options.onNotice?.(`Warning: ${changeText(store, change)}; name that file to use it`);
-  }
-  const path = await unpackPlan(store, plan, options);
   // Consider all backups in the store, because clients have seen their revisions too. This includes
   // backups made after an earlier restore.
-  const known = latest.isNamed === true ? await readChains(store) : chains;
-  return { path, manifest, revision, ...latestKnown(known), isChosen: latest.isNamed !== true };
+  const known = furthestOf(inventory.chains) ?? chosen;
+  return {
+    path,
+    manifest,
+    revision,
+    knownRevision: known.end.revision,
+    knownMillis: known.untilMillis,
+    isChosen: !isNamed,
+    hasOtherUsers: named === undefined && hasOtherUsers(history, chosen, revision),
+  };
+}
+
+function chainOfPlan(chains: readonly Chain[], plan: RecoveryPlan): Chain | undefined {
+  return chains.find(({ manifest }) => manifest === plan.manifest);
+}
+
+/** Unpacks a state. If a file is damaged or refused, tries other backups that have the same state. */
+async function unpackAny(
+  store: BackupStore,
+  first: RecoveryPlan,
+  others: readonly RecoveryPlan[],
+  options: UnpackOptions,
+): Promise<{ readonly plan: RecoveryPlan; readonly path: string }> {
+  const failures: unknown[] = [];
+  for (const plan of [first, ...others].slice(0, MAX_ATTEMPTS)) {
+    try {
+      const path = await unpackPlan(store, plan, options);
+      for (const failure of failures) {
+        const used = `revision ${plan.revision} comes from ${plan.manifest.name} instead`;
+        options.onNotice?.(`Warning: ${errorMessage(failure)}; ${used}`);
+      }
+      return { plan, path };
+    } catch (error) {
+      if (!isLostFile(error)) throw error;
+      failures.push(error);
+      for (const directory of [options.directory, options.keptDirectory ?? options.directory]) {
+        for (const name of [UNPACKED, REBUILT])
+          await removeIfPresent(nodeFs, join(directory, name));
+      }
+    }
+  }
+  throw failures[0];
 }
 
 /** @throws ToolError if a state is chosen, which needs a manifest */
@@ -120,15 +174,14 @@ export function requireLatest(location: string, state: RecoveryTarget): void {
 export async function storedChains(
   location: string,
   targets: readonly BackupTarget[],
+  state: RecoveryTarget = {},
 ): Promise<readonly Chain[]> {
-  requireOneCluster(location, targets);
-  return targets[0] === undefined ? [] : chainsOf(targets, await listSegments(targets[0].store));
-}
-
-function chainsOf(targets: readonly BackupTarget[], segments: readonly Segment[]): Chain[] {
-  return targets.flatMap(({ manifest }) =>
-    manifest === undefined || manifest instanceof Error ? [] : [chainOf(manifest, segments)],
-  );
+  const [first] = targets;
+  if (first?.inventory === undefined) return [];
+  const { chains } = first.inventory;
+  if (first.isNamed) return chains.filter(({ manifest }) => manifest === first.manifest);
+  requireOneCluster(location, first.store, first.inventory, state);
+  return chains;
 }
 
 /** Writes the planned state to a snapshot file, and returns its path. */
@@ -150,6 +203,7 @@ const NO_MANIFEST = {
   knownRevision: 0,
   knownMillis: undefined,
   isChosen: false,
+  hasOtherUsers: false,
 };
 
 async function unpack(
@@ -157,11 +211,11 @@ async function unpack(
   options: UnpackOptions,
 ): Promise<string> {
   const { keys, maxBytes, directory, keptDirectory } = options;
-  const path = join(keptDirectory ?? directory, 'snapshot.db');
+  const path = join(keptDirectory ?? directory, UNPACKED);
   const isKept = keptDirectory !== undefined;
   const places = { path, isKept, temporaryPrefix: join(directory, 'layer') };
   try {
-    if (manifest instanceof Error) throw new BackupDamage(manifest.message);
+    if (manifest instanceof Error) throw manifest.refusal ?? new BackupDamage(manifest.message);
     await runStep('unpacking', options, (onProgress) =>
       unpackBackup({
         fs: nodeFs,
@@ -209,38 +263,17 @@ async function rebuild(
   options: UnpackOptions,
 ): Promise<string> {
   const { keys, directory, keptDirectory, signal } = options;
-  const path = join(keptDirectory ?? directory, 'rebuilt.db');
+  const path = join(keptDirectory ?? directory, REBUILT);
   try {
     await runStep('adding later changes', options, (onProgress) =>
       rebuildDatabase({ ...plan, fs: nodeFs, store, keys, snapshot, path, onProgress, signal }),
     );
   } catch (error) {
-    if (!(error instanceof BackupDamage)) throw error;
-    const sound = error instanceof SegmentDamage ? error.soundRevision : plan.manifest.revision;
-    const hint = `the changes before it can be restored with --rev=${sound}`;
-    throw new ToolError('failed', error.message, { cause: error, hint });
+    if (!(error instanceof SegmentDamage || error instanceof SegmentRefusal)) throw error;
+    const hint = `the changes before it can be restored with --rev=${error.segment.firstRevision - 1}`;
+    const kind = error instanceof SegmentDamage ? 'failed' : 'io';
+    throw new ToolError(kind, error.message, { cause: error, hint });
   }
   await nodeFs.remove(snapshot);
   return path;
-}
-
-function latestKnown(
-  chains: readonly Chain[],
-): Pick<RecoveredSnapshot, 'knownRevision' | 'knownMillis'> {
-  const [last] = chains.toSorted((a, b) => b.end.revision - a.end.revision);
-  return { knownRevision: last?.end.revision ?? 0, knownMillis: last?.untilMillis };
-}
-
-/** @throws ToolError if there are backups of several clusters */
-function requireOneCluster(location: string, targets: readonly BackupTarget[]): void {
-  const clusters = new Set(
-    targets.flatMap(({ manifest }) =>
-      manifest === undefined || manifest instanceof Error ? [] : [manifest.clusterId],
-    ),
-  );
-  if (clusters.size < 2) return;
-  throw new ToolError(
-    'invalid-argument',
-    `${location} has backups of ${clusters.size} clusters: name the file to restore`,
-  );
 }

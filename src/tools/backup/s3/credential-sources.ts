@@ -51,12 +51,28 @@ export function credentialSource(profiles: AwsProfiles, options: SourceOptions):
     const reason = `there is no profile ${environment.AWS_PROFILE} in ${filepath} or ${configFilepath}`;
     throw noKeys(location, reason);
   }
-  if (CREDENTIAL_SETTINGS.some((name) => profile?.[name])) return profileSource(profiles, options);
+  const settings = CREDENTIAL_SETTINGS.filter((name) => profile?.[name]);
+  if (settings.join() === 'aws_access_key_id' && !profile?.aws_secret_access_key) {
+    const name = environment.AWS_PROFILE || 'default';
+    throw noKeys(
+      location,
+      `the profile ${name} has aws_access_key_id, but no aws_secret_access_key`,
+    );
+  }
+  if (settings.length > 0) return profileSource(profiles, options);
   const source = webIdentitySource(options) ?? containerSource(environment);
   if (source !== undefined) return source;
   if (location.usesInstanceRole) return instanceSource(options);
   const variables = 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE';
-  throw noKeys(location, `set ${variables}; on EC2, add instance-role=true to the bucket's URL`);
+  const advice = `set ${variables}; on EC2, add instance-role=true to the bucket's URL`;
+  throw noKeys(location, incompleteKeys(environment) ?? advice);
+}
+
+/** Says so if the environment has only one of an access key and its secret. */
+export function incompleteKeys(environment: Environment): string | undefined {
+  const names = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'];
+  const [set, unset] = [names.find((at) => environment[at]), names.find((at) => !environment[at])];
+  return set && unset && `${set} is set, but ${unset} is not`;
 }
 
 function profileSource(profiles: AwsProfiles, options: SourceOptions): Source {

@@ -3,7 +3,7 @@ import type { BucketOptions } from '../bucket/bucket.js';
 import { BucketStore } from '../bucket/bucket-store.js';
 import { Requests, transportFor } from '../bucket/requests.js';
 import { profileDefaults, readProfiles } from './aws-profile.js';
-import { credentialSource } from './credential-sources.js';
+import { credentialSource, incompleteKeys } from './credential-sources.js';
 import { S3Bucket } from './s3-bucket.js';
 import { s3Client } from './s3-client.js';
 import { explainS3, type S3Credentials } from './s3-errors.js';
@@ -19,7 +19,9 @@ export async function openS3Store(text: string, options: BucketOptions): Promise
   const profiles = await readProfiles(options);
   const location = parseS3Location(text, environment, profileDefaults(profiles));
   const sourceOptions = { environment, location, transport: transportFor(location, options) };
-  credentialSource(profiles, sourceOptions);
+  const { title } = credentialSource(profiles, sourceOptions);
+  const incomplete = incompleteKeys(environment);
+  if (incomplete) options.onWarning?.(`${incomplete}, so the access keys come from ${title}`);
   const requests = new Requests<S3Credentials, S3>(
     {
       location,

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
 import type { S3 } from '@aws-sdk/client-s3';
-import { IncompleteAnswer, ServiceError, unlessRefused } from '../bucket/answers.js';
+import { IncompleteAnswer, ServiceError } from '../bucket/answers.js';
 import {
   type Bucket,
   checksumOf,
@@ -12,6 +12,7 @@ import {
   type Remainder,
 } from '../bucket/bucket.js';
 import type { Requests } from '../bucket/requests.js';
+import { unlessRefused } from '../store.js';
 import type { S3Credentials } from './s3-errors.js';
 import type { S3Location } from './s3-location.js';
 import { encoded } from './s3-transport.js';
@@ -36,11 +37,15 @@ export class S3Bucket implements Bucket {
     const input = { Bucket, Prefix, MaxKeys, Delimiter: '/', ContinuationToken: token };
     const page = await this.#requests.run({}, (sdk) => sdk.listObjectsV2(input));
     return {
-      objects: (page.Contents ?? []).map(({ Key = '', Size = 0, LastModified }) => ({
-        key: Key,
-        bytes: Size,
-        ageMillis: this.#requests.ageMillis(LastModified),
-      })),
+      objects: (page.Contents ?? []).map(
+        ({ Key = '', Size = 0, LastModified, ETag, StorageClass }) => ({
+          key: Key,
+          bytes: Size,
+          version: ETag,
+          isArchived: StorageClass === 'GLACIER' || StorageClass === 'DEEP_ARCHIVE',
+          ageMillis: this.#requests.ageMillis(LastModified),
+        }),
+      ),
       prefixes: (page.CommonPrefixes ?? []).flatMap((each) => each.Prefix ?? []),
       next: page.NextContinuationToken,
       isTruncated: page.IsTruncated,

@@ -2,32 +2,44 @@ import { errorMessage } from '../../../base/errors.js';
 import { FROM_KEY_END } from '../../../base/key-range.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { readManifest } from '../catalog.js';
+import { restorablePeriod } from '../backup-metrics.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError } from '../encryption-keys.js';
-import { backupOf, type Manifest, ManifestError } from '../manifest.js';
-import { type Chain, completeMillis, startOf } from './chain.js';
+import { historyOf } from '../history-change.js';
+import { type Inventory, readInventory } from '../inventory.js';
+import type { Manifest } from '../manifest.js';
+import { DAY } from '../period.js';
+import { writeStored } from '../store.js';
+import { type Chain, chainOf, completeMillis, furthestOf, lastMillis } from './chain.js';
+import { JUMP_MILLIS } from './chain-clock.js';
 import type { FollowerOptions } from './follower-options.js';
 import { HistoryLostError } from './history-watch.js';
-import { readChains } from './recovery-plan.js';
+import { markFile } from './marks.js';
 import { isEmptySegment, type Position, type Segment } from './segment.js';
 import { hashRow } from './segment-content.js';
-import { SegmentReader } from './segment-store.js';
+import { SegmentReader, SegmentRefusal } from './segment-store.js';
+import { UsersWatch } from './users-watch.js';
 
 /**
  * If the cluster was not followed for longer than this, a new full backup is made, because the
  * times of the changes in the gap are unknown.
  */
 const LONG_PAUSE_MILLIS = 60 * 60 * 1000;
-/** How often the store is searched for newer full backups made by other processes. */
+/** How often the store is searched for lost files, and for newer backups of other processes. */
 const SEARCH_MILLIS = 60_000;
 /**
  * Minimum total size at which segments trigger a new full backup. It applies even if the last full
  * backup is smaller.
  */
 const MIN_OUTGROWN_BYTES = 1024 * 1024;
-/** Number of segments after which a new full backup is made. */
-const MAX_SEGMENTS = 10_000;
+/** Age at which a full backup is replaced. A window can only move on by whole backups. */
+const MAX_AGE_MILLIS = DAY;
+/** Minimum interval at which users are compared. Each question is an entry in the cluster's log. */
+const USERS_MILLIS = 5000;
+/** Minimum interval of full backups for changed users, and of comparisons that read all users. */
+const USERS_BACKUP_MILLIS = 60_000;
+/** Time limit of the full backup for changed users at the end. Kubernetes waits for 30 s. */
+const LAST_BACKUP_MILLIS = 20_000;
 /** Pause after a failed full backup. Segments are still written during the pause. */
 const RETRY_MILLIS = 5 * 60 * 1000;
 /** Time limit for hashing a large database. */
@@ -38,25 +50,35 @@ export interface FollowedBackup {
   readonly manifest: Manifest;
   end: Position;
   untilMillis: number;
-  /** Number of segments. `bytes` is their total size. */
-  segments: number;
+  /** Total size of the segments. */
   bytes: number;
-  /**
-   * File name of the last segment, if that segment is empty. The next segment replaces this file.
-   */
-  idleFile: string | undefined;
+  /** File name of the last segment at the start, if that segment is empty. */
+  readonly idleFile: string | undefined;
+  /** Whether it is of the same history as the backup that this process has extended before. */
+  readonly isContinued?: boolean;
+  /** Up to this revision the cluster had the users of the backup. */
+  usersRevision: number;
+  hasOtherUsers: boolean;
 }
 
 /** Chooses the full backup to extend, and makes new ones. */
 export class BackupChoice {
   readonly #options: FollowerOptions;
-  /** Names of backups that are known to belong to the cluster's current history. */
-  readonly #trusted = new Set<string>();
-  /**
-   * Name of the latest backup whose history the cluster no longer continues. Neither it nor any
-   * older backup can be extended.
-   */
-  #lost = '';
+  readonly #users: UsersWatch;
+  /** The newest backup that is known to belong to the cluster's current history. */
+  #trusted: string | undefined;
+  /** The names of the backups in the last listing. */
+  #listed: readonly string[] = [];
+  /** Backups that cannot be extended. */
+  #lost: ReadonlySet<string> = new Set();
+  /** A backup whose history the cluster has left. The next full backup records that. */
+  #left: string | undefined;
+  /** The start of the span that the followed backup belongs to. */
+  #fromMillis: number | undefined;
+  #usersMillis = Number.NEGATIVE_INFINITY;
+  #usersBackupMillis = Number.NEGATIVE_INFINITY;
+  /** The latest time of the wall clock since the last full backup of this process. */
+  #highestMillis = Number.POSITIVE_INFINITY;
   /** The last segment of this process. The name of an encrypted segment lacks its hash. */
   #lastOwn: Segment | undefined;
   #successor: Manifest | undefined;
@@ -67,6 +89,7 @@ export class BackupChoice {
 
   constructor(options: FollowerOptions) {
     this.#options = options;
+    this.#users = new UsersWatch(options);
   }
 
   /**
@@ -76,56 +99,70 @@ export class BackupChoice {
    * @throws RpcError, StoreError, and what a full backup throws
    */
   async next(): Promise<FollowedBackup> {
-    const { client, clock, store, keys, callOptions } = this.#options;
+    const { client, callOptions, onEvent, signal } = this.#options;
     await this.#making;
     this.#successor = undefined;
+    const inventory = await this.#list('update');
     const { header } = await client.kv.range({ key: FROM_KEY_END, keysOnly: true }, callOptions());
-    const clusterId = (header?.clusterId ?? 0n).toString(16);
-    const isEncrypted = keys !== undefined;
-    const chains = (await readChains(store)).filter(
-      ({ manifest }) =>
-        manifest.clusterId === clusterId &&
-        manifest.name > this.#lost &&
-        // A restored cluster starts again with a low term, so skip backups with a higher term.
-        manifest.raftTerm <= Number(header?.raftTerm ?? 0) &&
-        manifest.file.encodings.includes('age') === isEncrypted,
+    const { clusterId = 0n, revision = 0, raftTerm = 0 } = header ?? {};
+    const history = historyOf(inventory.histories, clusterId.toString(16));
+    const newest = furthestOf(history);
+    if (newest !== undefined && revision < newest.end.revision) {
+      this.#left = newest.manifest.name;
+      this.#lost = new Set(this.#listed);
+      onEvent({ kind: 'problem', problem: `the cluster has gone back to revision ${revision}` });
+    }
+    const chains = history.filter(
+      // A restored cluster starts again with a low term, so skip backups with a higher term.
+      (chain) => this.#isExtensible(chain) && chain.manifest.raftTerm <= Number(raftTerm),
     );
     const latest = chains.at(-1);
     const followed = chains.findLast(({ segments }) => segments.length > 0);
     const isReached = (latest?.manifest.revision ?? 0) <= (followed?.end.revision ?? 0);
     for (const chain of isReached ? [latest] : [followed, latest]) {
-      if (chain === undefined) continue;
-      const { manifest, segments, untilMillis } = chain;
-      const since = Math.max(untilMillis, completeMillis(manifest));
-      if (clock.wallMillis() - since > LONG_PAUSE_MILLIS) continue;
-      const end = { ...chain.end, hash: chain.end.hash ?? (await this.#encryptedHash(chain)) };
-      // Without a hash of the last changes, the watch cannot prove that the history is the same.
-      // The full backup proves it only if no changes are stored after it.
-      if (end.hash === undefined) {
-        if (end.revision > manifest.revision || !(await this.#isOfCluster(manifest))) continue;
-      }
-      const last = segments.at(-1);
-      return {
-        manifest,
-        end,
-        untilMillis,
-        segments: segments.length,
-        bytes: segments.reduce((sum, { bytes }) => sum + bytes, 0),
-        idleFile: last !== undefined && isEmptySegment(last) ? last.file : undefined,
-      };
+      const resumed = chain && (await this.#resume(chain));
+      if (resumed === undefined) continue;
+      this.#noteSpan(inventory, resumed.manifest);
+      const isContinued = history.some(({ manifest }) => manifest.name === this.#lastOwn?.backup);
+      return { ...resumed, isContinued };
     }
-    return startOfBackup(await this.#backUp());
+    const manifest = await this.#backUp(signal);
+    this.#noteSpan(await this.#list(), manifest);
+    return followedOf(chainOf(manifest, []));
   }
 
-  /**
-   * Returns the hash at the end of encrypted segments, if this process wrote the last of them or can
-   * decrypt it.
-   */
+  #isExtensible(chain: Chain): boolean {
+    const { name, file } = chain.manifest;
+    return (
+      !this.#lost.has(name) &&
+      chain.restorable?.end.revision === chain.end.revision &&
+      file.encodings.includes('age') === (this.#options.keys !== undefined)
+    );
+  }
+
+  /** Returns undefined if a chain is too old, or if nothing proves that the cluster continues it. */
+  async #resume(chain: Chain): Promise<FollowedBackup | undefined> {
+    if (this.#options.clock.wallMillis() - lastMillis(chain) > LONG_PAUSE_MILLIS) return undefined;
+    const { manifest, end } = chain;
+    const followed = followedOf(chain);
+    const own = this.#lastOwn?.backup === manifest.name ? this.#lastOwn : undefined;
+    const ownHash = own?.end.revision === end.revision ? own.end.hash : undefined;
+    // With the hash of the last changes, the watch proves that the history is the same.
+    const hash = end.hash ?? ownHash ?? (await this.#encryptedHash(chain));
+    if (hash !== undefined) return { ...followed, end: { ...end, hash } };
+    if (end.revision === manifest.revision) {
+      return (await this.#isOfCluster(manifest)) ? followed : undefined;
+    }
+    // Another follower has gone further, in files that this one cannot read.
+    if (own?.end.hash !== undefined && own.end.revision < end.revision) {
+      return { ...followed, end: own.end, untilMillis: own.untilMillis, idleFile: undefined };
+    }
+    return this.#trusted === manifest.name ? followedOf(chainOf(manifest, [])) : undefined;
+  }
+
+  /** Returns the hash at the end of encrypted segments, if this process can decrypt them. */
   async #encryptedHash({ manifest, segments, end }: Chain): Promise<number | undefined> {
     const { store, keys } = this.#options;
-    const own = this.#lastOwn;
-    const isOwn = own?.backup === manifest.name && own.end.revision === end.revision;
-    if (isOwn && own.end.hash !== undefined) return own.end.hash;
     const last = segments.findLast((segment) => !isEmptySegment(segment));
     if (last === undefined || keys === undefined || !('passphrase' in keys)) return undefined;
     const reader = new SegmentReader(store, manifest, { identities: [], ...keys });
@@ -137,15 +174,18 @@ export class BackupChoice {
       }
       return hash;
     } catch (error) {
-      if (!(error instanceof BackupDamage || error instanceof BackupKeyError)) throw error;
+      const isUnread = error instanceof BackupKeyError || error instanceof SegmentRefusal;
+      if (!(error instanceof BackupDamage || isUnread)) throw error;
       this.#options.onEvent({ kind: 'problem', problem: error.message });
       return undefined;
     }
   }
 
   /** Ensures that neither this backup nor an older one is extended again. */
-  giveUp({ manifest }: FollowedBackup): void {
-    this.#lost = manifest.name;
+  giveUp({ manifest: { name } }: FollowedBackup, isOtherHistory: boolean): void {
+    const at = isOtherHistory ? -1 : this.#listed.indexOf(name);
+    this.#lost = new Set([name, ...(at < 0 ? this.#listed : this.#listed.slice(0, at))]);
+    if (isOtherHistory) this.#left = name;
   }
 
   /** Whether the history has reached a newer full backup, which must be extended from now on. */
@@ -153,29 +193,36 @@ export class BackupChoice {
     return this.#successor !== undefined && this.#successor.revision <= revision;
   }
 
-  /**
-   * Records a new segment. Starts a full backup if the segments have become too large.
-   * @throws StoreError
-   */
-  async add(followed: FollowedBackup, segment: Segment): Promise<void> {
+  /** Records a new segment. */
+  add(followed: FollowedBackup, segment: Segment): void {
+    const { untilMillis, end, bytes } = segment;
     this.#lastOwn = segment;
-    const { idleFile } = followed;
-    if (idleFile !== undefined && idleFile !== segment.file) {
-      await this.#options.store.remove(idleFile);
-    }
-    followed.idleFile = isEmptySegment(segment) ? segment.file : undefined;
-    followed.untilMillis = segment.untilMillis;
-    followed.end = segment.end;
-    followed.segments++;
-    followed.bytes += segment.bytes;
-    await this.#search(followed);
-    const { manifest, bytes, segments } = followed;
-    const isOutgrown =
-      bytes > Math.max(MIN_OUTGROWN_BYTES, manifest.file.bytes) || segments >= MAX_SEGMENTS;
-    if (!isOutgrown || this.#successor !== undefined || this.#making !== undefined) return;
-    if (this.#options.clock.monotonicMillis() < this.#retryMillis) return;
+    followed.untilMillis = untilMillis;
+    followed.end = end;
+    followed.bytes += bytes;
+    const fromMillis = this.#fromMillis;
+    if (fromMillis !== undefined) this.#options.onRestorable?.({ fromMillis, untilMillis });
+  }
+
+  /**
+   * Checks from time to time that the store still has the backup, and starts a new one if needed.
+   * @throws StoreError, HistoryLostError
+   */
+  async review(followed: FollowedBackup): Promise<void> {
+    const { clock, signal } = this.#options;
+    if (signal.aborted) return;
+    const now = clock.monotonicMillis();
+    if (now - this.#searchedMillis >= SEARCH_MILLIS) await this.#search(followed);
+    const pause = this.#users.isCostly ? USERS_BACKUP_MILLIS : USERS_MILLIS;
+    if (now - this.#usersMillis >= pause) await this.#compareUsers(followed);
+    const hasNewUsers =
+      followed.hasOtherUsers && now - this.#usersBackupMillis >= USERS_BACKUP_MILLIS;
+    if (!this.#isOutdated(followed) && !hasNewUsers) return;
+    if (this.#successor !== undefined || this.#making !== undefined) return;
+    if (now < this.#retryMillis) return;
+    if (hasNewUsers) this.#usersBackupMillis = now;
     // Segments of the old backup are still written until they reach the new backup's revision.
-    this.#making = this.#backUp().then(
+    this.#making = this.#backUp(signal).then(
       (made) => {
         this.#successor = made;
         this.#making = undefined;
@@ -189,39 +236,102 @@ export class BackupChoice {
     );
   }
 
+  #isOutdated({ manifest, bytes, untilMillis }: FollowedBackup): boolean {
+    const now = this.#options.clock.wallMillis();
+    this.#highestMillis = Math.max(this.#highestMillis, now);
+    // The clock of another follower may be ahead for good. That must not cause a backup each time.
+    const wasSetBack = Math.min(this.#highestMillis, untilMillis) - now >= JUMP_MILLIS;
+    return (
+      wasSetBack ||
+      bytes > Math.max(MIN_OUTGROWN_BYTES, manifest.file.bytes) ||
+      Math.min(now, untilMillis) - completeMillis(manifest) >= MAX_AGE_MILLIS
+    );
+  }
+
+  /** Marks the backup if the cluster has other users, so that a restore from it can say so. */
+  async #compareUsers(followed: FollowedBackup): Promise<void> {
+    const { clock, store } = this.#options;
+    const { manifest, end, usersRevision: revision } = followed;
+    if (followed.hasOtherUsers) return;
+    this.#usersMillis = clock.monotonicMillis();
+    const differ = await this.#users.differFrom(manifest);
+    if (differ === false) followed.usersRevision = end.revision;
+    if (!differ) return;
+    await writeStored(store, markFile({ backup: manifest.name, kind: 'users', revision }));
+    followed.hasOtherUsers = true;
+  }
+
+  /**
+   * Stores users that have changed shortly before the follower was stopped, if that is quick.
+   * @throws StoreError
+   */
+  async finish(followed: FollowedBackup): Promise<void> {
+    await this.#making;
+    await this.#compareUsers(followed);
+    if (!followed.hasOtherUsers) return;
+    const { clock, onEvent } = this.#options;
+    const limit = new AbortController();
+    const timer = clock.setTimer(LAST_BACKUP_MILLIS, () =>
+      limit.abort(new Error('it takes too long')),
+    );
+    await this.#backUp(limit.signal).catch((error: unknown) => {
+      const problem = `Warning: users or roles have changed, but the full backup that stores them has failed: ${errorMessage(error)}`;
+      onEvent({ kind: 'problem', problem });
+    });
+    timer.cancel();
+  }
+
   /** Waits until a full backup that is under way has ended. */
   async close(): Promise<void> {
     await this.#making;
   }
 
-  async #backUp(): Promise<Manifest> {
-    const { backUp, signal, onEvent } = this.#options;
-    const manifest = await backUp(signal);
-    this.#trusted.add(manifest.name);
+  async #backUp(signal: AbortSignal): Promise<Manifest> {
+    const { backUp, onEvent } = this.#options;
+    const left = this.#left;
+    const manifest = await this.#users.during(() => backUp(signal, left));
+    if (this.#left === left) this.#left = undefined;
+    this.#trusted = manifest.name;
+    this.#highestMillis = Date.parse(manifest.startedAt);
     onEvent({ kind: 'backup', manifest });
     return manifest;
   }
 
-  /** Looks for a newer full backup that another process has made. */
-  async #search({ manifest }: FollowedBackup): Promise<void> {
-    const { clock, store } = this.#options;
-    if (clock.monotonicMillis() - this.#searchedMillis < SEARCH_MILLIS) return;
+  async #list(index?: 'update'): Promise<Inventory> {
+    const { clock, store, onRestorable } = this.#options;
     this.#searchedMillis = clock.monotonicMillis();
-    const names = (await store.list()).flatMap(({ name }) => backupOf(name) ?? []);
-    if (!names.includes(manifest.name)) {
-      // The backup was removed before the new segment was published. Remove that segment, too.
-      await store.removeBackup(manifest.name);
-      throw new HistoryLostError(`the backup ${manifest.name} was removed`);
+    const inventory = await readInventory(store, { index, nowMillis: clock.wallMillis() });
+    this.#listed = inventory.entries.map(({ name }) => name);
+    onRestorable?.(restorablePeriod(inventory.spans));
+    return inventory;
+  }
+
+  #noteSpan({ spans }: Inventory, { name }: Manifest): void {
+    const span = spans.at(-1);
+    const isOwn = span?.chains.some(({ manifest }) => manifest.name === name);
+    this.#fromMillis = isOwn ? span?.fromMillis : undefined;
+  }
+
+  /**
+   * Looks for a newer full backup that another process has made.
+   * @throws HistoryLostError if the store no longer has all that was written for this one
+   */
+  async #search({ manifest, end }: FollowedBackup): Promise<void> {
+    const inventory = await this.#list();
+    const isOwn = (chain: Chain): boolean => chain.manifest.name === manifest.name;
+    const history = inventory.histories.find((chains) => chains.some(isOwn)) ?? [];
+    const own = history.find(isOwn);
+    if ((own?.restorable?.end.revision ?? 0) < end.revision) {
+      this.#fromMillis = undefined;
+      this.#options.onOutcome?.(false);
+      throw new HistoryLostError(`the backup ${manifest.name} ${lossText(own)}`);
     }
-    const latest = names.sort().at(-1);
-    if (latest === undefined || latest === manifest.name) return;
-    const found = await readManifest(store, latest).catch((error: unknown) => {
-      if (error instanceof ManifestError) return undefined;
-      throw error;
-    });
-    if (found?.clusterId !== manifest.clusterId || found.revision < manifest.revision) return;
-    this.#successor = found;
-    this.#trusted.add(found.name);
+    this.#noteSpan(inventory, manifest);
+    const latest = history.findLast((chain) => isOwn(chain) || this.#isExtensible(chain));
+    if (latest === undefined || latest === own || this.#making !== undefined) return;
+    if (latest.manifest.name !== this.#trusted) this.#options.onAdopted?.(latest.manifest);
+    this.#successor = latest.manifest;
+    this.#trusted = latest.manifest.name;
   }
 
   /**
@@ -230,7 +340,7 @@ export class BackupChoice {
    * false if the hashes cannot be compared, as after a compaction.
    */
   async #isOfCluster({ name, revision, hashKv, compactRevision }: Manifest): Promise<boolean> {
-    if (this.#trusted.has(name)) return true;
+    if (this.#trusted === name) return true;
     const { client, clock } = this.#options;
     try {
       const deadlineMillis = clock.monotonicMillis() + HASH_MILLIS;
@@ -243,14 +353,25 @@ export class BackupChoice {
   }
 }
 
-function startOfBackup(manifest: Manifest): FollowedBackup {
-  const { startedAt } = manifest;
+function followedOf({ manifest, segments, end, untilMillis }: Chain): FollowedBackup {
+  const last = segments.at(-1);
   return {
     manifest,
-    end: startOf(manifest),
-    untilMillis: Date.parse(startedAt),
-    segments: 0,
-    bytes: 0,
-    idleFile: undefined,
+    end,
+    untilMillis,
+    bytes: segments.reduce((sum, { bytes }) => sum + bytes, 0),
+    idleFile: last !== undefined && isEmptySegment(last) ? last.file : undefined,
+    // The follower before this one may have missed a change, or may not have looked.
+    usersRevision: manifest.revision,
+    hasOtherUsers: false,
   };
+}
+
+function lossText(chain: Chain | undefined): string {
+  if (chain === undefined) return 'was removed, or its manifest is damaged';
+  const { restorable, manifest } = chain;
+  if (restorable === undefined) {
+    return `cannot be restored: ${manifest.verification.problem ?? 'its file is archived'}`;
+  }
+  return `has missing or damaged changes after revision ${restorable.end.revision}`;
 }

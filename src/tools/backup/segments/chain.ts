@@ -1,5 +1,7 @@
 import type { Manifest } from '../manifest.js';
-import type { Position, Segment } from './segment.js';
+import type { Period } from '../period.js';
+import type { Mark } from './marks.js';
+import { isEmptySegment, type Position, type Segment } from './segment.js';
 
 /** A full backup and the segments that extend it without a gap. */
 export interface Chain {
@@ -11,6 +13,17 @@ export interface Chain {
   readonly untilMillis: number;
   /** The first segment after a missing one, if there is a gap. */
   readonly cutOff: Segment | undefined;
+  /** All segments of the backup, also those that others replace and those after a gap. */
+  readonly stored: readonly Segment[];
+  /** The periods for which it is unknown which revision the cluster had at which time. */
+  readonly untimed: readonly Period[];
+  /** From this revision on, the cluster may have had other users than the backup. */
+  readonly usersChangedAt: number;
+  /**
+   * The part that is neither known to be damaged nor archived. A restore still tries the rest,
+   * because it may have been repaired.
+   */
+  readonly restorable?: Chain;
 }
 
 /** Returns the position of a full backup without segments. */
@@ -23,17 +36,70 @@ export function completeMillis({ startedAt, durationMillis }: Manifest): number 
   return Date.parse(startedAt) + durationMillis;
 }
 
+/** Returns the time of the last state of a chain. */
+export function lastMillis({ manifest, untilMillis }: Chain): number {
+  return Math.max(untilMillis, completeMillis(manifest));
+}
+
+export function firstRevisionOf({ manifest }: Chain): number {
+  return Math.max(1, manifest.compactRevision);
+}
+
+/** Returns the chain with the highest revision, and of several the last. */
+export function furthestOf(chains: readonly Chain[]): Chain | undefined {
+  return chains.toSorted((a, b) => a.end.revision - b.end.revision).at(-1);
+}
+
 /**
  * Selects the fewest segments that extend a backup as far as possible.
- * @param segments all segments of the store
+ * @param segments may include those of other backups
+ * @param unreadable names of files that cannot be read now
  */
-export function chainOf(manifest: Manifest, segments: readonly Segment[]): Chain {
-  const own = segments
-    .filter(({ backup }) => backup === manifest.name)
-    .sort((a, b) => a.firstRevision - b.firstRevision);
+export function chainOf(
+  manifest: Manifest,
+  segments: readonly Segment[],
+  marks: readonly Mark[] = [],
+  unreadable?: ReadonlySet<string>,
+): Chain {
+  const { problem, damaged_file } = manifest.verification;
+  const stored = segments.filter(({ backup }) => backup === manifest.name);
+  const readable = stored.filter(
+    (each) => isEmptySegment(each) || (each.file !== damaged_file && !unreadable?.has(each.file)),
+  );
+  const marked = marks.flatMap((mark) => (mark.kind === 'untimed' ? [mark] : []));
+  const users = marks.flatMap((mark) => (mark.kind === 'users' ? [mark.revision] : []));
+  const of = (some: readonly Segment[]): Omit<Chain, 'restorable'> & { restorable?: Chain } => {
+    const run = longestRun(startOf(manifest), Date.parse(manifest.startedAt), some);
+    const { segments, end, untilMillis, cutOff } = run;
+    const untimed = [...marked, ...repeatedTimes(segments)];
+    const usersChangedAt = Math.min(...users);
+    return { manifest, segments, end, untilMillis, cutOff, stored, untimed, usersChangedAt };
+  };
+  const whole = of(stored);
+  if (problem !== undefined || unreadable?.has(manifest.file.name)) return whole;
+  const sound = readable.length === stored.length ? whole : of(readable);
+  sound.restorable = sound;
+  whole.restorable = sound;
+  return whole;
+}
+
+/** Returns the periods that occur twice, because a clock was set back or two clocks differ. */
+function repeatedTimes(segments: readonly Segment[]): Period[] {
+  return segments.flatMap(({ untilMillis: fromMillis }, at) => {
+    const untilMillis = segments[at - 1]?.untilMillis ?? fromMillis;
+    return fromMillis < untilMillis ? [{ fromMillis, untilMillis }] : [];
+  });
+}
+
+/** Selects the fewest segments that lead from a position as far as possible. */
+export function longestRun(
+  start: Position,
+  startMillis: number,
+  segments: readonly Segment[],
+): Pick<Chain, 'segments' | 'end' | 'untilMillis' | 'cutOff'> {
+  const own = segments.toSorted((a, b) => a.firstRevision - b.firstRevision);
   const chosen: Segment[] = [];
-  let end = startOf(manifest);
-  let untilMillis = Date.parse(manifest.startedAt);
+  let [end, untilMillis] = [start, startMillis];
   let next = 0;
   for (;;) {
     let best: Segment | undefined;
@@ -51,7 +117,7 @@ export function chainOf(manifest: Manifest, segments: readonly Segment[]): Chain
     if (best.end.revision > end.revision) end = best.end;
     untilMillis = best.untilMillis;
   }
-  return { manifest, segments: chosen, end, untilMillis, cutOff: own[next] };
+  return { segments: chosen, end, untilMillis, cutOff: own[next] };
 }
 
 function isFurther(a: Segment, b: Segment): boolean {

@@ -3,6 +3,7 @@ import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import type { EncryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
+import type { Period } from '../period.js';
 import type { BackupStore } from '../store.js';
 import type { Segment } from './segment.js';
 
@@ -14,13 +15,16 @@ export type FollowerEvent =
   | { readonly kind: 'problem'; readonly problem: string };
 
 export interface FollowerOptions {
-  readonly client: Pick<Client, 'kv' | 'caller' | 'lease' | 'maintenance'>;
+  readonly client: Pick<Client, 'kv' | 'caller' | 'lease' | 'maintenance' | 'auth'>;
   readonly store: BackupStore;
   readonly clock: Clock;
   /** If given, all segments are encrypted with these keys. */
   readonly keys?: EncryptionKeys | undefined;
-  /** Makes a full backup. It must end when the signal is aborted. */
-  readonly backUp: (signal: AbortSignal) => Promise<Manifest>;
+  /**
+   * Makes a full backup. It must end when the signal is aborted.
+   * @param leftBackup a backup whose stored changes the cluster is known not to continue
+   */
+  readonly backUp: (signal: AbortSignal, leftBackup: string | undefined) => Promise<Manifest>;
   /** Returns the options, including the time limit, for a short call. */
   readonly callOptions: () => CallOptions;
   /** How long changes are collected before they are published. */
@@ -30,6 +34,10 @@ export interface FollowerOptions {
   readonly onEvent: (event: FollowerEvent) => void;
   /** Called after each failure, and whenever the store is known to be up to date. */
   readonly onOutcome?: ((isSuccess: boolean) => void) | undefined;
+  /** Called with the times of the newest span, whenever they are known anew. */
+  readonly onRestorable?: ((period: Period) => void) | undefined;
+  /** Called when the follower has found a newer full backup of another program. */
+  readonly onAdopted?: ((manifest: Manifest) => void) | undefined;
   /** Stops the follower gracefully: changes that were already received are still published. */
   readonly signal: AbortSignal;
 }

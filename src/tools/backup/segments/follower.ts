@@ -6,14 +6,15 @@ import { pause } from '../../../base/platform/time/pause.js';
 import { Pending } from '../../../base/platform/time/pending.js';
 import { GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
 import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
-import type { EncryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import { StoreError } from '../store.js';
 import { BackupChoice, type FollowedBackup } from './backup-choice.js';
+import { ChainClock } from './chain-clock.js';
 import type { FollowerOptions } from './follower-options.js';
 import {
   HistoryLostError,
   HistoryWatch,
+  OtherHistoryError,
   ReconnectedError,
   type RevisionPart,
 } from './history-watch.js';
@@ -23,7 +24,7 @@ import { Outage } from './outage.js';
 import { ReceiptTimes } from './receipt-times.js';
 import type { Position } from './segment.js';
 import { segmentEncryption } from './segment-keys.js';
-import { publishSegment } from './segment-store.js';
+import { SegmentWriter } from './segment-writer.js';
 
 /** Size at which a segment is published without waiting for the end of the interval. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
@@ -47,7 +48,7 @@ interface FinishedSegment {
   readonly open: OpenSegment;
   /** Hash of the last revision before the segment. */
   readonly startHash: number | undefined;
-  readonly keys: EncryptionKeys | undefined;
+  readonly writer: SegmentWriter;
 }
 
 /**
@@ -68,10 +69,13 @@ export class Follower {
   #liveMillis = 0;
   #hasFollowed = false;
   #hasStored = false;
+  #hasWarnedOfUntidy = false;
+  #chainClock: ChainClock;
   #publishing: Promise<void> = Promise.resolve();
 
   constructor(options: FollowerOptions) {
     this.#options = options;
+    this.#chainClock = new ChainClock(options.clock, 0);
     this.#outage = new Outage(options);
     this.#backups = new BackupChoice({
       ...options,
@@ -126,15 +130,17 @@ export class Follower {
   /** Chooses a backup and extends it. */
   async #followNext(): Promise<void> {
     const followed = await this.#backups.next();
+    if (!followed.isContinued) {
+      // The same revision numbers may now belong to other, later changes.
+      this.#times = new ReceiptTimes();
+      this.#liveMillis = 0;
+    }
     try {
       await this.#follow(followed);
+      if (this.#options.signal.aborted) await this.#backups.finish(followed);
     } catch (error) {
       if (error instanceof HistoryLostError) {
-        this.#backups.giveUp(followed);
-        // Forget the receipt times: the same revision numbers may now belong to other, later
-        // changes.
-        this.#times = new ReceiptTimes();
-        this.#liveMillis = 0;
+        this.#backups.giveUp(followed, error instanceof OtherHistoryError);
       }
       throw error;
     } finally {
@@ -145,9 +151,12 @@ export class Follower {
 
   /** Extends a backup until a newer one replaces it or the signal is aborted. */
   async #follow(followed: FollowedBackup): Promise<void> {
-    const { client, clock, signal, intervalMillis, onEvent } = this.#options;
-    const { manifest, end, untilMillis } = followed;
-    const keys = await segmentEncryption(this.#options.store, manifest.name, this.#options.keys);
+    const { client, clock, store, signal, intervalMillis, onEvent } = this.#options;
+    const { manifest, end, untilMillis, idleFile } = followed;
+    const keys = await segmentEncryption(store, manifest.name, this.#options.keys);
+    const writer = new SegmentWriter({ store, manifest, keys, idleFile, onUntidy: this.#onUntidy });
+    this.#chainClock = new ChainClock(clock, untilMillis);
+    if (this.#liveMillis > clock.wallMillis()) this.#liveMillis = 0;
     const head = await this.#revision(manifest, end);
     const sinceMillis = Math.max(untilMillis, this.#liveMillis);
     const isShort = clock.wallMillis() - sinceMillis < LATE_MILLIS;
@@ -160,7 +169,7 @@ export class Follower {
     let due = clock.monotonicMillis() + intervalMillis;
     const publish = async (): Promise<void> => {
       const startHash = open.start.hash ?? watch.startHash;
-      open = await this.#publish({ followed, open, startHash, keys });
+      open = await this.#publish({ followed, open, startHash, writer });
       // End the watch if the store fails, so that the failure is not hidden for a whole interval.
       this.#publishing.catch(() => watch.cancel());
       due = clock.monotonicMillis() + intervalMillis;
@@ -217,9 +226,10 @@ export class Follower {
     const now = this.#options.clock.wallMillis();
     const known = this.#times.of(revision);
     this.#times.add(revision, now);
-    const millis = known ?? now;
+    open.addUntimed(this.#chainClock.skipped());
+    const millis = this.#chainClock.timeOf(Math.min(known ?? now, now));
     const isMissed = known === undefined && revision <= missed.revision;
-    const sinceMillis = isMissed ? (missed.sinceMillis ?? millis) : millis;
+    const sinceMillis = isMissed ? Math.min(missed.sinceMillis ?? millis, millis) : millis;
     const isBehind = revision < missed.revision;
     open.add(part, { millis, sinceMillis }, await this.#leases.read(leases), isBehind);
     if (!isBehind) this.#liveMillis = now;
@@ -237,30 +247,24 @@ export class Follower {
     return new OpenSegment(finished.open.end, finished.open.untilMillis);
   }
 
-  async #store({ followed, open, startHash, keys }: FinishedSegment): Promise<void> {
-    const { store, onEvent } = this.#options;
-    const { start, end, untilMillis, isBehind } = open;
-    if (open.isEmpty && untilMillis - followed.untilMillis < IDLE_MILLIS) return;
-    const { name: backup, clusterId } = followed.manifest;
-    const firstRevision = start.revision + 1;
-    const isEncrypted = keys !== undefined;
-    const segment = await publishSegment(
-      store,
-      { backup, firstRevision, end, untilMillis, isBehind, isEncrypted },
-      open.buffer.content({
-        clusterId,
-        backup,
-        firstRevision,
-        lastRevision: end.revision,
-        previousHash: startHash,
-      }),
-      keys,
-    );
-    this.#hasStored = true;
-    this.#outage.stored();
-    await this.#backups.add(followed, segment);
-    onEvent({ kind: 'segment', segment });
+  async #store({ followed, open, startHash, writer }: FinishedSegment): Promise<void> {
+    if (!open.isEmpty || open.untilMillis - followed.untilMillis >= IDLE_MILLIS) {
+      const segment = await writer.publish(open, startHash);
+      this.#hasStored = true;
+      this.#backups.add(followed, segment);
+      this.#outage.stored();
+      followed.bytes -= await writer.tidy();
+      this.#options.onEvent({ kind: 'segment', segment });
+    }
+    await this.#backups.review(followed);
   }
+
+  readonly #onUntidy = ({ message }: StoreError): void => {
+    if (this.#hasWarnedOfUntidy) return;
+    this.#hasWarnedOfUntidy = true;
+    const problem = `Warning: small files of changes stay in the store; backup prune removes those that are replaced: ${message}`;
+    this.#options.onEvent({ kind: 'problem', problem });
+  };
 
   /**
    * Asks the cluster whether it is really idle, and if so, records that in the segment. A watch is
@@ -279,9 +283,10 @@ export class Follower {
     }
     await this.#publishing;
     this.#outage.idle();
-    if (now - open.untilMillis < IDLE_MILLIS) return;
-    open.confirm(now);
     this.#liveMillis = now;
+    if (now - open.untilMillis < IDLE_MILLIS) return;
+    open.addUntimed(this.#chainClock.skipped());
+    open.confirm(this.#chainClock.timeOf(now));
   }
 
   /**
@@ -298,7 +303,7 @@ export class Follower {
       throw new HistoryLostError(`the cluster has another history: its id is now ${id}`);
     }
     if (revision >= end.revision) return revision;
-    throw new HistoryLostError(`the cluster has gone back to revision ${revision}`);
+    throw new OtherHistoryError(`the cluster has gone back to revision ${revision}`);
   }
 }
 

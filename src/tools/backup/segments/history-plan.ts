@@ -1,4 +1,5 @@
-import { type Chain, completeMillis } from './chain.js';
+import { historiesOf } from '../history-change.js';
+import type { Chain } from './chain.js';
 
 /** Consecutive revisions. */
 export interface RevisionRange {
@@ -17,27 +18,8 @@ export interface HistoryPart extends RevisionRange {
  * @param chains the backups of one cluster, oldest first
  */
 export function lineageOf(chains: readonly Chain[], last: Chain): readonly Chain[] {
-  const earlier = chains.slice(0, chains.indexOf(last) + 1);
-  const first = earlier.findLastIndex((chain, at) => {
-    const before = earlier[at - 1];
-    return before !== undefined && isRestoredBetween(before, chain);
-  });
-  return earlier.slice(Math.max(0, first));
-}
-
-/** A restore starts the Raft log again, and may lower the revision. */
-function isRestoredBetween(before: Chain, { manifest: after }: Chain): boolean {
-  const { manifest, segments } = before;
-  const started = Date.parse(after.startedAt);
-  // Of two backups that overlap in time, either may have the later state.
-  if (completeMillis(manifest) > started) return false;
-  const stored = segments.findLast(({ untilMillis }) => untilMillis < started);
-  return (
-    after.revision < (stored?.end.revision ?? manifest.revision) ||
-    // Each revision takes an entry of the log.
-    after.raftIndex - manifest.raftIndex < after.revision - manifest.revision ||
-    after.raftTerm < manifest.raftTerm
-  );
+  const history = historiesOf(chains).find((each) => each.includes(last)) ?? [];
+  return history.slice(0, history.indexOf(last) + 1);
 }
 
 /** Chooses the fewest backups that together have all the wanted changes that are stored. */
@@ -63,12 +45,7 @@ export function rivalOf(
   chosen: Chain,
   revision: number,
 ): Chain | undefined {
-  const start = chains.indexOf(chosen);
-  const restored = chains.findIndex((chain, at) => {
-    const before = chains[at - 1];
-    return at > start && before !== undefined && isRestoredBetween(before, chain);
-  });
-  const related = new Set(lineageOf(chains, chains.at(restored < 0 ? -1 : restored - 1) ?? chosen));
+  const related = new Set(historiesOf(chains).find((each) => each.includes(chosen)));
   return chains.findLast(
     (other) =>
       other.manifest.compactRevision <= revision &&

@@ -26,6 +26,9 @@ export class HistoryLostError extends Error {
   override readonly name = 'HistoryLostError';
 }
 
+/** The same revisions stand for other changes in the cluster than in the store. */
+export class OtherHistoryError extends HistoryLostError {}
+
 /** The watch must begin again, because the endpoint may now lead to another member or cluster. */
 export class ReconnectedError extends Error {
   override readonly name = 'ReconnectedError';
@@ -64,7 +67,7 @@ export class HistoryWatch {
           if (isStart) for (const row of rows) this.startHash = hashRow(row, this.startHash);
           // Do not wait for the next revision: an idle cluster may be at the same one by chance.
           if ((isComplete || !isStart) && (start.hash ?? this.startHash) !== this.startHash) {
-            throw new HistoryLostError('the cluster has another history than the backups');
+            throw new OtherHistoryError('the cluster has another history than the backups');
           }
           const leases = new Set(events.flatMap(({ kv }) => (kv?.lease ? [kv.lease] : [])));
           if (!isStart) yield { revision, rows, leases, isComplete };

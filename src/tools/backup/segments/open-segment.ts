@@ -1,3 +1,4 @@
+import type { Period } from '../period.js';
 import type { RevisionPart } from './history-watch.js';
 import { leaseRow } from './lease-rows.js';
 import type { Position } from './segment.js';
@@ -13,6 +14,8 @@ export class OpenSegment {
   #time: Omit<TimeRecord, 'kind'> | undefined;
   #isComplete = true;
   #isBehind = false;
+  /** The period in which nobody saw when the cluster changed. */
+  untimed: Period | undefined;
 
   /** @param untilMillis the history up to `start` includes all changes made until this time */
   constructor(start: Position, untilMillis: number) {
@@ -57,6 +60,7 @@ export class OpenSegment {
     if (time.millis !== this.#time?.millis || time.sinceMillis !== this.#time.sinceMillis) {
       this.buffer.addTime(time);
       this.#time = time;
+      this.addUntimed({ fromMillis: time.sinceMillis, untilMillis: time.millis });
     }
     for (const id of leases) {
       if (this.#knownLeases.has(id)) continue;
@@ -72,6 +76,15 @@ export class OpenSegment {
     this.#isComplete = isComplete;
     this.#isBehind = isBehind;
     if (!isBehind) this.#untilMillis = time.millis;
+  }
+
+  addUntimed(period: Period | undefined): void {
+    if (period === undefined || period.untilMillis <= period.fromMillis) return;
+    const { fromMillis, untilMillis } = this.untimed ?? period;
+    this.untimed = {
+      fromMillis: Math.min(fromMillis, period.fromMillis),
+      untilMillis: Math.max(untilMillis, period.untilMillis),
+    };
   }
 
   /** Records that nothing else changed until `untilMillis`. */

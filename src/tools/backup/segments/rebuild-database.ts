@@ -85,12 +85,12 @@ class Rebuilding {
       for (const row of rows) userKeyOf(row);
       yield this.#taken(rows.filter(isWanted));
     }
-    for await (const { records } of readHistory(reader, manifest, segments)) {
+    for await (const records of readHistory(reader, manifest, segments, revision)) {
       this.#options.signal?.throwIfAborted();
       const rows: Row[] = [];
       for (const record of records) {
         if (record.kind === 'lease') this.#leases.addLease(record.row);
-        else if (record.kind === 'key' && isWanted(record.row)) rows.push(record.row);
+        else if (record.kind === 'key') rows.push(record.row);
       }
       yield this.#taken(rows);
       this.#leases.prune();

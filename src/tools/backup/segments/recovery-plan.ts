@@ -1,14 +1,16 @@
 import { ToolError } from '../../../base/tool-error.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { type CatalogEntry, readCatalog } from '../catalog.js';
 import type { DecryptionKeys } from '../encryption-keys.js';
-import { type Manifest, ManifestError } from '../manifest.js';
+import { historiesOf } from '../history-change.js';
+import type { Manifest } from '../manifest.js';
+import { isoText, type Period } from '../period.js';
 import type { RecoveryTarget } from '../recovery-target.js';
+import { coveredTimes, spansOf } from '../spans.js';
 import type { BackupStore } from '../store.js';
-import { type Chain, chainOf, completeMillis } from './chain.js';
+import { type Chain, completeMillis, firstRevisionOf, furthestOf } from './chain.js';
 import type { Segment } from './segment.js';
 import type { TimeRecord } from './segment-content.js';
-import { listSegments, SegmentReader } from './segment-store.js';
+import { SegmentReader } from './segment-store.js';
 
 /** What to read to restore a state. */
 export interface RecoveryPlan {
@@ -32,23 +34,6 @@ class RecoveryError extends ToolError {
 }
 
 /**
- * Returns the usable backups of a store with their segments, oldest first.
- * @throws StoreError
- */
-export async function readChains(
-  store: BackupStore,
-  catalog?: readonly CatalogEntry[],
-): Promise<readonly Chain[]> {
-  const entries = catalog ?? (await readCatalog(store));
-  const segments = await listSegments(store);
-  return entries.flatMap(({ manifest }) =>
-    manifest instanceof ManifestError || manifest.verification.problem !== undefined
-      ? []
-      : [chainOf(manifest, segments)],
-  );
-}
-
-/**
  * Chooses the backup and the segments from which a state can be rebuilt.
  * @param chains the backups of one cluster, oldest first
  * @param keys only needed if the target is a time and the segments are encrypted
@@ -62,28 +47,49 @@ export async function planRecovery(
 ): Promise<RecoveryPlan> {
   if (revision !== undefined) return planRevision(chains, revision);
   if (timeMillis !== undefined) return planTime(store, chains, timeMillis, keys);
-  const [latest] = chains.toReversed().sort((a, b) => b.untilMillis - a.untilMillis);
-  if (latest === undefined) throw new RecoveryError('there is no usable backup');
-  if (latest.cutOff !== undefined) throw missingSegments(latest, latest.cutOff);
-  return planWith(latest, latest.end.revision);
+  const history = historiesOf(chains).at(-1) ?? [];
+  const last = furthestOf(history)?.end.revision;
+  if (last === undefined) throw new RecoveryError('there is no usable backup');
+  const cut = history.findLast(({ stored }) => stored.some(({ end }) => end.revision > last));
+  if (cut?.cutOff !== undefined) throw missingSegments(cut, cut.cutOff, last);
+  return planRevision(history, last);
+}
+
+/**
+ * Returns the ways to restore a revision from the chains of one history, the best first: those that
+ * are known to fail come last.
+ */
+export function plansFor(history: readonly Chain[], revision: number): RecoveryPlan[] {
+  const sound = holdersOf(
+    history.flatMap(({ restorable }) => restorable ?? []),
+    revision,
+  );
+  const tried = new Set(sound.map(({ manifest }) => manifest));
+  const others = holdersOf(history, revision).filter(({ manifest }) => !tried.has(manifest));
+  return [...sound, ...others].map((chain) => planWith(chain, revision));
+}
+
+/** Returns the chains that have a revision. The users and leases of the first are closest to it. */
+function holdersOf(chains: readonly Chain[], revision: number): Chain[] {
+  const all = chains.filter((at) => firstRevisionOf(at) <= revision && revision <= at.end.revision);
+  return [
+    ...all.filter(({ manifest }) => manifest.revision <= revision).reverse(),
+    ...all.filter(({ manifest }) => manifest.revision > revision),
+  ];
 }
 
 function planRevision(chains: readonly Chain[], revision: number): RecoveryPlan {
-  const following = chains.findLast(
-    ({ manifest, end }) => manifest.revision <= revision && revision <= end.revision,
-  );
-  if (following !== undefined) return planWith(following, revision);
-  const later = chains.find(
-    ({ manifest }) =>
-      Math.max(1, manifest.compactRevision) <= revision && revision < manifest.revision,
-  );
-  if (later !== undefined) return planWith(later, revision);
+  const histories = historiesOf(chains);
+  const [holder] = holdersOf(chains, revision);
+  const history = holder && histories.find((each) => each.includes(holder));
+  const [plan] = plansFor(history ?? [], revision);
+  if (plan !== undefined) return plan;
   const cut = chains.findLast(
     ({ manifest, cutOff }) => manifest.revision <= revision && cutOff !== undefined,
   );
-  if (cut?.cutOff !== undefined) throw missingSegments(cut, cut.cutOff);
-  const known = chains.map(
-    ({ manifest, end }) => `${Math.max(1, manifest.compactRevision)} to ${end.revision}`,
+  if (cut?.cutOff !== undefined) throw missingSegments(cut, cut.cutOff, cut.end.revision);
+  const known = spansOf(histories, Number.POSITIVE_INFINITY).map(
+    ({ fromRevision, toRevision }) => `${fromRevision} to ${toRevision}`,
   );
   throw new RecoveryError(
     `the backups do not have revision ${revision}`,
@@ -91,10 +97,10 @@ function planRevision(chains: readonly Chain[], revision: number): RecoveryPlan 
   );
 }
 
-function missingSegments({ end }: Chain, { firstRevision }: Segment): RecoveryError {
+function missingSegments({ end }: Chain, { firstRevision }: Segment, last: number): RecoveryError {
   return new RecoveryError(
     `the segments with the revisions ${end.revision + 1} to ${firstRevision - 1} are missing`,
-    `--rev=${end.revision} restores the state before them`,
+    `--rev=${last} restores the ${last === end.revision ? 'state before them' : 'newest other state'}`,
   );
 }
 
@@ -112,19 +118,27 @@ async function planTime(
   timeMillis: number,
   keys: DecryptionKeys | undefined,
 ): Promise<RecoveryPlan> {
-  const chain = chains.findLast(
-    ({ manifest, untilMillis }) =>
-      completeMillis(manifest) <= timeMillis && timeMillis <= untilMillis,
-  );
+  const histories = historiesOf(chains);
+  const sound = histories.map((history) => history.flatMap(({ restorable }) => restorable ?? []));
+  const covering = [...histories, ...sound]
+    .flatMap(coveredTimes)
+    .filter(({ fromMillis, untilMillis }) => fromMillis <= timeMillis && timeMillis <= untilMillis)
+    .map(({ chain }) => chain);
+  const pauseIn = ({ untimed }: Chain): Period | undefined =>
+    untimed.find((each) => each.fromMillis < timeMillis && timeMillis < each.untilMillis);
+  const chain = covering.findLast((each) => pauseIn(each) === undefined) ?? covering.at(-1);
   if (chain !== undefined) {
     const reader = new SegmentReader(store, chain.manifest, keys);
-    return planWith(chain, await revisionAt(reader, chain, timeMillis));
+    const revision = await revisionAt(reader, chain, timeMillis);
+    const pause = pauseIn(chain);
+    if (pause !== undefined) throw unknownTime(timeMillis, pause.untilMillis, revision);
+    return planWith(chain, revision);
   }
-  const wanted = timeText(timeMillis);
+  const wanted = isoText(timeMillis);
   const earlier = chains.findLast(({ untilMillis }) => untilMillis <= timeMillis);
   if (earlier !== undefined) {
     const { untilMillis, end } = earlier;
-    const known = timeText(untilMillis);
+    const known = isoText(untilMillis);
     throw new RecoveryError(
       `the backups do not have the changes between ${known} and ${wanted}`,
       `--rev=${end.revision} restores the state of ${known}`,
@@ -133,7 +147,7 @@ async function planTime(
   const [first] = chains;
   throw new RecoveryError(
     `no backup was complete at ${wanted}`,
-    first && `the first one was complete at ${timeText(completeMillis(first.manifest))}`,
+    first && `the first one was complete at ${isoText(completeMillis(first.manifest))}`,
   );
 }
 
@@ -165,7 +179,8 @@ async function revisionAt(
         if (isPast) throw clockJumped(timeMillis, revision);
         revision = changed;
       } else {
-        if (!isPast && time.sinceMillis < timeMillis) throw unknownTime(timeMillis, time, revision);
+        if (!isPast && time.sinceMillis < timeMillis)
+          throw unknownTime(timeMillis, time.millis, revision);
         isPast = true;
       }
     }
@@ -178,18 +193,14 @@ async function revisionAt(
 
 function clockJumped(timeMillis: number, revision: number): RecoveryError {
   return new RecoveryError(
-    `the clock was set back while the changes around ${timeText(timeMillis)} were recorded`,
+    `the clock was set back while the changes around ${isoText(timeMillis)} were recorded`,
     `restore a revision instead, such as --rev=${revision}`,
   );
 }
 
-function unknownTime(timeMillis: number, next: TimeRecord, revision: number): RecoveryError {
+function unknownTime(timeMillis: number, knownMillis: number, revision: number): RecoveryError {
   return new RecoveryError(
-    `it is unknown whether the changes after revision ${revision} were made before or after ${timeText(timeMillis)}`,
-    `restore a revision instead (--rev=${revision} has none of them), or a time from ${timeText(next.millis)} on`,
+    `it is unknown whether the changes after revision ${revision} were made before or after ${isoText(timeMillis)}`,
+    `restore a revision instead (--rev=${revision} has none of them), or a time from ${isoText(knownMillis)} on`,
   );
-}
-
-function timeText(millis: number): string {
-  return new Date(millis).toISOString();
 }

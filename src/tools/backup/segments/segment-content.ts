@@ -72,13 +72,13 @@ export class SegmentBuffer {
   /**
    * Yields the whole segment. The buffer keeps its records, so that a failed write can be retried.
    */
-  *content(header: SegmentHeader): Generator<Buffer> {
-    const parts = [...this.#full, this.#page.subarray(0, this.#used)];
-    const hash = createHash('sha256');
-    for (const part of parts) hash.update(part);
-    const facts = { format: FORMAT, ...header, bytes: this.bytes, sha256: hash.digest('hex') };
-    yield Buffer.from(`${JSON.stringify(facts)}\n`);
-    yield* parts;
+  content(header: SegmentHeader): Generator<Buffer> {
+    return segmentContent(header, this.parts);
+  }
+
+  /** The encoded records. */
+  get parts(): readonly Buffer[] {
+    return [...this.#full, this.#page.subarray(0, this.#used)];
   }
 
   #add(kind: number, key: Buffer, value: Buffer): void {
@@ -98,10 +98,23 @@ export class SegmentBuffer {
   }
 }
 
+/** Yields a whole segment with the encoded records in `parts`. */
+export function* segmentContent(
+  header: SegmentHeader,
+  parts: readonly Buffer[],
+): Generator<Buffer> {
+  const hash = createHash('sha256');
+  for (const part of parts) hash.update(part);
+  const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+  const facts = { format: FORMAT, ...header, bytes, sha256: hash.digest('hex') };
+  yield Buffer.from(`${JSON.stringify(facts)}\n`);
+  yield* parts;
+}
+
 /** A segment whose hash was checked. */
 export interface SegmentContent {
   readonly header: SegmentHeader;
-  records(): Generator<SegmentRecord>;
+  records(): Iterable<SegmentRecord>;
 }
 
 /**

@@ -1,3 +1,4 @@
+import { oneByOne } from '../chunks.js';
 import { decrypted, encrypted } from '../encryption.js';
 import { BackupKeyError, type DecryptionKeys, type EncryptionKeys } from '../encryption-keys.js';
 import type { BackupStore } from '../store.js';
@@ -8,7 +9,7 @@ import type { BackupStore } from '../store.js';
  * identity is encrypted with the passphrase. The encrypted identity is stored in a separate file.
  */
 
-const KEY_SUFFIX = '.key.age';
+export const KEY_SUFFIX = '.key.age';
 /** Number of trailing characters of the recipient that go into the file name to make it unique. */
 const NAME_CHARACTERS = 8;
 
@@ -33,7 +34,8 @@ export async function segmentEncryption(
   const name = `${backup}.${recipient.slice(-NAME_CHARACTERS)}${KEY_SUFFIX}`;
   const file = await store.create(name);
   try {
-    for await (const chunk of encrypted(chunksOf(identity), keys)) await file.write(chunk);
+    for await (const chunk of encrypted(oneByOne([Buffer.from(identity)]), keys))
+      await file.write(chunk);
     await file.publish();
   } finally {
     await file.discard();
@@ -76,8 +78,4 @@ async function storedIdentities(
     }
   }
   return identities;
-}
-
-async function* chunksOf(text: string): AsyncGenerator<Uint8Array> {
-  yield Buffer.from(text);
 }

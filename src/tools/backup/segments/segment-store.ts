@@ -1,12 +1,31 @@
+import { gunzipSync } from 'node:zlib';
+import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { noteBufferGarbage } from '../../../base/platform/process/buffer-garbage.js';
+import { oneByOne } from '../chunks.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys, type EncryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import { packed } from '../snapshot-stream.js';
-import type { BackupStore } from '../store.js';
+import { type BackupStore, isFileRefusal, readStored, StoreError } from '../store.js';
 import { isZlibError, unpacked } from '../unpack.js';
-import { parseSegment, type Segment, segmentFile } from './segment.js';
-import { decodeSegment, type SegmentContent } from './segment-content.js';
+import { longestRun } from './chain.js';
+import { Continuation, SegmentDamage } from './continuation.js';
+import { isEmptySegment, parseSegment, type Segment, segmentFile } from './segment.js';
+import {
+  decodeSegment,
+  type SegmentContent,
+  type SegmentHeader,
+  type SegmentRecord,
+} from './segment-content.js';
 import { segmentDecryption } from './segment-keys.js';
+
+/** Limits of what is fetched ahead: the number of files, and their size in the store. */
+const AHEAD_FILES = 32;
+const AHEAD_BYTES = 16 * 1024 * 1024;
+/** For a smaller file, another thread costs more than it saves. */
+const SMALL_BYTES = 32 * 1024;
+/** Number of files that are tried in vain in place of one. */
+const MAX_REPLACEMENTS = 8;
 
 /**
  * Publishes a segment: nobody sees it before it is complete.
@@ -23,7 +42,7 @@ export async function publishSegment(
   const file = await store.create(name);
   try {
     let bytes = 0;
-    for await (const chunk of packed(chunksOf(content), keys)) {
+    for await (const chunk of packed(oneByOne(content), keys)) {
       await file.write(chunk);
       bytes += chunk.length;
     }
@@ -34,16 +53,15 @@ export async function publishSegment(
   }
 }
 
-async function* chunksOf(content: Iterable<Buffer>): AsyncGenerator<Buffer> {
-  yield* content;
-}
-
 /** Reads the segments of one backup. */
 export class SegmentReader {
   readonly #store: BackupStore;
   readonly #manifest: Manifest;
   readonly #keys: DecryptionKeys | undefined;
   #segmentKeys: Promise<DecryptionKeys | undefined> | undefined;
+  /** The file that has last replaced another. It probably replaces the next ones too. */
+  #replacement: { readonly segment: Segment; readonly content: SegmentContent } | undefined;
+  #replacing: Promise<unknown> = Promise.resolve();
 
   constructor(store: BackupStore, manifest: Manifest, keys: DecryptionKeys | undefined) {
     this.#store = store;
@@ -52,54 +70,144 @@ export class SegmentReader {
   }
 
   /**
-   * Reads a segment and checks that its content matches its name and the manifest.
+   * Reads a segment and checks that its content matches its name and the manifest. If the file was
+   * merged since the listing, or is damaged, its changes come from other files that have them.
    * @throws BackupDamage, which names the file; BackupKeyError, StoreError
    */
-  async read(segment: Segment): Promise<SegmentContent> {
-    const { clusterId, name } = this.#manifest;
-    if (segment.isEncrypted) {
-      this.#segmentKeys ??= segmentDecryption(this.#store, name, this.#keys);
-    }
-    const keys = await this.#segmentKeys;
+  read(segment: Segment): Promise<SegmentContent> {
+    return this.#contentOf(segment, this.#fetch(segment));
+  }
+
+  /** Reads segments in order, and fetches the next ones meanwhile. Throws as {@link read}. */
+  async *readAll(segments: readonly Segment[]): AsyncGenerator<[Segment, SegmentContent]> {
+    const ahead: Promise<Buffer>[] = [];
+    let bytes = 0;
     try {
-      const chunks: Uint8Array[] = [];
-      for await (const chunk of unpacked(this.#chunks(segment), keys)) chunks.push(chunk);
-      const content = decodeSegment(Buffer.concat(chunks));
-      const { header } = content;
-      const isDescribed =
-        header.clusterId === clusterId &&
-        header.backup === segment.backup &&
-        header.firstRevision === segment.firstRevision &&
-        header.lastRevision === segment.end.revision;
-      if (!isDescribed) throw new BackupDamage('its content belongs to another segment');
-      return content;
-    } catch (error) {
-      throw segmentDamage(segment, error);
+      for (const [at, segment] of segments.entries()) {
+        for (const next of segments.slice(at + ahead.length, at + AHEAD_FILES)) {
+          if (ahead.length > 0 && bytes + next.bytes > AHEAD_BYTES) break;
+          const fetching = this.#fetch(next);
+          // A failure is thrown when its turn comes.
+          fetching.catch(() => {});
+          ahead.push(fetching);
+          bytes += next.bytes;
+        }
+        bytes -= segment.bytes;
+        yield [segment, await this.#contentOf(segment, ahead.shift() as Promise<Buffer>)];
+      }
+    } finally {
+      await Promise.allSettled(ahead);
     }
   }
 
-  async *#chunks({ file }: Segment): AsyncGenerator<Uint8Array> {
-    yield* this.#store.read(file);
+  /** An empty segment has nothing but its name, and a follower replaces it at any time. */
+  async #fetch(segment: Segment): Promise<Buffer> {
+    return isEmptySegment(segment) ? EMPTY_BYTES : readStored(this.#store, segment.file);
+  }
+
+  async #contentOf(segment: Segment, file: Promise<Buffer>): Promise<SegmentContent> {
+    try {
+      return await this.#decode(segment, file);
+    } catch (error) {
+      if (!isLoss(error)) throw error;
+      const replacing = this.#replacing.then(() => this.#fromOthers(segment));
+      this.#replacing = Promise.allSettled([replacing]);
+      const content = await replacing;
+      if (content === undefined) throw error;
+      return content;
+    }
+  }
+
+  async #decode(segment: Segment, file: Promise<Buffer>): Promise<SegmentContent> {
+    const expected = this.#headerOf(segment);
+    if (isEmptySegment(segment)) return { header: expected, records: () => [] };
+    try {
+      const content = decodeSegment(await this.#unpack(await file, segment));
+      const fields = Object.keys(expected) as (keyof SegmentHeader)[];
+      if (fields.every((field) => content.header[field] === expected[field])) return content;
+      throw new BackupDamage('its content belongs to another segment');
+    } catch (error) {
+      throw namingSegment(segment, error);
+    }
+  }
+
+  async #unpack(file: Buffer, { isEncrypted, backup }: Segment): Promise<Buffer> {
+    if (!isEncrypted && file.length < SMALL_BYTES) return gunzipSync(file);
+    if (isEncrypted) this.#segmentKeys ??= segmentDecryption(this.#store, backup, this.#keys);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of unpacked(oneByOne([file]), await this.#segmentKeys)) {
+      chunks.push(chunk);
+    }
+    const content = Buffer.concat(chunks);
+    noteBufferGarbage(content.length);
+    return content;
+  }
+
+  #headerOf({ backup, firstRevision, end }: Segment): SegmentHeader {
+    const { clusterId } = this.#manifest;
+    return { clusterId, backup, firstRevision, lastRevision: end.revision };
+  }
+
+  /** Returns the changes of a segment from other files; undefined if they do not have them all. */
+  async #fromOthers(lost: Segment): Promise<SegmentContent | undefined> {
+    const failed = new Set([lost.file]);
+    const start = { revision: lost.firstRevision - 1, hash: undefined };
+    const coverOf = (all: readonly Segment[]): readonly Segment[] => {
+      const usable = all.filter(({ backup, file }) => backup === lost.backup && !failed.has(file));
+      const { segments } = longestRun(start, Number.POSITIVE_INFINITY, usable);
+      return segments.slice(
+        0,
+        segments.findIndex((at) => at.end.revision >= lost.end.revision) + 1,
+      );
+    };
+    while (failed.size <= MAX_REPLACEMENTS) {
+      const known = coverOf(this.#replacement ? [this.#replacement.segment] : []);
+      const cover = known.length > 0 ? known : coverOf(await listSegments(this.#store));
+      if (cover.length === 0) break;
+      const continuation = new Continuation(start.revision, lost.end.revision);
+      const parts: SegmentRecord[][] = [];
+      try {
+        for (const segment of cover) {
+          if (this.#replacement?.segment.file !== segment.file) {
+            const content = await this.#decode(segment, this.#fetch(segment));
+            this.#replacement = { segment, content };
+          }
+          parts.push(continuation.take(segment, this.#replacement.content));
+        }
+        const header = { ...this.#headerOf(lost), previousHash: continuation.startHash };
+        return { header, records: () => parts.flat() };
+      } catch (error) {
+        if (!isLoss(error)) throw error;
+        failed.add((cover[parts.length] as Segment).file);
+      }
+    }
+    return undefined;
   }
 }
 
-/** A segment is damaged or does not continue the previous segment. */
-export class SegmentDamage extends BackupDamage {
-  /** The last revision that can be restored without the segment. */
-  readonly soundRevision: number;
+/** A store does not hand out a segment, which may be sound. */
+export class SegmentRefusal extends StoreError {
+  readonly segment: Segment;
 
-  constructor({ file, firstRevision }: Segment, cause: Error) {
-    super(`the segment ${file} is damaged: ${cause.message}`, { cause });
-    this.soundRevision = firstRevision - 1;
+  constructor(segment: Segment, cause: StoreError) {
+    super(cause.message, cause, cause.refusal);
+    this.segment = segment;
   }
 }
 
-/** Adds the segment's name to an error about damaged content. Returns other errors unchanged. */
-export function segmentDamage(segment: Segment, error: unknown): unknown {
+function isLoss(error: unknown): boolean {
+  return error instanceof SegmentDamage || error instanceof SegmentRefusal;
+}
+
+/** Adds the segment to an error that concerns only its file. Returns other errors unchanged. */
+function namingSegment(segment: Segment, error: unknown): unknown {
   if (error instanceof BackupKeyError) {
     return new BackupKeyError(`the segment ${segment.file} cannot be read: ${error.message}`, {
       cause: error,
     });
+  }
+  if (isFileRefusal(error)) {
+    return error.isMissing ? new SegmentDamage(segment, error) : new SegmentRefusal(segment, error);
   }
   const isDamage = isZlibError(error) || error instanceof BackupDamage;
   return isDamage ? new SegmentDamage(segment, error) : error;

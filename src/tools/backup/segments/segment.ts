@@ -32,9 +32,10 @@ export interface Segment {
 
 /** Minimum number of digits of a revision, so that names sort by revision. */
 const REVISION_DIGITS = 10;
-const TIME = String.raw`\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z`;
+/** The pattern of a time in the name of a file. */
+export const NAME_TIME = String.raw`\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z`;
 const SEGMENT_FILE = new RegExp(
-  `^(${TIME})\\.(\\d{10,16})-(\\d{10,16})_(${TIME})(-behind)?(?:_([0-9a-f]{8}))?\\.log\\.gz(\\.age)?$`,
+  `^(${NAME_TIME})\\.(\\d{10,16})-(\\d{10,16})_(${NAME_TIME})(-behind)?(?:_([0-9a-f]{8}))?\\.log\\.gz(\\.age)?$`,
 );
 
 /**
@@ -58,7 +59,7 @@ export function parseSegment({ name, bytes }: StoredFile): Segment | undefined {
   const match = SEGMENT_FILE.exec(name);
   if (match === null) return undefined;
   const [, backup = '', first, last, until = '', behind, hash, age] = match;
-  const untilMillis = Date.parse(until.replace(/T(\d\d)-(\d\d)-/, 'T$1:$2:'));
+  const untilMillis = millisOfName(until);
   const [firstRevision, revision] = [Number(first), Number(last)];
   if (Number.isNaN(untilMillis) || revision < firstRevision - 1) return undefined;
   const end = { revision, hash: hash === undefined ? undefined : Number.parseInt(hash, 16) };
@@ -73,6 +74,10 @@ export function parseSegment({ name, bytes }: StoredFile): Segment | undefined {
     isBehind,
     isEncrypted: age !== undefined,
   };
+}
+
+export function millisOfName(time: string): number {
+  return Date.parse(time.replace(/T(\d\d)-(\d\d)-/, 'T$1:$2:'));
 }
 
 export function isEmptySegment({ firstRevision, end }: Segment): boolean {

@@ -1,10 +1,10 @@
 import { BackupDamage } from '../damage.js';
 import type { DecryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
+import { isoText } from '../period.js';
 import type { BackupStore } from '../store.js';
 import { type Chain, chainOf } from './chain.js';
 import { readHistory } from './history.js';
-import { isEmptySegment } from './segment.js';
 import { listSegments, SegmentReader } from './segment-store.js';
 
 /** The end of the changes that are stored after a full backup. */
@@ -16,24 +16,6 @@ export interface StoredChanges {
 }
 
 /**
- * Returns the end of the stored changes after each backup, keyed by backup name.
- * Backups without segments are left out.
- * @throws StoreError
- */
-export async function storedChanges(
-  store: BackupStore,
-  manifests: readonly Manifest[],
-): Promise<ReadonlyMap<string, StoredChanges>> {
-  const segments = await listSegments(store);
-  const found = new Map<string, StoredChanges>();
-  for (const manifest of manifests) {
-    const chain = chainOf(manifest, segments);
-    if (chain.segments.length > 0) found.set(manifest.name, endOf(chain));
-  }
-  return found;
-}
-
-/**
  * Reads and checks all changes after a backup. Returns undefined if there are no segments.
  * @throws BackupDamage, which names the segment; BackupKeyError, StoreError
  */
@@ -41,20 +23,22 @@ export async function verifyChanges(
   store: BackupStore,
   manifest: Manifest,
   keys: DecryptionKeys | undefined,
+  listed?: Chain,
 ): Promise<StoredChanges | undefined> {
-  const chain = chainOf(manifest, await listSegments(store));
+  const chain = listed ?? chainOf(manifest, await listSegments(store));
   const { segments, end, cutOff } = chain;
   const reader = new SegmentReader(store, manifest, keys);
-  // Skip empty segments, because `backup follow` may replace them at any time.
-  const filled = segments.filter((segment) => !isEmptySegment(segment));
-  for await (const _part of readHistory(reader, manifest, filled));
+  for await (const _records of readHistory(reader, manifest, segments));
   if (cutOff !== undefined) {
     const missing = `${end.revision + 1} to ${cutOff.firstRevision - 1}`;
     throw new BackupDamage(`the segments with the revisions ${missing} are missing`);
   }
-  return segments.length === 0 ? undefined : endOf(chain);
+  return changesOf(chain);
 }
 
-function endOf({ end, untilMillis }: Chain): StoredChanges {
-  return { revision: end.revision, until: new Date(untilMillis).toISOString() };
+/** Returns undefined if no changes are stored after the backup. */
+export function changesOf({ segments, end, untilMillis }: Chain): StoredChanges | undefined {
+  return segments.length === 0
+    ? undefined
+    : { revision: end.revision, until: isoText(untilMillis) };
 }

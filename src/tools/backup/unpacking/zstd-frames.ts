@@ -1,10 +1,16 @@
 import { BackupDamage } from '../damage.js';
+import { UnpackRefusal } from './refusal.js';
 
 /* The layout of a file is that of RFC 8878. */
 
 const MAGIC = 0xfd2fb528;
 /** The magic numbers of skippable frames differ in their lowest four bits. */
 const SKIPPABLE_MAGIC = 0x184d2a50;
+/** The place in a frame of the byte with the size of its window. */
+const WINDOW_AT = 5;
+const MIN_WINDOW_BITS = 10;
+/** The decoders refuse larger windows, as the program `zstd` does without `--long`. */
+const MAX_WINDOW_BITS = 27;
 const BLOCK_HEADER_BYTES = 3;
 const MAX_BLOCK_BYTES = 128 * 1024;
 const RLE_BLOCK = 1;
@@ -45,17 +51,34 @@ async function* partsOfFrame(input: Input): AsyncGenerator<FramePart> {
   const isSingleSegment = (descriptor & 0x20) !== 0;
   const dictionaryBytes = [0, 1, 2, 4][descriptor & 3] ?? 0;
   const sizeBytes = [isSingleSegment ? 1 : 0, 2, 4, 8][descriptor >> 6] ?? 0;
-  await input.pass((isSingleSegment ? 0 : 1) + dictionaryBytes + sizeBytes);
+  const window = isSingleSegment ? undefined : await input.number(1);
+  await input.pass(dictionaryBytes);
+  const size = await input.number(sizeBytes);
+  const windowBits = Math.ceil(
+    window === undefined ? Math.log2(size) : MIN_WINDOW_BITS + window / 8,
+  );
+  const isLong = windowBits > MAX_WINDOW_BITS;
+  if (isLong && isSingleSegment) throw longWindow(windowBits);
+  let blocks = 0;
   for (let isFirst = true, isLast = false; !isLast; isFirst = false) {
     for (let left = isFirst ? WHOLE_FRAME_BLOCKS : PART_BLOCKS; left > 0 && !isLast; left--) {
       const header = await input.number(BLOCK_HEADER_BYTES);
       if (header >> 3 > MAX_BLOCK_BYTES) throw damage('a block is too large');
       await input.pass(((header >> 1) & 3) === RLE_BLOCK ? 1 : header >> 3);
+      if (isLong && ++blocks * MAX_BLOCK_BYTES > 2 ** MAX_WINDOW_BITS) throw longWindow(windowBits);
       isLast = (header & 1) !== 0;
     }
     if (isLast && (descriptor & 4) !== 0) await input.pass(CHECKSUM_BYTES);
-    yield { bytes: input.take(), isFirst, isLast };
+    const bytes = input.take();
+    // Content that fits into a smaller window refers to nothing outside it.
+    if (isLong && isFirst) bytes[WINDOW_AT] = (MAX_WINDOW_BITS - MIN_WINDOW_BITS) * 8;
+    yield { bytes, isFirst, isLast };
   }
+}
+
+function longWindow(bits: number): UnpackRefusal {
+  const message = `it was compressed with a zstd window of ${2 ** (bits - 20)} MiB, and the limit is ${2 ** (MAX_WINDOW_BITS - 20)} MiB`;
+  return new UnpackRefusal(message, `unpack it with zstd -d --long=${bits}, and name the snapshot`);
 }
 
 function damage(reason: string): BackupDamage {

@@ -3,7 +3,7 @@ import type { ServerResponse } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
-import { removeExpired } from '../../../../src/tools/backup/retention.js';
+import { removeExpired } from '../../../../src/tools/backup/prune.js';
 import { runBackup } from '../../../../src/tools/backup/run-backup.js';
 import type { BackupStore } from '../../../../src/tools/backup/store.js';
 import { isolateFromAws } from '../../../support/aws-isolation.js';

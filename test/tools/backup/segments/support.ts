@@ -15,11 +15,11 @@ import { rebuildDatabase } from '../../../../src/tools/backup/segments/rebuild-d
 import {
   planRecovery,
   type RecoveryPlan,
-  readChains,
 } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';
 import { unpackBackup } from '../../../../src/tools/backup/unpack.js';
 import { SimulatedFs } from '../../../support/simulated-fs.js';
+import { readChains } from '../support.js';
 
 const REBUILT = '/temporary';
 

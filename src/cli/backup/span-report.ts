@@ -1,0 +1,63 @@
+import { isoText, lengthText, type Period, totalMillis } from '../../tools/backup/period.js';
+import type { WindowCheck } from '../../tools/backup/restore/check-backups.js';
+import { gapText, type Span } from '../../tools/backup/spans.js';
+
+const COLUMNS = ['RESTORABLE FROM', 'UNTIL', 'REVISIONS', 'GAP BEFORE'];
+/** Number of periods without times that are named. JSON has all. */
+const SHOWN_UNTIMED = 5;
+
+export function spanJson(span: Span): object {
+  const periodJson = ({ fromMillis, untilMillis }: Period) => ({
+    from: isoText(fromMillis),
+    until: isoText(untilMillis),
+  });
+  return {
+    history: span.history,
+    ...periodJson(span),
+    from_revision: span.fromRevision,
+    to_revision: span.toRevision,
+    untimed: span.untimed.map(periodJson),
+    backups: span.chains.map(({ manifest }) => manifest.name),
+  };
+}
+
+export function spansText(
+  spans: readonly Span[],
+  layout: (heads: string[], rows: string[][]) => string,
+): string {
+  if (spans.length === 0) return 'Nothing can be restored.\n';
+  const rows = spans.map((span, at) => {
+    const { fromMillis, untilMillis, fromRevision, toRevision } = span;
+    const before = spans[at - 1];
+    const gap = before === undefined ? '' : gapText(before, span);
+    return [isoText(fromMillis), isoText(untilMillis), `${fromRevision} to ${toRevision}`, gap];
+  });
+  return layout(COLUMNS, rows) + untimedText(spans.flatMap(({ untimed }) => untimed));
+}
+
+function untimedText(untimed: readonly Period[]): string {
+  if (untimed.length === 0) return '';
+  const earlier = untimed.slice(0, -SHOWN_UNTIMED);
+  return [
+    'Nobody recorded the times of these periods, so choose their states with --rev:\n',
+    earlier.length === 0
+      ? ''
+      : `  ${earlier.length} earlier, ${lengthText(totalMillis(earlier))} in all\n`,
+    ...untimed
+      .slice(-SHOWN_UNTIMED)
+      .map(
+        ({ fromMillis, untilMillis }) => `  ${isoText(fromMillis)} to ${isoText(untilMillis)}\n`,
+      ),
+  ].join('');
+}
+
+export function windowJson({ state, problems, span }: WindowCheck): string {
+  const window = { met: state === 'sound', problems, ...(span && spanJson(span)) };
+  return `${JSON.stringify({ window })}\n`;
+}
+
+export function windowText({ problems, span }: WindowCheck): string {
+  if (problems.length > 0 || span === undefined) return `window: not met: ${problems.join('; ')}\n`;
+  const { fromMillis, untilMillis, toRevision, untimed } = span;
+  return `window: met, from ${isoText(fromMillis)} until ${isoText(untilMillis)} (revision ${toRevision})\n${untimedText(untimed)}`;
+}

@@ -1,0 +1,60 @@
+import { backupName, backupOf, type Manifest } from './manifest.js';
+import type { StoredFile } from './store.js';
+
+/** A time that is further ahead than this comes from a wrong clock. */
+const CLOCK_TOLERANCE_MILLIS = 5 * 60 * 1000;
+/** Limit of {@link Manifest.made_after}. */
+const MAX_LATER_NAMES = 1000;
+
+interface Named {
+  readonly name: string;
+  readonly manifest: Manifest | Error;
+}
+
+export function isInFuture(millis: number, nowMillis: number): boolean {
+  return millis > nowMillis + CLOCK_TOLERANCE_MILLIS;
+}
+
+/** Returns the names of the backups that have a manifest or a snapshot, sorted. */
+export function backupNames(files: readonly StoredFile[]): string[] {
+  return [...new Set(files.flatMap(({ name }) => backupOf(name) ?? []))].sort();
+}
+
+/** Returns {@link Manifest.made_after} for a backup that starts now. */
+export function laterNames(files: readonly StoredFile[], nowMillis: number): string[] {
+  const own = backupName(nowMillis);
+  return backupNames(files)
+    .filter((name) => name > own)
+    .slice(-MAX_LATER_NAMES);
+}
+
+/**
+ * Returns backups in the order in which they were made. That is the order of their names, unless a
+ * clock was wrong.
+ * @param backups sorted by name
+ */
+export function inOrderOfMaking<T extends Named>(backups: readonly T[], nowMillis: number): T[] {
+  const future = backups.flatMap(({ manifest }) =>
+    manifest instanceof Error || !isInFuture(Date.parse(manifest.startedAt), nowMillis)
+      ? []
+      : [manifest],
+  );
+  const newestFirst: T[] = [];
+  for (const backup of backups.toReversed()) {
+    const { manifest } = backup;
+    const earlier = new Set(
+      manifest instanceof Error ? [] : (manifest.made_after ?? overtaken(manifest, future)),
+    );
+    const at = earlier.size === 0 ? -1 : newestFirst.findIndex(({ name }) => earlier.has(name));
+    newestFirst.splice(at < 0 ? newestFirst.length : at, 0, backup);
+  }
+  return newestFirst.reverse();
+}
+
+/** For a manifest of an earlier release: the backups from the future whose state it has passed. */
+function overtaken(manifest: Manifest, future: readonly Manifest[]): string[] {
+  if (future.includes(manifest)) return [];
+  return future
+    .filter((other) => other.clusterId === manifest.clusterId && other.revision < manifest.revision)
+    .map(({ name }) => name);
+}

@@ -1,0 +1,107 @@
+import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { isInFuture } from './backup-order.js';
+import { type CatalogEntry, type CatalogOptions, readCatalog } from './catalog.js';
+import { historiesOf } from './history-change.js';
+import { type Chain, chainOf } from './segments/chain.js';
+import { parseMark } from './segments/marks.js';
+import { parseSegment, type Segment } from './segments/segment.js';
+import { type Span, spansOf } from './spans.js';
+import type { BackupStore, StoredFile } from './store.js';
+
+/** How often a store is listed while each listing shows other gaps. */
+const MAX_LISTINGS = 4;
+
+/** What a store has, and what can be restored from it. */
+export interface Inventory {
+  readonly files: readonly StoredFile[];
+  /** All backups, in the order in which they were made. */
+  readonly entries: readonly CatalogEntry[];
+  /** Those that have a usable manifest, with their stored changes. */
+  readonly chains: readonly Chain[];
+  /** The same chains, see {@link historiesOf}. */
+  readonly histories: readonly (readonly Chain[])[];
+  /** Oldest first. */
+  readonly spans: readonly Span[];
+  /** Stored changes whose backup has no usable manifest. */
+  readonly orphans: readonly Segment[];
+  /** When the store was listed. */
+  readonly nowMillis: number;
+}
+
+interface InventoryOptions extends Omit<CatalogOptions, 'files'> {
+  /** Files that a check has just found damaged or unreadable. */
+  readonly lost?: ReadonlySet<string> | undefined;
+}
+
+/**
+ * Lists a store and reads its manifests. Needs no key.
+ * @throws StoreError
+ */
+export async function readInventory(
+  store: BackupStore,
+  options: InventoryOptions = {},
+): Promise<Inventory> {
+  const { nowMillis = nodeClock.wallMillis(), lost } = options;
+  for (let listings = 1, known = ''; ; listings++) {
+    const files = await store.list();
+    const entries = await readCatalog(store, { ...options, files, nowMillis });
+    const inventory = inventoryOf(entries, files, nowMillis, lost);
+    // A listing takes time, so it can miss both a merged file and the files that it replaces.
+    const gaps = inventory.chains.flatMap(({ cutOff }) => cutOff?.file ?? []).join();
+    if (gaps === '' || gaps === known || listings === MAX_LISTINGS) return inventory;
+    known = gaps;
+  }
+}
+
+/** Turns a listing and its manifests into what can be restored. */
+export function inventoryOf(
+  entries: readonly CatalogEntry[],
+  files: readonly StoredFile[],
+  nowMillis: number,
+  lost: ReadonlySet<string> = new Set(),
+): Inventory {
+  const segments = byBackup(files.flatMap((file) => parseSegment(file) ?? []));
+  const marks = byBackup(files.flatMap(({ name }) => parseMark(name) ?? []));
+  const unreadable = new Set(lost);
+  for (const { name, isArchived } of files) if (isArchived) unreadable.add(name);
+  const chains = entries.flatMap(({ name, manifest }) => {
+    if (manifest instanceof Error) return [];
+    const chain = chainOf(manifest, segments.get(name) ?? [], marks.get(name), unreadable);
+    segments.delete(name);
+    return [chain];
+  });
+  const histories = historiesOf(chains);
+  const spans = spansOf(histories, nowMillis);
+  const orphans = [...segments.values()].flat();
+  return { files, entries, chains, histories, spans, orphans, nowMillis };
+}
+
+/** Returns the last file of changes that came after a chain, but whose own backup is lost. */
+export function laterOrphan(
+  { orphans, nowMillis }: Inventory,
+  { end, untilMillis }: Chain,
+): Segment | undefined {
+  return orphans.findLast(
+    (orphan) =>
+      orphan.end.revision > end.revision &&
+      orphan.untilMillis >= untilMillis &&
+      !isInFuture(orphan.untilMillis, nowMillis),
+  );
+}
+
+/** Returns a warning if a backup is dated in the future. */
+export function clockWarning({ chains, nowMillis }: Inventory): string | undefined {
+  const ahead = chains.findLast(({ untilMillis }) => isInFuture(untilMillis, nowMillis));
+  if (ahead === undefined) return undefined;
+  return `the backup ${ahead.manifest.name} has times in the future: the clock of this machine or of the one that made it was wrong`;
+}
+
+function byBackup<T extends { readonly backup: string }>(items: readonly T[]): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const item of items) {
+    const group = groups.get(item.backup);
+    if (group === undefined) groups.set(item.backup, [item]);
+    else group.push(item);
+  }
+  return groups;
+}

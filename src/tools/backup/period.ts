@@ -1,0 +1,59 @@
+import { formatGoMillis, quoteGo } from '../../base/go-format.js';
+import { ToolError } from '../../base/tool-error.js';
+
+export const MINUTE = 60 * 1000;
+export const HOUR = 60 * MINUTE;
+export const DAY = 24 * HOUR;
+export const WEEK = 7 * DAY;
+
+const UNITS: Readonly<Record<string, number>> = { s: 1000, m: MINUTE, h: HOUR, d: DAY, w: WEEK };
+
+/** In milliseconds since the Unix epoch. */
+export interface Period {
+  readonly fromMillis: number;
+  readonly untilMillis: number;
+}
+
+/** Returns what is left of a period without some others, in order. */
+export function without(whole: Period, others: readonly Period[]): Period[] {
+  const rest: Period[] = [];
+  let { fromMillis } = whole;
+  const end = { fromMillis: whole.untilMillis, untilMillis: whole.untilMillis };
+  for (const other of [...others.toSorted((a, b) => a.fromMillis - b.fromMillis), end]) {
+    if (other !== end && other.untilMillis <= other.fromMillis) continue;
+    const untilMillis = Math.min(other.fromMillis, whole.untilMillis);
+    if (untilMillis > fromMillis) rest.push({ fromMillis, untilMillis });
+    fromMillis = Math.max(fromMillis, other.untilMillis);
+  }
+  return rest;
+}
+
+export function totalMillis(periods: readonly Period[]): number {
+  return periods.reduce((sum, { fromMillis, untilMillis }) => sum + untilMillis - fromMillis, 0);
+}
+
+/**
+ * Parses a length of time such as `14d` or `1h30m`.
+ * @throws ToolError, also for 0
+ */
+export function parseLength(text: string, flag: string): number {
+  let millis = 0;
+  const isValid = /^(\d{1,6}[smhdw]){1,5}$/.test(text);
+  for (const [, count, unit = ''] of isValid ? text.matchAll(/(\d+)(\D)/g) : []) {
+    millis += Number(count) * (UNITS[unit] ?? 0);
+  }
+  if (millis > 0) return millis;
+  const message = `invalid ${flag} ${quoteGo(text)}: it must be a length of time such as 14d, with the units s, m (minutes), h, d and w`;
+  throw new ToolError('invalid-argument', message);
+}
+
+/** Returns a length of time to a second, as {@link parseLength} reads it. */
+export function lengthText(millis: number): string {
+  const days = Math.floor(millis / DAY);
+  const rest = formatGoMillis(Math.floor((millis % DAY) / 1000) * 1000);
+  return `${days}d${rest}`.replace(/(?<!\d)0[dms]/g, '') || '0s';
+}
+
+export function isoText(millis: number): string {
+  return new Date(millis).toISOString();
+}

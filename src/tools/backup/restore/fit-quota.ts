@@ -1,0 +1,96 @@
+import { humanizeBytes } from '../../../base/go-format.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import type { Row } from '../../../storage/backend/backend.js';
+import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
+import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
+import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { appendHash } from '../../../storage/snap/snapshot-checksum.js';
+import { type DatabaseBucket, openDatabase } from '../../files/database/database.js';
+import { LiveKeyCount } from '../../files/keys/live-key-count.js';
+import { scanSnapshot } from '../../files/snapshots/scan-snapshot.js';
+import type { Manifest } from '../manifest.js';
+import { RowSet } from '../snapshot-facts.js';
+import type { RecoveredSnapshot } from './recovered-snapshot.js';
+
+/** The rest of the quota is room for the writes until the cluster's next compaction. */
+const QUOTA_SHARE = 0.75;
+const DEFAULT_QUOTA_BYTES = 2 * 1024 ** 3;
+/** If the quota is unknown, a database may grow by this factor, or up to a size that fits any. */
+const UNKNOWN_GROWTH = 1.25;
+const SMALL_BYTES = 4 * 1024 * 1024;
+const COMPACTION_MARKS = ['finishedCompactRev', 'scheduledCompactRev'];
+
+/** Returns the size up to which a database with stored changes keeps its earlier revisions. */
+export function sizeLimit({
+  snapshotBytes,
+  quota_bytes: quota,
+}: Pick<Manifest, 'snapshotBytes' | 'quota_bytes'>): number {
+  if (quota !== undefined) return quota < 0 ? Number.POSITIVE_INFINITY : QUOTA_SHARE * quota;
+  const grown = Math.min(UNKNOWN_GROWTH * snapshotBytes, QUOTA_SHARE * DEFAULT_QUOTA_BYTES);
+  return Math.max(SMALL_BYTES, snapshotBytes, grown);
+}
+
+/**
+ * Stored changes include those that the cluster has compacted since. If they make a database too
+ * large, this compacts its file at the restored revision, and returns a notice for the user.
+ * @throws ErrnoException
+ */
+export async function fitQuota(
+  fs: Fs,
+  { path, manifest, revision = 0 }: RecoveredSnapshot,
+): Promise<string | undefined> {
+  if (manifest === undefined || revision <= manifest.revision) return undefined;
+  const before = (await fs.stat(path))?.size ?? 0;
+  if (before <= sizeLimit(manifest)) return undefined;
+  const compacted = `${path}.compacted`;
+  const after = await streamBboltFile(fs, compacted, compactedBuckets(fs, path, revision));
+  await appendHash(fs, compacted);
+  await fs.rename(compacted, path);
+  return `The database was compacted at revision ${revision}, from ${humanizeBytes(before)} to ${humanizeBytes(after)}, so that it fits its quota. The backups still have the earlier states.`;
+}
+
+async function* compactedBuckets(
+  fs: Fs,
+  path: string,
+  revision: number,
+): AsyncGenerator<StreamedBucket> {
+  const live = await liveRows(fs, path);
+  async function* keys(bucket: DatabaseBucket): AsyncGenerator<readonly Row[]> {
+    let row = 0;
+    // As in etcd, the deletions of the compacted revision stay, so that a row has that revision.
+    for await (const rows of bucket.rows()) {
+      yield rows.filter(([key]) => live.has(row++) || mainRevisionOf(key) === revision);
+    }
+  }
+  async function* meta(bucket: DatabaseBucket): AsyncGenerator<readonly Row[]> {
+    const all = COMPACTION_MARKS.map(
+      (key): Row => [Buffer.from(key), encodeRevisionKey(revision, 0)],
+    );
+    for await (const rows of bucket.rows()) {
+      all.push(...rows.filter(([key]) => !COMPACTION_MARKS.includes(key.toString())));
+    }
+    yield all.sort(([a], [b]) => a.compare(b));
+  }
+  const database = await openDatabase(fs, path);
+  try {
+    for await (const bucket of database.buckets()) {
+      const { name } = bucket;
+      if (name === 'key') yield { name, rows: () => keys(bucket) };
+      else yield { name, rows: () => (name === 'meta' ? meta(bucket) : bucket.rows()) };
+    }
+  } finally {
+    await database.close();
+  }
+}
+
+/** Returns the last rows of the keys that exist. */
+async function liveRows(fs: Fs, path: string): Promise<RowSet> {
+  const file = await BboltFile.open(fs, path);
+  try {
+    const live = new RowSet(file.bytes);
+    await scanSnapshot(file, new LiveKeyCount(undefined, live.add), () => () => {});
+    return live;
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,133 @@
+import { shellWord } from '../../../base/shell-word.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { BackupDamage } from '../damage.js';
+import { changeText, historyChanges, unrecoveredChange } from '../history-change.js';
+import { clockWarning, type Inventory, laterOrphan } from '../inventory.js';
+import type { Manifest } from '../manifest.js';
+import { isoText } from '../period.js';
+import { isLatest, type RecoveryTarget } from '../recovery-target.js';
+import { type Chain, furthestOf } from '../segments/chain.js';
+import { rivalOf } from '../segments/history-plan.js';
+import { plansFor } from '../segments/recovery-plan.js';
+import { coveredTimes } from '../spans.js';
+import { type BackupStore, isFileRefusal } from '../store.js';
+
+/** Which state of a store is restored. */
+interface Choice {
+  readonly store: BackupStore;
+  readonly inventory: Inventory;
+  readonly chosen: Chain;
+  readonly revision: number;
+  /** What the user has asked for. */
+  readonly state: RecoveryTarget;
+  /** Whether the user has named the backup's file. */
+  readonly isNamed: boolean;
+}
+
+/** Yields the reasons for which the user may want another state. */
+export function* choiceWarnings(choice: Choice): Generator<string> {
+  const { store, inventory, chosen, revision, state } = choice;
+  const { chains, entries } = inventory;
+  const { manifest, end, untilMillis } = chosen.restorable ?? chosen;
+  if (choice.isNamed) {
+    if (!isLatest(state) || end.revision === revision) return;
+    yield `this file has revision ${revision}; add --rev=${end.revision} for the changes that are stored after it, until ${isoText(untilMillis)}`;
+    return;
+  }
+  const rival = state.revision === undefined ? undefined : rivalOf(chains, chosen, revision);
+  if (rival !== undefined) {
+    const [used, other] = [manifest, rival.manifest].map(({ file }) => store.locate(file.name));
+    yield `the cluster was restored, so revision ${revision} may differ between ${used}, which is used, and ${other}; name one of these files to choose`;
+  }
+  if (state.revision !== undefined) return;
+  const changes = historyChanges(chains.slice(0, chains.indexOf(chosen) + 1));
+  const change = unrecoveredChange(changes, manifest) ?? changes.at(-1);
+  if (change !== undefined) yield `${changeText(store, change)}; name that file to use it`;
+  const clock = clockWarning(inventory);
+  if (clock !== undefined) yield clock;
+  if (isLatest(state) && chains.at(-1)?.restorable === undefined && chains.at(-1) !== chosen) {
+    yield `the backup ${entries.at(-1)?.name} is damaged or archived; revision ${revision} comes from ${manifest.name} instead`;
+  }
+}
+
+/** Whether users or roles are known to have changed between a backup and a revision. */
+export function hasOtherUsers(history: readonly Chain[], chosen: Chain, revision: number): boolean {
+  const { manifest: own, usersChangedAt } = chosen;
+  const closest = history.findLast(({ manifest }) => manifest.revision <= revision)?.manifest;
+  const differs = (other: Manifest): boolean =>
+    other.auth_revision !== undefined &&
+    own.auth_revision !== undefined &&
+    (other.auth_revision !== own.auth_revision || other.auth_enabled !== own.auth_enabled);
+  return revision >= usersChangedAt || differs(closest ?? own);
+}
+
+/** Whether a restore has failed for a file that another backup does not need. */
+export function isLostFile(error: unknown): error is Error {
+  const cause = error instanceof ToolError ? error.cause : error;
+  return cause instanceof BackupDamage || isFileRefusal(cause);
+}
+
+/** Adds to the failure of the latest backup how to get the newest state without it. */
+export function withAdvice(
+  error: unknown,
+  store: BackupStore,
+  inventory: Inventory | undefined,
+  failed: string,
+): unknown {
+  const newest = inventory?.spans
+    .map(({ chains }) => furthestOf(chains.filter(({ manifest }) => manifest.name !== failed)))
+    .findLast((chain) => chain !== undefined);
+  if (newest === undefined || !isLostFile(error)) return error;
+  const advice = `the newest state in another backup is ${argumentsFor(store, newest)}`;
+  const known = error instanceof ToolError ? error : undefined;
+  const hint = known?.hint === undefined ? advice : `${known.hint}\n${advice}`;
+  return new ToolError(known?.kind ?? 'io', error.message, { cause: known?.cause ?? error, hint });
+}
+
+/** @throws ToolError if the cluster had later states than a history has */
+export function requireNoLaterChanges(inventory: Inventory, history: readonly Chain[]): void {
+  const newest = furthestOf(history);
+  const orphan = newest && laterOrphan(inventory, newest);
+  if (newest === undefined || orphan === undefined) return;
+  const message = `changes up to revision ${orphan.end.revision} are stored, but their backup ${orphan.backup} is missing or damaged`;
+  const hint = `--rev=${newest.end.revision} restores the newest state without it`;
+  throw new ToolError('failed', message, { hint });
+}
+
+/** @throws ToolError if there are backups of several clusters. It names the file of each. */
+export function requireOneCluster(
+  location: string,
+  store: BackupStore,
+  { chains, spans }: Inventory,
+  { revision, timeMillis }: RecoveryTarget,
+): void {
+  const clusters = new Set(chains.map(({ manifest }) => manifest.clusterId));
+  if (clusters.size < 2) return;
+  const choiceIn = (some: readonly Chain[]): string | undefined => {
+    if (revision !== undefined) return fileWord(store, plansFor(some, revision)[0]);
+    if (timeMillis === undefined) return argumentsFor(store, furthestOf(some) as Chain);
+    const covering = coveredTimes(some).findLast(
+      ({ fromMillis, untilMillis }) => fromMillis <= timeMillis && timeMillis <= untilMillis,
+    );
+    return fileWord(store, covering?.chain);
+  };
+  const lines = [...clusters].flatMap((id) =>
+    spans
+      .filter((span) => span.chains[0]?.manifest.clusterId === id)
+      .flatMap((span) => choiceIn(span.chains) ?? [])
+      .slice(-1)
+      .map((choice) => `for the cluster ${id}: ${choice}`),
+  );
+  const message = `${location} has backups of ${clusters.size} clusters: name the file to restore`;
+  throw new ToolError('invalid-argument', message, { hint: lines.join('\n') || undefined });
+}
+
+/** Returns the arguments that choose the last state of a chain. */
+function argumentsFor(store: BackupStore, chain: Chain): string {
+  const { manifest, end } = chain;
+  return `${fileWord(store, chain)}${end.revision > manifest.revision ? ` --rev=${end.revision}` : ''}`;
+}
+
+function fileWord(store: BackupStore, backup?: Pick<Chain, 'manifest'>): string | undefined {
+  return backup && shellWord(store.locate(backup.manifest.file.name));
+}

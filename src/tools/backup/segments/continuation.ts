@@ -1,0 +1,69 @@
+import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { BackupDamage } from '../damage.js';
+import type { Segment } from './segment.js';
+import { hashRow, type SegmentContent, type SegmentRecord } from './segment-content.js';
+
+/** A segment is damaged or does not continue the previous segment. */
+export class SegmentDamage extends BackupDamage {
+  readonly segment: Segment;
+
+  constructor(segment: Segment, cause: Error) {
+    super(`the segment ${segment.file} is damaged: ${cause.message}`, { cause });
+    this.segment = segment;
+  }
+}
+
+/** Joins segments, which may overlap, and checks that each continues the one before. */
+export class Continuation {
+  /** The hash of the revision `after`, as the first segment records it. */
+  startHash: number | undefined;
+  readonly #last: number;
+  #revision: number;
+  #hash: number | undefined;
+
+  /** Takes the revisions after `after`, up to `last`. */
+  constructor(after: number, last: number) {
+    this.#revision = after;
+    this.#last = last;
+  }
+
+  /**
+   * Returns the records that the earlier segments did not have.
+   * @throws SegmentDamage
+   */
+  take(segment: Segment, { header, records }: SegmentContent): SegmentRecord[] {
+    const start = this.#revision;
+    /** Hash of the revision `start`, as this segment records it. */
+    let known = segment.firstRevision > start ? header.previousHash : undefined;
+    const added: SegmentRecord[] = [];
+    /** The number of records up to the last row of a key. The rest belong to a later revision. */
+    let used = 0;
+    for (const record of records()) {
+      if (record.kind !== 'key') {
+        added.push(record);
+        continue;
+      }
+      const main = mainRevisionOf(record.row[0]);
+      if (main > this.#last) break;
+      if (main === start) known = hashRow(record.row, known);
+      if (main <= start) continue;
+      if (this.#revision === start) this.#requireSame(segment, known);
+      // Only the end of a segment is compared with the next one.
+      if (main === segment.end.revision) {
+        this.#hash = hashRow(record.row, main === this.#revision ? this.#hash : undefined);
+      }
+      this.#revision = main;
+      used = added.push(record);
+    }
+    added.length = used;
+    return added;
+  }
+
+  #requireSame(segment: Segment, known: number | undefined): void {
+    if (this.#hash === undefined) this.startHash = known;
+    else if (known !== undefined && known !== this.#hash) {
+      const reason = 'it does not continue the changes before it';
+      throw new SegmentDamage(segment, new BackupDamage(reason));
+    }
+  }
+}

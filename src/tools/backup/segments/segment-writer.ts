@@ -1,0 +1,147 @@
+import { mapInParallel } from '../chunks.js';
+import type { EncryptionKeys } from '../encryption-keys.js';
+import type { Manifest } from '../manifest.js';
+import { type BackupStore, PARALLEL_REQUESTS, StoreError, writeStored } from '../store.js';
+import { markFile } from './marks.js';
+import type { OpenSegment } from './open-segment.js';
+import { isEmptySegment, type Segment } from './segment.js';
+import { segmentContent } from './segment-content.js';
+import { publishSegment } from './segment-store.js';
+
+/** This many files of one level are merged into one of the next. */
+const MERGED_FILES = 16;
+/** Limit of the uncompressed size of a merged file, and so of the records that stay in memory. */
+const MERGED_BYTES = 8 * 1024 * 1024;
+
+export interface SegmentWriterOptions {
+  readonly store: BackupStore;
+  readonly manifest: Pick<Manifest, 'name' | 'clusterId'>;
+  /** See segmentEncryption. */
+  readonly keys: EncryptionKeys | undefined;
+  /** The last segment of the backup, if it is empty. The next one replaces it. */
+  readonly idleFile?: string | undefined;
+  /** Gets failures that leave needless files, but lose nothing. */
+  readonly onUntidy: (error: StoreError) => void;
+}
+
+/** A published segment with its records. */
+interface Piece {
+  readonly segment: Segment;
+  readonly previousHash: number | undefined;
+  readonly parts: readonly Buffer[];
+  /** Size of the parts. */
+  readonly bytes: number;
+  /** How often its records were merged. */
+  readonly level: number;
+}
+
+/**
+ * Publishes the segments of a backup, and replaces small ones with larger ones. It keeps their
+ * records in memory for that, because it may have no key to read them.
+ */
+export class SegmentWriter {
+  readonly #options: SegmentWriterOptions;
+  /** Consecutive segments that may still be merged. */
+  #pieces: Piece[] = [];
+  #newest: Piece | undefined;
+  #idleFile: string | undefined;
+
+  constructor(options: SegmentWriterOptions) {
+    this.#options = options;
+    this.#idleFile = options.idleFile;
+  }
+
+  /**
+   * Call {@link tidy} before the next call.
+   * @param previousHash hash of the last revision before the segment
+   * @throws StoreError
+   */
+  async publish(open: OpenSegment, previousHash: number | undefined): Promise<Segment> {
+    const { store, manifest } = this.#options;
+    const { start, end, untilMillis, isBehind, untimed, buffer } = open;
+    // The mark comes first, so that no listing promises these times.
+    if (untimed !== undefined) {
+      await writeStored(store, markFile({ backup: manifest.name, kind: 'untimed', ...untimed }));
+    }
+    const facts = { firstRevision: start.revision + 1, end, untilMillis, isBehind };
+    const segment = await this.#write(facts, previousHash, buffer.parts);
+    this.#newest = { segment, previousHash, parts: buffer.parts, bytes: buffer.bytes, level: 0 };
+    return segment;
+  }
+
+  /**
+   * Merges and removes files from before the newest segment. That one always stays, so a listing
+   * that runs meanwhile shows a gap, and not an earlier end. Returns how many bytes are saved.
+   */
+  async tidy(): Promise<number> {
+    const [newest, idle] = [this.#newest, this.#idleFile];
+    if (newest === undefined) return 0;
+    const { segment, bytes } = newest;
+    this.#newest = undefined;
+    this.#idleFile = isEmptySegment(segment) ? segment.file : undefined;
+    if (idle !== undefined && idle !== segment.file) await this.#remove([idle]);
+    if (isEmptySegment(segment)) return 0;
+    const isFull = sumOf(this.#pieces) + bytes > MERGED_BYTES;
+    const merging = this.#pieces.splice(isFull ? 0 : this.#firstToMerge());
+    const merged = merging.length > 1 ? await this.#merge(merging) : undefined;
+    if (merged !== undefined && !isFull) this.#pieces.push(merged);
+    else if (merging.length > 0) this.#pieces = [];
+    // The copy frees the unused rest of the buffer.
+    if (bytes <= MERGED_BYTES)
+      this.#pieces.push({ ...newest, parts: [Buffer.concat(newest.parts)] });
+    return merged ? sumOf(merging.map((piece) => piece.segment)) - merged.segment.bytes : 0;
+  }
+
+  /** A full level is merged, together with the higher ones that this would fill. */
+  #firstToMerge(): number {
+    let first = this.#pieces.length;
+    for (let level = 0, count = MERGED_FILES; ; level++, count = MERGED_FILES - 1) {
+      if (this.#pieces[first - count]?.level !== level) return first;
+      first -= count;
+    }
+  }
+
+  /** Returns undefined if the store has refused the merged file. */
+  async #merge(pieces: readonly Piece[]): Promise<Piece | undefined> {
+    const [{ previousHash, level, segment: first }] = pieces as [Piece];
+    const { end, untilMillis, isBehind } = (pieces.at(-1) as Piece).segment;
+    const facts = { firstRevision: first.firstRevision, end, untilMillis, isBehind };
+    const parts = pieces.flatMap((piece) => piece.parts);
+    const segment = await this.#write(facts, previousHash, parts).catch(this.#report);
+    if (segment === undefined) return undefined;
+    await this.#remove(pieces.map((piece) => piece.segment.file));
+    return { segment, previousHash, parts, bytes: sumOf(pieces), level: level + 1 };
+  }
+
+  /** A store that refuses the first removal is not asked for the others. */
+  async #remove(files: readonly string[]): Promise<void> {
+    const remove = (some: readonly string[]) =>
+      mapInParallel(some, PARALLEL_REQUESTS, (file) => this.#options.store.remove(file));
+    await remove(files.slice(0, 1))
+      .then(() => remove(files.slice(1)))
+      .catch(this.#report);
+  }
+
+  readonly #report = (error: unknown): undefined => {
+    if (!(error instanceof StoreError)) throw error;
+    this.#options.onUntidy(error);
+  };
+
+  #write(
+    facts: Pick<Segment, 'firstRevision' | 'end' | 'untilMillis' | 'isBehind'>,
+    previousHash: number | undefined,
+    parts: readonly Buffer[],
+  ): Promise<Segment> {
+    const { store, manifest, keys } = this.#options;
+    const { name: backup, clusterId } = manifest;
+    const { firstRevision, end } = facts;
+    const header = { clusterId, backup, firstRevision, lastRevision: end.revision, previousHash };
+    const isEncrypted = keys !== undefined;
+    const content = segmentContent(header, parts);
+    return publishSegment(store, { backup, ...facts, isEncrypted }, content, keys);
+  }
+}
+
+function sumOf(items: readonly { readonly bytes: number }[]): number {
+  return items.reduce((sum, { bytes }) => sum + bytes, 0);
+}

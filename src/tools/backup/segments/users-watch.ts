@@ -1,0 +1,106 @@
+import { createHash } from 'node:crypto';
+import type { CallOptions } from '../../../client/caller.js';
+import { GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
+import { mapInParallel } from '../chunks.js';
+import type { Manifest } from '../manifest.js';
+import type { FollowerOptions } from './follower-options.js';
+
+/** Time limit of a question. The next segment, or the end of the program, waits for it. */
+const CALL_MILLIS = 3000;
+const PARALLEL_CALLS = 8;
+/** With these codes the cluster is away, which the watch reports. */
+const TEMPORARY_CODES: readonly number[] = [GrpcCode.Unavailable, GrpcCode.DeadlineExceeded];
+
+/** Notices changes of users, roles and passwords. No watch has them, and only a snapshot can. */
+export class UsersWatch {
+  readonly #options: FollowerOptions;
+  /** What the cluster had just before the last full backup of this process. */
+  #stored: string | undefined;
+  #lastProblem: string | undefined;
+  /** Whether each check has to read all users and roles. */
+  isCostly = false;
+
+  constructor(options: FollowerOptions) {
+    this.#options = options;
+  }
+
+  /** Whether the cluster has other users than a backup; undefined if it does not say. */
+  async differFrom({ auth_revision, auth_enabled }: Manifest): Promise<boolean | undefined> {
+    const state = await this.#read();
+    if (state === undefined) return undefined;
+    return (
+      state !== (this.isCostly ? this.#stored : undefined) &&
+      state !== stateOf(auth_revision, auth_enabled)
+    );
+  }
+
+  /** Makes a full backup, and remembers which users it has. */
+  async during(backUp: () => Promise<Manifest>): Promise<Manifest> {
+    const state = await this.#read();
+    const manifest = await backUp();
+    this.#stored = state;
+    return manifest;
+  }
+
+  async #read(): Promise<string | undefined> {
+    try {
+      return (await this.#status()) ?? (await this.#fingerprint());
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      if (TEMPORARY_CODES.includes(error.code)) return undefined;
+      this.#warn(`changes of users and roles are not noticed: ${error.message}`);
+      return undefined;
+    }
+  }
+
+  /** Returns undefined for etcd 3.4, which has no such call. */
+  async #status(): Promise<string | undefined> {
+    try {
+      const { authRevision, enabled } = await this.#options.client.auth.status(this.#limit());
+      this.isCostly = false;
+      return stateOf(Number(authRevision), enabled);
+    } catch (error) {
+      if (!(error instanceof RpcError) || error.code !== GrpcCode.Unimplemented) throw error;
+      this.isCostly = true;
+      return undefined;
+    }
+  }
+
+  async #fingerprint(): Promise<string> {
+    const { auth } = this.#options.client;
+    const { users } = await auth.userList(this.#limit());
+    const { roles } = await auth.roleList(this.#limit());
+    if (users.length + roles.length === 0) return stateOf();
+    this.#warn(
+      'this release of etcd does not show when a password changes or authentication is switched; the daily full backup stores that, or backup run',
+    );
+    const granted = await mapInParallel(
+      users,
+      PARALLEL_CALLS,
+      async (name) => (await auth.userGet(name, this.#limit())).roles,
+    );
+    const permissions = await mapInParallel(
+      roles,
+      PARALLEL_CALLS,
+      async (name) => (await auth.roleGet(name, this.#limit())).perm,
+    );
+    return createHash('sha256')
+      .update(JSON.stringify([users, granted, roles, permissions]))
+      .digest('hex');
+  }
+
+  #limit(): CallOptions {
+    return { timeoutMillis: CALL_MILLIS, expected: 'any' };
+  }
+
+  #warn(problem: string): void {
+    if (problem === this.#lastProblem) return;
+    this.#lastProblem = problem;
+    this.#options.onEvent({ kind: 'problem', problem: `Warning: ${problem}` });
+  }
+}
+
+/** The defaults are those of a cluster that has never had users. */
+function stateOf(revision = 1, isEnabled = false): string {
+  return `${Math.max(1, revision)} ${isEnabled}`;
+}
