@@ -1,18 +1,17 @@
-import { valueFlag } from '../base/flags/declaration.js';
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { stateAt } from '../cli/sources/chosen-time.js';
-import { SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { COPY_FLAGS, copyNames, runCopy } from '../cli/write/copy-command.js';
 import { writeTarget } from '../cli/write/write-target.js';
 
 const FLAGS = {
   ...COPY_FLAGS,
-  from: valueFlag('string', '', 'source to read the keys from'),
+  ...FROM_FLAG,
   ...SOURCE_FLAGS,
   ...LOG_FLAGS,
   rev: { ...SOURCE_FLAGS.rev, description: 'take the keys as they were at this revision' },
@@ -38,11 +37,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
     const { terminal } = this;
     const names = copyNames(input, terminal);
     const format = this.requireFormat('simple', 'json');
-    const { request, wanted } = await stateRequest(flags.from ? [flags.from] : [], {
-      terminal,
-      flags,
-      format,
-    });
+    const { request, wanted } = await stateRequest(flags.from, { terminal, flags, format });
     const isLocal = !names.place && !['from', 'rev', 'time'].some((name) => given.has(name));
     const scope = keyRange(input.positionals[0] ?? '', undefined, { ...flags, 'from-key': false });
     await this.withKeys(isLocal ? [] : [request], scope, async ([source], session) => {

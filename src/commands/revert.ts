@@ -10,7 +10,10 @@ import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import type { Session } from '../cli/frame/connection/session.js';
 import { OBJECT_RESTORE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
+import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import type { Printer } from '../cli/output/printer.js';
+import { FROM_FLAG, UNPACK_FLAGS } from '../cli/sources/source-flags.js';
+import { clusterRequest } from '../cli/sources/state-request.js';
 import { runsBetween, runsOf } from '../cli/write/revert-span.js';
 import { bareKeyOf } from '../cli/write/write-keys.js';
 import { WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
@@ -31,6 +34,13 @@ const FLAGS = {
   'dry-run': boolFlag('write nothing; show the whole plan'),
   ...OBJECT_RESTORE_FLAGS,
   ...OBJECT_FLAGS,
+  from: {
+    ...FROM_FLAG.from,
+    description:
+      "backups, snapshot or data directory with the cluster's compacted history; can be repeated",
+  },
+  ...UNPACK_FLAGS,
+  ...LOG_FLAGS,
 };
 
 /** `revert`, which only etcdkit has: takes changes back. */
@@ -43,6 +53,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     '# One revision, as "history --since 10m" shows it\n<%= config.bin %> revert --rev 1200',
     '# The last change of a key\n<%= config.bin %> revert /app/color',
     '<%= config.bin %> revert /app/ --prefix --since 10m',
+    '# Older than the last compaction\n<%= config.bin %> revert --rev 1200 --from backups',
     '# Kubernetes objects\n<%= config.bin %> revert --namespace shop --since 14:05 --dry-run',
     '# A "helm uninstall"\n<%= config.bin %> revert --release web --namespace shop',
   ];
@@ -82,13 +93,14 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
       throw badArguments('--all-keys excludes a prefix and a selection');
     if (!isLimited && !flags['all-keys'] && listed.length === 0)
       throw badArguments('revert needs a prefix, Kubernetes objects or --all-keys');
-    this.requireFormat('simple', 'json');
+    const format = this.requireFormat('simple', 'json');
     const range = keyRange(prefix ?? '', undefined, { prefix: !flags.exact, 'from-key': false });
     const decoding = await decodeOptions(flags);
     const { terminal } = this;
     const { runRevert } = await import('../cli/write/run-revert.js');
     const scope = selection ? selectionScope(selection) : range;
-    await this.withKeys([undefined], scope, async ([source], session) => {
+    const request = clusterRequest(flags.from, { terminal, flags, format });
+    await this.withKeys([request], scope, async ([source], session) => {
       if (source === undefined) return;
       const target = { ...(await writeTarget(session, input, terminal)), cluster: source };
       let [start, end] = [first, last];
@@ -97,7 +109,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
         const uninstall = await lastUninstall(source, selection, decoding);
         if (uninstall === undefined) {
           throw new CommandFailure(ExitCode.Error, 'the history has no uninstall of this release', {
-            hint: '--since takes back its other changes; "etcdkit undelete --release" with --from reads a backup',
+            hint: '--since takes back its other changes; --from reads backups',
           });
         }
         ({ first: start, selection } = uninstall);

@@ -1,4 +1,4 @@
-import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
+import { boolFlag, type Flags } from '../base/flags/declaration.js';
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { EMPTY_HINT } from '../cli/frame/args/empty-values.js';
@@ -11,7 +11,7 @@ import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/resto
 import { OBJECT_FLAGS, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { stateAt } from '../cli/sources/chosen-time.js';
-import { SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import {
   objectListeners,
@@ -26,6 +26,7 @@ import { bareKeyOf, countsSummary, printReport, runWrite } from '../cli/write/wr
 import { WRITE_FLAGS, type WriteTarget, writeTarget } from '../cli/write/write-target.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
 import { lastUninstall } from '../tools/kubernetes/objects/last-uninstall.js';
+import { gapAround } from '../tools/sources/gaps.js';
 import { olderBackups } from '../tools/sources/open/stored-history.js';
 import { ALL_KEYS, type KeySource, type SourceRange } from '../tools/sources/source.js';
 import type { SourceState } from '../tools/sources/source-diff.js';
@@ -33,11 +34,7 @@ import { lastChange } from '../tools/write/last-change.js';
 import { planKeyRestore } from '../tools/write/restore-plan.js';
 
 const FLAGS = {
-  from: valueFlag(
-    'string',
-    '',
-    'snapshot, directory or bucket of backups, data directory or endpoint to read the keys from, if the cluster has them no longer',
-  ),
+  ...FROM_FLAG,
   ...PREFIX_SWITCH,
   exact: boolFlag('bring back only this key, not all keys with this prefix'),
   'from-key': boolFlag('bring back all keys from this one on'),
@@ -65,7 +62,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override summary = 'Brings back deleted keys or Kubernetes objects';
   static override description =
-    'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last deletion of the key. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
+    'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last deletion of the key, or reads the latest state of a single --from. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
   static override usage = 'undelete [options] [key] [range_end]';
   static override examples = [
     '# The last deletion of a key\n<%= config.bin %> undelete /app/color',
@@ -103,13 +100,20 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const selection = restoredSelection(flags, given, KEY_FLAGS);
     const period = periodOf(flags);
     const format = this.requireFormat('simple', 'json');
-    const { request, wanted } = await stateRequest(flags.from ? [flags.from] : [], {
-      terminal,
-      flags,
-      format,
-    });
+    const reading = { readsChanges: period.since !== undefined };
+    const { request, wanted } = await stateRequest(
+      flags.from,
+      { terminal, flags, format },
+      reading,
+    );
+    // One source alone stands for its latest state.
+    const onlySource = flags.from.length === 1 ? flags.from[0] : undefined;
     const isChosen = flags.rev !== 0 || flags.time !== '';
-    const range = rangeOf(input, selection, isChosen || flags.since !== '' || flags.from !== '');
+    const range = rangeOf(
+      input,
+      selection,
+      isChosen || flags.since !== '' || onlySource !== undefined,
+    );
     const scope = selection ? selectionScope(selection) : range;
     await this.withKeys([request], scope, async ([source], session) => {
       if (source === undefined) return;
@@ -124,7 +128,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
           { ...deletions, runs: await runsBetween(source, period, context) },
           target,
         );
-      if (!selection && !isChosen && !request) {
+      if (!selection && !isChosen && !onlySource) {
         const last = await lastChange({ ...target, ...deletions, isBare: bareKey !== undefined });
         return runRevert({ ...deletions, ...last }, target);
       }
@@ -144,7 +148,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
         source,
         selection: uninstall?.selection ?? selection,
         revision: uninstall ? uninstall.first - 1 : revision,
-        olderSources: request ? olderBackups(flags.from, request) : [],
+        olderSources: request && onlySource ? olderBackups(onlySource, request) : [],
         requireSound: (read: KeySource) => this.tellDamage(read),
       };
       await restoreSelection(objects, target);
@@ -154,14 +158,17 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
   async #restoreKeys(from: SourceState, range: SourceRange, target: WriteTarget): Promise<void> {
     const { source, revision } = from;
     const count = await source.count(range, revision);
-    const hasEarlier = revision > Math.max(1, (await source.revisions()).compacted);
+    const revisions = await source.revisions();
+    const hasEarlier =
+      revision > Math.max(1, revisions.compacted) && !gapAround(revisions, revision - 1);
     if (hasEarlier && (await source.count(range, revision - 1)) > count) {
       this.terminal.error(
         `Warning: revision ${revision} has itself deleted keys, and its state lacks them; --rev ${revision - 1} brings them back\n`,
       );
-    } else if (count === 0) {
+    }
+    if (count === 0) {
       this.terminal.error(
-        `${source.name} has none of these keys at revision ${revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before\n`,
+        `${source.name} has none of these keys at revision ${revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before; --since takes the deletions of a period\n`,
       );
     }
     const plan = await planKeyRestore({
@@ -206,7 +213,7 @@ function rangeOf(
   }
   if (!hasState && key === '')
     throw badArguments('undelete needs --rev: the revision before the deletion', { hint });
-  if (flags['with-leases'] && ((flags.from === '' && !flags.to) || flags['without-leases']))
+  if (flags['with-leases'] && ((flags.from.length === 0 && !flags.to) || flags['without-leases']))
     throw badArguments('--with-leases needs --from or --to, and excludes --without-leases');
   const prefix = flags.prefix || (end === undefined && !flags.exact && !flags['from-key']);
   return keyRange(key, end, { prefix, 'from-key': flags['from-key'] });

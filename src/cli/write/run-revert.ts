@@ -2,6 +2,7 @@ import { quoteGo } from '../../base/go-format.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shownKey } from '../../base/shown-key.js';
 import { describeChange } from '../../tools/read/describe-change.js';
+import { gapsIn, spanText } from '../../tools/sources/gaps.js';
 import { revertWrites } from '../../tools/write/apply-revert.js';
 import {
   planRevert,
@@ -57,12 +58,22 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
   );
   const isOne = runs.length === 1 && typeof runs[0] === 'number';
   const where = `${isOne ? 'revision' : 'revisions'} ${runs.join(', ')}`;
+  const revisions = await request.source.revisions();
+  const gaps = request.runs.flatMap(({ first, last }) => gapsIn(revisions, first, last));
+  if (gaps.length > 0) {
+    const effect = request.onlyDeletions
+      ? 'keys get their values from before it, and those that lived only inside it stay lost'
+      : 'only the net difference across it is known';
+    terminal.error(
+      `Warning: the history has a gap at ${gaps.map(spanText).join(', ')}; ${effect}\n`,
+    );
+  }
   if (planned.keyCount === 0) {
     const hint = planned.routineCount > 0 ? routineText(planned) : undefined;
     const message =
       runs.length === 0
         ? 'nothing has changed in that time'
-        : `there are no ${what} of these keys to take back in ${where}`;
+        : `there are no ${gaps.length > 0 ? 'known ' : ''}${what} of these keys to take back in ${where}`;
     throw new CommandFailure(ExitCode.Error, message, { hint });
   }
   if (!isJson) await write(`Taking back the ${what} of ${where}:\n`);
@@ -90,6 +101,8 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
     const { afterObjects } = objectListeners(target);
     report = await runWrite(revertWrites(planned), { ...run, afterObjects });
   }
+  if (request.onlyDeletions && gaps.length > 0 && request.range.rangeEnd.length > 0)
+    report.mayLackKeys = true;
   await printReport(report, summaryOf(report, planned), target);
   await requireWritten(report, 'revert');
 }

@@ -4,6 +4,7 @@ import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { routineOfKey } from '../decoding/routine-changes.js';
 import { describeChange } from '../read/describe-change.js';
+import { newestFirst } from '../sources/gaps.js';
 import { keyHistory } from '../sources/key-history.js';
 import { keyAt, type SourceChange } from '../sources/source.js';
 import type { ChosenChanges, RevisionRun } from './touched-keys.js';
@@ -48,15 +49,14 @@ async function lastRun(search: Search): Promise<RevisionRun | undefined> {
   const { source, range, onlyDeletions } = search;
   const isCandidate = ({ isDelete, keyValue }: SourceChange): boolean =>
     (isDelete || !onlyDeletions) && routineOfKey(keyValue.key) === undefined;
-  let run: RevisionRun | undefined;
-  for await (const changes of keyHistory(
-    source,
-    { range },
-    await source.revisions(),
-    isCandidate,
-  )) {
-    const change = changes.findLast((each) => !describeChange(each, search).routine);
-    if (change) run = { first: change.keyValue.modRevision, last: change.keyValue.modRevision };
+  for await (const span of newestFirst(source)) {
+    const history = keyHistory(source, { range, ...span }, await source.revisions(), isCandidate);
+    let last: SourceChange | undefined;
+    for await (const changes of history)
+      last = changes.findLast((each) => !describeChange(each, search).routine) ?? last;
+    if (last === undefined) continue;
+    const { gap, keyValue } = last;
+    return { first: gap?.from ?? keyValue.modRevision, last: gap?.to ?? keyValue.modRevision };
   }
-  return run;
+  return undefined;
 }

@@ -64,6 +64,19 @@ it('the last change of an object is not its status, and its last deletion is the
   expect(await contents('')).toEqual(before);
 });
 
+it('finds a last change that is compacted, and names a gap', async () => {
+  const { change, compact, run, contents } = await startSite();
+  const file = join(await tempDir(), 'old.db');
+  await change('a/j=1', 'a/k=1', 'a/k=2');
+  await run(`save ${file}`);
+  await change('a/j=2', 'a/j=3', 'b=1');
+  await compact();
+  expect((await run('revert a/k -y')).stderr).toMatch(/after revision 7\n.*--from/);
+  expect(await run(`revert a/k -y --from=${file}`)).toMatchObject({ exitCode: 0, stderr: '' });
+  expect((await run(`revert a/j -y --from=${file}`)).stderr).toContain('gap at revisions 5 to 7');
+  expect(await contents()).toEqual(['a/j=1', 'a/k=1']);
+});
+
 describe('with a second cluster', () => {
   async function sites(flags: string[] = []) {
     const [own, other] = [await startSite(flags), await startSite(flags)];
