@@ -32,10 +32,10 @@ function operand(key: KeyText): string[] {
   return word.startsWith('-') ? ['--', word] : [word];
 }
 
-/** @param decryption the flags that name the keys of encrypted values */
-export function inCluster(target: Target, decryption: readonly string[]): TakeBackCommands {
+/** @param sources the flags that name further history, and the keys of encrypted values */
+export function inCluster(target: Target, sources: readonly string[]): TakeBackCommands {
   const { program } = target;
-  const connection = [...target.connection, ...decryption];
+  const connection = [...target.connection, ...sources];
   return {
     ofChange({ key, revision }) {
       const [, ...words] = revertWords([revision], { key: keyBytes(key), connection });
@@ -61,10 +61,9 @@ export function fromFile(
 ): TakeBackCommands {
   return {
     ofChange({ key, revision, action }) {
-      if (action === 'created') {
-        const words = [...program, 'del', ...connection, ...operand(key)];
-        return takeBack(key, 'To delete the key in the running cluster:', words);
-      }
+      // Unlike `del`, a revert checks what the key holds now.
+      if (action === 'created')
+        return inCluster({ program, connection }, source).ofChange({ key, revision, action });
       const flags = [...connection, ...source, `--rev=${revision - 1}`, '--exact'];
       if (action === 'changed') flags.push('--overwrite');
       const text = 'To write the value from before this change into the running cluster:';

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { reportFailure } from '../../../src/cli/frame/program/failure-report.js';
+import { fromFile } from '../../../src/cli/ui/take-back.js';
 import { seedKeys } from '../../../src/cli/write/import-file.js';
 import { applyRestore, openSource, planRestore } from '../../../src/tools.js';
 import { objectAt } from '../../commands/kubernetes-restore/scene.js';
@@ -71,7 +72,7 @@ const WAYS = {
     const { value, lease = 0n } = (await site.client.get(key)) ?? {};
     await site.client.put(key, String(value).replace('good', 'other'), { lease });
     site.environment.EDITOR = 'f() { t=$(sed s/other/good/ "$1"); echo "$t" > "$1"; }; f';
-    return async (flag) => {
+    return async (flag?: string) => {
       const result = await site.json(`edit ${key}${flag === '--dry-run' ? ` ${flag}` : ''}`);
       const draft = /^Your text is kept in (.*)\/.*$/m.exec(result.stderr)?.[1];
       if (draft) await rm(draft, { recursive: true });
@@ -81,7 +82,7 @@ const WAYS = {
   async library(site, key, file) {
     await saved(site, file);
     await site.change(key);
-    return async (flag) => {
+    return async (flag?: string) => {
       const login = site.environment.ETCDCTL_USER ? { user: 'dev', password: 'pw' } : {};
       const cluster = { endpoints: [site.endpoint], callTimeoutMillis: 60_000, ...login };
       const options = { prefix: directoryOf(key) };
@@ -336,3 +337,23 @@ it('a seed is refused if it has a key with two values, but not with one value tw
   expect(await site.contents()).toEqual([]);
   expect(await load('red', 'red')).toEqual({ exitCode: 0, stderr: '' });
 });
+
+it.each([
+  ['configmaps/shop/c', 3, 0],
+  ['namespaces/shop', 2, 7],
+])(
+  "the page's advice for the creation of %s has the checks of revert",
+  async (path, revision, code) => {
+    const site = await startSite();
+    for (const each of ['namespaces/shop', 'configmaps/shop/c'])
+      await site.client.put(`/registry/${each}`, objectAt(each));
+    const source = [`--from=${await saved(site, join(await tempDir(), 'file'))}`];
+    await site.compact();
+    const key = `/registry/${path}`;
+    const advice = fromFile({ program: ['etcdkit'], connection: [] }, source);
+    const { command } = advice.ofChange({ key, revision, action: 'created' });
+    const { exitCode, stderr } = await site.run(`${command} --yes --settle=0`);
+    expect([exitCode, stderr.includes('kubectl delete')], stderr).toEqual([code, code > 0]);
+    expect(await site.contents(key)).toHaveLength(code > 0 ? 1 : 0);
+  },
+);
