@@ -4,10 +4,13 @@ import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
+import { type Session } from '../cli/frame/connection/session.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 import { writeOutput } from '../cli/output/output.js';
 import type { OutputFormat } from '../cli/output/output-format.js';
+import { type Printer } from '../cli/output/printer.js';
 import { OWN_GET_FLAGS } from '../cli/read/get-flags.js';
+import { type RangeResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 
 const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS, ...OWN_GET_FLAGS };
 
@@ -30,34 +33,51 @@ export default class Get extends ClientCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals, given } = input;
-    const request = Get.etcdkitFlags.some((name) => given.has(name))
-      ? new (await import('../cli/read/extended-get.js')).ExtendedGet(input)
-      : rangeRequest(positionals, flags);
-    await this.withClient('before-setup', async (context) => {
-      const { client, printer, options } = context;
+    const { terminal } = this;
+    const isOwn = this.invocation.program === 'etcdkit';
+    const extended = async () =>
+      new (await import('../cli/read/extended-get.js')).ExtendedGet(input);
+    const run = (get: Awaited<ReturnType<typeof extended>>, session: Session, printer: Printer) =>
+      get.run({ session, terminal, flags, format: printer.format }, (response) =>
+        this.#print(response, flags, printer),
+      );
+    if (isOwn && positionals[1] !== undefined && !given.has('from')) {
+      const { rangeEndWarning } = await import('../cli/sources/misplaced-source.js');
+      terminal.error(await rangeEndWarning(positionals[1]));
+    }
+    if (Get.etcdkitFlags.some((name) => given.has(name))) {
+      const get = await extended();
+      return this.withSession((session, printer) => {
+        this.checkFormat(printer.format);
+        checkValues(flags, printer.format);
+        return run(get, session, printer);
+      });
+    }
+    const request = rangeRequest(positionals, flags);
+    await this.withClient('before-setup', async ({ client, printer, session, options }) => {
       checkValues(flags, printer.format);
-      const response =
-        'read' in request
-          ? await request.read(context, this.terminal)
-          : flags.stream
-            ? await client.kv.rangeStream(request, options)
-            : await client.kv.range(request, options);
-      // etcdctl rejects these two combinations only after the server has answered.
-      if (flags['count-only'] && !WITH_COUNT.includes(printer.format)) {
-        throw wrongFormat('--count-only is only for `--write-out=fields`');
-      }
-      if (flags['print-value-only'] && printer.format !== 'simple') {
-        throw wrongFormat('print-value-only is only for `--write-out=simple`');
-      }
-      const parts = {
-        valueOnly: flags['print-value-only'],
-        countOnly: flags['count-only'],
-        keysOnly: flags['keys-only'],
-      };
-      await writeOutput(this.terminal, printer.getOutput(response, parts));
-      requireDecrypted(await decodeOptions(flags));
-      if ('read' in request) request.end();
+      const hasPast = session.context?.backups ?? session.context?.['data-dir'];
+      if (isOwn && hasPast && flags.rev > 0) return run(await extended(), session, printer);
+      const response = await client.kv[flags.stream ? 'rangeStream' : 'range'](request, options);
+      await this.#print(response, flags, printer);
     });
+  }
+
+  async #print(response: RangeResponse, flags: GetFlags, printer: Printer): Promise<void> {
+    // etcdctl rejects these two combinations only after the server has answered.
+    if (flags['count-only'] && !WITH_COUNT.includes(printer.format)) {
+      throw wrongFormat('--count-only is only for `--write-out=fields`');
+    }
+    if (flags['print-value-only'] && printer.format !== 'simple') {
+      throw wrongFormat('print-value-only is only for `--write-out=simple`');
+    }
+    const parts = {
+      valueOnly: flags['print-value-only'],
+      countOnly: flags['count-only'],
+      keysOnly: flags['keys-only'],
+    };
+    await writeOutput(this.terminal, printer.getOutput(response, parts));
+    requireDecrypted(await decodeOptions(flags));
   }
 }
 

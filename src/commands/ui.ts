@@ -8,6 +8,7 @@ import { nodeFs } from '../base/platform/files/node-fs.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { callFailure, type Session } from '../cli/frame/connection/session.js';
@@ -16,11 +17,14 @@ import { abortedBySignals } from '../cli/frame/terminal/interruption.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import type { Progress } from '../cli/reading.js';
 import { sourceOptions } from '../cli/sources/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { connectedRequest } from '../cli/sources/open-keys.js';
+import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import type { Health, Overview } from '../cli/ui/page/api.js';
 import type { TakeBackCommands } from '../cli/ui/take-back.js';
 import { connectionFlags } from '../cli/write/undo-command.js';
 import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
+import { isLatest } from '../tools/backup/recovery-target.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
 import { type Source, withSource } from '../tools/sources/open/open-source.js';
 import type { KeySource } from '../tools/sources/source.js';
@@ -30,7 +34,8 @@ const UNANSWERED: readonly number[] = [GrpcCode.DeadlineExceeded, GrpcCode.Unava
 
 const FLAGS = {
   port: valueFlag('uint', '0', 'port on 127.0.0.1 to listen on (default: a free one)'),
-  prefix: valueFlag('string', '', 'read only the keys with this prefix'),
+  prefix: { ...prefixFlag('read only the keys that begin with the key'), mayBeEmpty: false },
+  ...FROM_FLAG,
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
@@ -51,11 +56,11 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Ui extends SourceCommand<typeof FLAGS> {
   static override summary = 'Serves a read-only page with the changes, keys, space and health';
   static override description =
-    'Prints the URL of a page for a browser, and serves it until it is interrupted. The page has a timeline of the changes with their differences and the commands that take them back, the keys at any revision, a treemap of their sizes, and the findings of `doctor`. Reads the cluster, or the named snapshot, backups, data directory or endpoint, and changes nothing. It listens only on 127.0.0.1. Whoever has the URL can read the keys. The contents of Kubernetes Secrets are not sent to the browser unless --show-secrets is set.';
-  static override usage = 'ui [options] [snapshot, backups, data dir or endpoint]';
+    'Prints the URL of a page for a browser, and serves it until it is interrupted. The page has a timeline of the changes with their differences and the commands that take them back, the keys at any revision, a treemap of their sizes, and the findings of `doctor`. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from, and changes nothing. It listens only on 127.0.0.1. Whoever has the URL can read the keys. The contents of Kubernetes Secrets are not sent to the browser unless --show-secrets is set.';
+  static override usage = 'ui [options] [key]';
   static override examples = [
     '<%= config.bin %> ui',
-    '<%= config.bin %> ui backup.db',
+    '<%= config.bin %> ui --from backup.db',
     '# On a server, for ssh -L 8080:127.0.0.1:8080\n<%= config.bin %> ui --kubeadm --port 8080',
   ];
   static override section: Section = 'Cluster maintenance commands';
@@ -65,40 +70,51 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
   protected override readonly loggerName = undefined;
 
   protected override async execute(input: Input): Promise<void> {
-    const { flags, positionals } = input;
-    const [name, surplus] = positionals;
+    const { flags } = input;
+    const { key, rest } = chosenKeys(input);
+    const [argument, surplus] = rest;
+    const names = sourceNames(flags.from, argument);
     if (surplus !== undefined) throw badArguments('ui shows one source at a time');
     if (flags.port > MAX_PORT) throw badArguments(`--port must be at most ${MAX_PORT}`);
-    if (name !== undefined && (await isEndpoint(nodeFs, name))) plainEndpoint(name);
+    for (const name of names) if (await isEndpoint(nodeFs, name)) plainEndpoint(name);
     const format = this.requireFormat('simple', 'json');
-    const options = sourceOptions({
-      terminal: this.terminal,
-      flags,
-      format,
-      state: chosenState(flags),
-    });
+    const { terminal } = this;
+    const state = chosenState(flags);
+    if (names.length > 1 && !isLatest(state))
+      throw badArguments('with several sources, choose the revision or time on the page');
+    const { request } = await stateRequest(names, { terminal, flags, format }, { state: {} });
     const notices: string[] = [];
+    const onNotice = (line: string): void => {
+      notices.push(line);
+      terminal.error(`${line}\n`);
+    };
+    const asked = {
+      ...request,
+      state,
+      readsRevisions: false,
+      readsChanges: isLatest(state),
+      onNotice,
+    };
+    // From here on the arguments are the sources, a cluster first.
+    const positionals = request ? [String(request.location), ...(request.others ?? [])] : [];
     await this.withSession(async (session) => {
-      const request = {
-        ...options,
-        location: name ?? { name: session.endpoints.join(), client: await session.client() },
-        connect: (endpoint: string) => session.client([endpoint]),
-        callOptions: () => session.deadline(),
-        onNotice: (line: string) => {
-          notices.push(line);
-          options.onNotice?.(line);
-        },
-      };
-      await withSource(request, (opened) => this.#serve(input, session, opened, notices));
+      await withSource(await connectedRequest(this.readerOf(session), asked), (opened) =>
+        this.#serve({ ...input, positionals }, session, opened, { notices, key }),
+      );
     });
   }
 
-  async #serve(input: Input, session: Session, opened: Source, notices: readonly string[]) {
+  async #serve(
+    input: Input,
+    session: Session,
+    opened: Source,
+    { notices, key }: { readonly notices: readonly string[]; readonly key: string },
+  ) {
     const { flags, positionals } = input;
     const { servePage } = await import('../cli/ui/page-server.js');
     const { failureOf, ReadProgress, routesOf } = await import('../cli/ui/routes.js');
     const { ShownSource } = await import('../cli/ui/shown-source.js');
-    const prefix = argumentBytes(flags.prefix);
+    const prefix = argumentBytes(key);
     const progress = new ReadProgress();
     const keys = await this.reading('opening', () =>
       opened.keys({ scope: prefixRange(prefix), onProgress: progress.update }),
@@ -111,7 +127,11 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     });
     const kind = await kindOf(opened, keys);
     const endpoints =
-      kind !== 'cluster' ? [] : positionals.length > 0 ? positionals : session.endpoints;
+      kind !== 'cluster'
+        ? []
+        : positionals.length > 0
+          ? positionals.slice(0, 1)
+          : session.endpoints;
     await source
       .revisions()
       .catch((error: unknown) => this.#requireMember(session, endpoints, error));
@@ -131,7 +151,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       const stopped = once(abortedBySignals(), 'abort');
       const { url } = server;
       await this.write(`${this.format === 'json' ? JSON.stringify({ url }) : url}\n`);
-      this.terminal.error(`Open this URL to see ${opened.name}, read-only. Ctrl-C ends it.\n`);
+      this.terminal.error(`Open this URL to see ${keys.name}, read-only. Ctrl-C ends it.\n`);
       await stopped;
     } finally {
       await server.close();
@@ -225,7 +245,7 @@ interface Examined {
 
 async function kindOf(opened: Source, keys: KeySource): Promise<Overview['kind']> {
   if (keys.kind === 'cluster') return 'cluster';
-  if (opened.backup?.manifest !== undefined) return 'backup';
+  if (opened.backup?.manifest !== undefined || keys.parts !== undefined) return 'backup';
   const path = await opened.path();
   const isDirectory = (await nodeFs.stat(path))?.isDirectory === true;
   return isDirectory && (await nodeFs.stat(join(path, 'member'))) ? 'directory' : 'file';

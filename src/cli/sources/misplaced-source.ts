@@ -1,10 +1,35 @@
+import { readdir, stat } from 'node:fs/promises';
+import { isSystemError } from '../../base/platform/errno.js';
 import { shellWord } from '../../base/shell-word.js';
+
+const SOURCE_NAME = /\.(db|gz|zst|age|etcd)\/?$|^context:|:\/\//;
+const ADDRESS = /^(localhost|[\d.]{7,}|\[[\da-f:]+\]):\d+$|^[\w.-]+:2379$/;
+/** What a data directory, a log or a directory of backups contains. */
+const SOURCE_FILE = /^(member|wal)$|\.(wal|db\.gz|db\.zst)(\.age)?$/;
 
 /** Returns a hint if the prefix of a command that has found nothing looks like a source. */
 export function misplacedSourceHint(
   command: string,
   [prefix = '', source]: readonly string[],
 ): string {
-  if (source !== undefined || !/\.(db|gz|zst|age|etcd)\/?$|^context:|:\/\//.test(prefix)) return '';
+  if (source !== undefined || !SOURCE_NAME.test(prefix)) return '';
   return `a source is the second argument: etcdkit ${command} '' ${shellWord(prefix)}\n`;
+}
+
+/** Returns a warning if the second argument of `get` looks like a source. */
+export async function rangeEndWarning(end: string): Promise<string> {
+  if (!SOURCE_NAME.test(end) && !ADDRESS.test(end) && !(await isStored(end))) return '';
+  return `Warning: the second argument is the end of a range of the cluster's keys; to read a file or another source, write --from ${shellWord(end)}\n`;
+}
+
+async function isStored(path: string): Promise<boolean> {
+  try {
+    if (path.includes('\0')) return false;
+    return (
+      (await stat(path)).isFile() || (await readdir(path)).some((name) => SOURCE_FILE.test(name))
+    );
+  } catch (error) {
+    if (isSystemError(error)) return false;
+    throw error;
+  }
 }

@@ -1,3 +1,4 @@
+import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -25,7 +26,12 @@ export class GapError extends ToolError {
 }
 
 /** A log has the change of a key, but not the value that it replaced. */
-export class UnknownValueError extends ToolError {}
+export class UnknownValueError extends ToolError {
+  constructor({ name }: KeySource, key: Buffer, revision: number) {
+    const message = `the log of ${name} does not tell what ${shownKey(key)} was at revision ${revision}`;
+    super('failed', message, { hint: 'a further --from adds a backup of that time' });
+  }
+}
 
 /** Returns undefined if a joined history lacks what a read asks for. Only for showing it. */
 export function unlessUnknown<T>(reading: Promise<T>): Promise<T | undefined> {

@@ -157,7 +157,11 @@ class LoggedRows {
       if (before === undefined ? isHit : before.row !== undefined) this.#remove(start, revision);
       return;
     }
-    if (!this.#isComplete) this.#doubt(range, 0, revision, undefined);
+    if (!this.#isComplete) {
+      this.#doubt(range, 0, revision, undefined);
+      // The deletions of keys that are older than the log have no rows.
+      this.#doubt(range, revision, revision, revision);
+    }
     const found: KeyText[] = [];
     for (const cursor = this.#keys.cursor(start); cursor.key !== undefined; cursor.advance()) {
       if (end !== undefined && cursor.key >= end) break;

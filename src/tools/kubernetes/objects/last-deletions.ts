@@ -3,8 +3,14 @@ import { shownText } from '../../../base/shown-key.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { matchesContent } from '../../decoding/content-match.js';
 import type { Selection } from '../../decoding/object-selector.js';
+import { newestFirst, revisionBefore } from '../../sources/gaps.js';
 import { selectKeys } from '../../sources/selected-objects.js';
-import { prefixRange, type SourceRange } from '../../sources/source.js';
+import {
+  type ChangesRequest,
+  prefixRange,
+  type RevisionSpan,
+  type SourceRange,
+} from '../../sources/source.js';
 import type { Registry } from './registry.js';
 import { NAMESPACES, type StoredObject, shownObject } from './stored-object.js';
 
@@ -22,7 +28,11 @@ export async function deletedNamespace(past: Registry, name: string): Promise<St
   const { current } = await past.source.revisions();
   const present = await past.get(path, current);
   const range = { key: past.keyOf(path), rangeEnd: EMPTY_BYTES };
-  const [last] = present?.isTerminating ? [present] : await lastVersions(past, range, () => true);
+  let last = present?.isTerminating ? present : undefined;
+  for await (const span of last ? [] : newestFirst(past.source)) {
+    [last] = await lastVersions(past, range, () => true, span);
+    if (last !== undefined) break;
+  }
   if (last === undefined) throw await noDeletion(past, `the namespace ${shownText(name)}`);
   if (last.hiddenBy !== undefined) {
     const reason = `${shownObject(last)} is encrypted, which hides when its deletion began`;
@@ -44,12 +54,16 @@ export async function deletedObjects(
   const here = { ...selection, registryPrefix: prefix };
   const { selector } = await selectKeys([{ source, revision: current }], here, options);
   const range = prefixRange(past.keyOf(''));
-  const deleted = await lastVersions(past, range, (key) => selector.matches(key));
-  const objects = deleted.filter(({ keyValue }) => matchesContent(selection, keyValue, options));
-  for await (const object of past.select(selection, current)) {
-    if (object.isTerminating) objects.push(object);
+  const ending: StoredObject[] = [];
+  for await (const object of past.select(selection, current))
+    if (object.isTerminating) ending.push(object);
+  const hasContent = ({ keyValue }: StoredObject) => matchesContent(selection, keyValue, options);
+  for await (const span of newestFirst(source)) {
+    const deleted = await lastVersions(past, range, (key) => selector.matches(key), span);
+    const objects = [...deleted.filter(hasContent), ...ending];
+    if (objects.length > 0) return objects;
   }
-  if (objects.length > 0) return objects;
+  if (ending.length > 0) return ending;
   throw await noDeletion(past, `a ${selectionText(selection)}`);
 }
 
@@ -79,18 +93,22 @@ export async function lastVersions(
   past: Registry,
   range: SourceRange,
   matches: (key: Buffer) => boolean,
+  span: Omit<ChangesRequest, 'range'>,
 ): Promise<StoredObject[]> {
   const deletions = new Map<string, number>();
-  for await (const changes of past.source.changes({ range })) {
-    for (const { isDelete, keyValue } of changes) {
-      if (!isDelete || !matches(keyValue.key)) continue;
-      deletions.set(keyValue.key.toString().slice(past.prefix.length), keyValue.modRevision);
+  for await (const changes of past.source.changes({ range, ...span })) {
+    for (const change of changes) {
+      const { isDelete, keyValue, gap } = change;
+      // A key that was created in a gap may have had a predecessor.
+      const isReplaced = gap !== undefined && keyValue.createRevision >= gap.from;
+      if (!(isDelete || isReplaced) || !matches(keyValue.key)) continue;
+      deletions.set(keyValue.key.toString().slice(past.prefix.length), revisionBefore(change));
     }
   }
   const objects: StoredObject[] = [];
   for (const [path, revision] of deletions) {
     // A compaction keeps a deletion at its own revision, but not the value before it.
-    const object = await past.get(path, revision - 1).catch((error: unknown) => {
+    const object = await past.get(path, revision).catch((error: unknown) => {
       if (!isEtcdError(error, 'Compacted')) throw error;
     });
     if (object !== undefined) objects.push(object);

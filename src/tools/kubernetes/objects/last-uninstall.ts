@@ -4,8 +4,9 @@ import { recordedRelease } from '../../decoding/content-match.js';
 import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
 import { textAt } from '../../decoding/object-fields.js';
 import type { Selection } from '../../decoding/object-selector.js';
+import { newestFirst, revisionBefore } from '../../sources/gaps.js';
 import { findRegistryPrefix } from '../../sources/selected-objects.js';
-import { type KeySource, prefixRange } from '../../sources/source.js';
+import { type KeySource, prefixRange, type RevisionSpan } from '../../sources/source.js';
 
 export interface Uninstall {
   /** The revisions with which it began and ended. */
@@ -25,6 +26,23 @@ export async function lastUninstall(
   selection: Selection,
   decoding: DecodeOptions,
 ): Promise<Uninstall | undefined> {
+  let later: RevisionSpan | undefined;
+  for await (const span of newestFirst(source)) {
+    const found = await uninstallIn(source, span, selection, decoding);
+    // It may go on in the next part of the history.
+    if (found && later) return uninstallIn(source, { ...span, to: later.to }, selection, decoding);
+    if (found) return found;
+    later = span;
+  }
+  return undefined;
+}
+
+async function uninstallIn(
+  source: KeySource,
+  { from, to }: RevisionSpan,
+  selection: Selection,
+  decoding: DecodeOptions,
+): Promise<Uninstall | undefined> {
   const { content } = selection;
   const [release, other] = content?.releases ?? [];
   if (content === undefined || release === undefined) return undefined;
@@ -34,11 +52,10 @@ export async function lastUninstall(
   const prefix = await findRegistryPrefix([{ source }], selection.registryPrefix);
   const { releaseNamespaces } = content;
   const found = new Map<string, { first: number; last: number; isOver: boolean }>();
-  const { current } = await source.revisions();
   let isHidden = false;
   for (const directory of ['secrets', 'configmaps']) {
     const range = prefixRange(Buffer.from(`${prefix}${directory}/`));
-    for await (const changes of source.changes({ range, to: current })) {
+    for await (const changes of source.changes({ range, from, to })) {
       for (const { isDelete, keyValue } of changes) {
         const { name, namespace = '' } = recordedRelease(keyValue.key) ?? {};
         if (name !== release) continue;
@@ -53,7 +70,7 @@ export async function lastUninstall(
         if (revision < (known?.first ?? 0)) continue;
         if (status === 'uninstalling') {
           // Until its record is gone, all that follows belongs to it.
-          found.set(namespace, { first: revision, last: current, isOver: false });
+          found.set(namespace, { first: revision, last: to, isOver: false });
         } else if (known !== undefined && !known.isOver) {
           known.isOver = !isDelete && status !== 'uninstalled';
           known.last = known.isOver ? Math.min(known.last, revision - 1) : revision;

@@ -82,6 +82,7 @@ export class Registry {
     try {
       for (let left = MAX_TERMINATING_VERSIONS; version?.isTerminating; left--) {
         if (left === 0 || version.keyValue.version === 1) return undefined;
+        await this.source.extend?.(version.keyValue.modRevision - 1);
         version = await this.get(object.path, version.keyValue.modRevision - 1).catch(
           (error: unknown) => {
             if (!(error instanceof GapError)) throw error;

@@ -37,11 +37,16 @@ export class SubjectIndex {
     );
   }
 
-  /** Returns those that were deleted before that state, as far as the history goes back. */
+  /** Returns those that were deleted before that state, as far as its own source goes back. */
   async deletedBefore(object: StoredObject): Promise<StoredObject[]> {
     const past = this.#past;
-    const deleted = await this.#find(object, 'deleted', async function* (directory) {
-      yield* await lastVersions(past, prefixRange(past.keyOf(`${directory}/`)), () => true);
+    const from = past.source.parts?.(0, object.revision).at(-1)?.from;
+    const to = from && past.source.parts?.(from, Number.POSITIVE_INFINITY)[0]?.to;
+    const deleted = await this.#find(object, `deleted ${from}`, async function* (directory) {
+      yield* await lastVersions(past, prefixRange(past.keyOf(`${directory}/`)), () => true, {
+        from,
+        to,
+      });
     });
     return deleted.filter(({ revision }) => revision < object.revision);
   }

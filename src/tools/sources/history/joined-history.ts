@@ -257,6 +257,7 @@ export class JoinedHistory implements KeySource {
 
   /** Returns a key that the cluster has had since a compacted revision. That needs no backup. */
   async #unchangedSince(key: Buffer, revision: number): Promise<KeyValue | undefined> {
+    if (this.#known.all.length === 0) await this.#known.refresh();
     const { live } = this.#known;
     if (live === undefined || revision >= live.first) return undefined;
     const present = await keyAt(live.source, key);
@@ -291,10 +292,7 @@ export class JoinedHistory implements KeySource {
       for await (const changes of log.source.changes(request)) count += changes.length;
       if (count === 0 && !log.source.missing?.length) return keyAt(backup.source, key, backup.last);
     }
-    const message = `the log of ${log.source.name} does not tell what ${shownKey(key)} was at revision ${revision}`;
-    throw new UnknownValueError('failed', message, {
-      hint: 'add a backup of that time with --from',
-    });
+    throw new UnknownValueError(log.source, key, revision);
   }
 
   /** @param reading gets the piece that a failure is due to */

@@ -49,6 +49,9 @@ export class KnownPieces {
   readonly #told = new Set<string>();
   /** The places that the last refresh has replaced. Reads may still use them. */
   #retired: readonly OpenPlace[] = [];
+  /** The questions to the cluster are numbered, so that a late answer does not replace a newer one. */
+  #asked = 0;
+  #answered = 0;
   #isLifted = false;
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -67,14 +70,15 @@ export class KnownPieces {
   }
 
   /** Asks the cluster again, and also the places if it has left them behind or was restored. */
-  refresh(): Promise<void> {
-    return this.#inTurn(async () => {
-      const before = this.live;
-      await this.#askCluster();
-      if (before === undefined || this.live === undefined || this.open.length === 0) return;
-      const { first, last } = this.live;
-      const reached = lastOf(this.open.flatMap(({ pieces }) => pieces));
-      if (last >= before.last && first <= Math.max(reached, before.first)) return;
+  async refresh(): Promise<void> {
+    const { live: before, open } = this;
+    await this.#askCluster();
+    if (before === undefined || this.live === undefined || open.length === 0) return;
+    const { first, last } = this.live;
+    const reached = lastOf(open.flatMap(({ pieces }) => pieces));
+    if (last >= before.last && first <= Math.max(reached, before.first)) return;
+    await this.#inTurn(async () => {
+      if (this.open[0] !== open[0]) return;
       for (const { group } of this.#retired) await group.close();
       [this.#retired, this.open] = [this.open, []];
       const hadLogs = this.#extended.size > 0;
@@ -92,9 +96,10 @@ export class KnownPieces {
   }
 
   /** Opens places, and then logs, until all changes after a revision are known. */
-  reach(revision: number): Promise<void> {
-    return this.#inTurn(async () => {
-      if (this.live === undefined) await this.#askCluster();
+  async reach(revision: number): Promise<void> {
+    if (this.live === undefined) await this.#askCluster();
+    if (this.#isWhole(revision)) return;
+    await this.#inTurn(async () => {
       for (const place of this.#untried()) if (!this.#isWhole(revision)) await this.#open(place);
       await this.#readLogs(revision);
     });
@@ -148,7 +153,10 @@ export class KnownPieces {
   async #askCluster(): Promise<void> {
     const { cluster } = this.#options;
     if (cluster === undefined) return;
-    this.live = await pieceOf(cluster);
+    const question = ++this.#asked;
+    const live = await pieceOf(cluster);
+    if (question < this.#answered) return;
+    [this.live, this.#answered] = [live, question];
     this.#arrange();
   }
 

@@ -78,6 +78,8 @@ export interface SourceRequest extends SourceOptions {
   readonly past?: ClusterPast | undefined;
   /** Whether a directory or bucket is read as one history of all its backups. */
   readonly readsChanges?: boolean | undefined;
+  /** Whether a member may answer from its local data. */
+  readonly serializable?: boolean | undefined;
   /** How to read the Leases of Kubernetes in backups, which date their changes. */
   readonly decoding?: DecodeOptions | undefined;
 }
@@ -329,8 +331,10 @@ class OpenedSource implements Source {
     const { name = this.name, scope, checksHash = true } = options;
     if (this.#client !== undefined) {
       const { ClusterSource } = await import('../cluster-source.js');
-      const { callOptions } = this.#request;
-      return this.#keep(new ClusterSource({ client: this.#client, name, callOptions, scope }));
+      const { callOptions, serializable } = this.#request;
+      return this.#keep(
+        new ClusterSource({ client: this.#client, name, callOptions, scope, serializable }),
+      );
     }
     const { openFiles } = await import('../open-files.js');
     const { walDirectory, state } = this.#request;
