@@ -171,7 +171,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
   }
 
   async #takeBack(
-    { flags, given, positionals: [name] }: Input,
+    { flags, given, positionals }: Input,
     session: Session,
     kind: Overview['kind'],
   ): Promise<TakeBackCommands> {
@@ -180,6 +180,10 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       (flag) => `--${flag}=${resolve(flags[flag])}`,
     );
     const isCluster = kind === 'cluster';
+    const [name] = positionals;
+    const sources = positionals
+      .slice(isCluster ? 1 : 0)
+      .map((each) => `--from=${each.includes('://') ? each : resolve(each)}`);
     const endpoints = isCluster && name !== undefined ? name : String(session.values.endpoints);
     // The command may be pasted into a shell that lacks the variable. A flag conflicts with it.
     const hasVariable = Boolean(this.terminal.environment.ETCDCTL_ENDPOINTS);
@@ -190,12 +194,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       program: [...(hasVariable ? ['env', `ETCDCTL_ENDPOINTS=${endpoints}`] : []), 'etcdkit'],
       connection: connectionFlags({ flags: { ...session.values, endpoints }, given: named }),
     };
-    if (isCluster || name === undefined)
-      return inCluster(
-        target,
-        files.filter((flag) => flag.startsWith('--encryption')),
-      );
-    return fromFile(target, [`--from=${name.includes('://') ? name : resolve(name)}`, ...files]);
+    return (isCluster ? inCluster : fromFile)(target, [...sources, ...files]);
   }
 
   async #examine(

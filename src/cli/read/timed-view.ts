@@ -52,7 +52,7 @@ export class TimedView {
   async narrow(
     source: KeySource,
     part: { readonly from: number; readonly to: number | undefined },
-  ): Promise<{ readonly from: number; readonly to: number }> {
+  ): Promise<{ readonly from: number; readonly to: number; readonly keptFrom?: number }> {
     const { since, until, terminal } = this.#options;
     if (since === undefined) await reachBack(source, part.from);
     const listed = { since: since?.millis, until: until?.millis };
@@ -77,7 +77,10 @@ export class TimedView {
         `Warning: the changes up to revision ${compacted}, made ${when}, are compacted; ${older}\n`,
       );
     }
+    // A log may date revisions whose changes it does not prove.
+    const start = since && (source.doubts ?? source.parts) && report.chooser.around(since);
     return {
+      ...(start && { keptFrom: (start.low > 1 ? start.low : start.high) + 1 }),
       from: Math.max(part.from, since ? after + 1 : 0),
       to: Math.min(part.to ?? last, last),
     };

@@ -5,7 +5,7 @@ import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { type OriginalChange, withOrigins } from '../sources/change-origins.js';
 import { clipped, knownKey, reachBack } from '../sources/gaps.js';
-import { type KeyChange, keyHistory } from '../sources/key-history.js';
+import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
 import type { KeySource, RevisionSpan, SourceRange, SourceRevisions } from '../sources/source.js';
 import { ObjectHistory } from './object-history.js';
 
@@ -18,7 +18,7 @@ export interface HistoryOptions extends OperationOptions {
   readonly decoding?: DecodeOptions | undefined;
 }
 
-interface WantedRevisions {
+interface WantedRevisions extends Pick<HistoryRequest, 'keptFrom'> {
   /** The first revision. Default: the oldest one that is left. */
   readonly from?: number | undefined;
   /** The last revision. Default: the current one. */
@@ -58,14 +58,20 @@ export class HistoryReader {
   /** Yields the changes. Each has the value that it replaced. */
   async *changes(
     source: KeySource,
-    { from = 0, to }: WantedRevisions = {},
+    { from = 0, to, keptFrom }: WantedRevisions = {},
   ): AsyncGenerator<readonly OriginalChange[]> {
     const { signal, onProgress } = this.#options;
     signal?.throwIfAborted();
     await reachBack(source, from);
     const revisions = await source.revisions();
     const total = Math.min(to ?? revisions.current, revisions.current);
-    const found = this.#changes(source, revisions, from, total);
+    const found = this.#changes(
+      source,
+      revisions,
+      from,
+      total,
+      this.#isOneKey ? undefined : keptFrom,
+    );
     const progress = { step: 'reading changes', done: 0, total, isLast: false };
     try {
       for await (const changes of withOrigins(found, source, this.#options.range)) {
@@ -95,6 +101,7 @@ export class HistoryReader {
     revisions: SourceRevisions,
     from: number,
     to: number,
+    keptFrom: number | undefined,
   ): AsyncGenerator<readonly KeyChange[]> {
     const { range } = this.#options;
     const { compacted } = revisions;
@@ -103,7 +110,7 @@ export class HistoryReader {
       const isWanted = keyValue && keyValue.modRevision >= from && keyValue.modRevision <= to;
       if (isWanted) yield [{ isDelete: false, keyValue, previous: undefined }];
     }
-    const request = { range, from: Math.max(from, compacted + 1), to, acceptsLoss: true };
+    const request = { range, from: Math.max(from, compacted + 1), to, keptFrom, acceptsLoss: true };
     const batches =
       this.objects?.changes(source, request, revisions) ?? keyHistory(source, request, revisions);
     for await (const changes of batches) {

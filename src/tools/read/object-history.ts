@@ -14,7 +14,7 @@ import {
   SelectionMatches,
 } from '../decoding/selection-matches.js';
 import { gapAround, knownKey, revisionBefore } from '../sources/gaps.js';
-import { type KeyChange, keyHistory } from '../sources/key-history.js';
+import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findMatches, selectChanges, selectKeys } from '../sources/selected-objects.js';
 import {
   type KeySource,
@@ -47,7 +47,7 @@ export class ObjectHistory {
   /** @param from must be above the compacted revision */
   async *changes(
     source: KeySource,
-    { from, to }: { readonly from: number; readonly to: number | undefined },
+    { from, to, ...request }: HistoryRequest & { readonly from: number },
     revisions: SourceRevisions,
   ): AsyncGenerator<KeyChange[]> {
     const { current, compacted } = revisions;
@@ -77,7 +77,7 @@ export class ObjectHistory {
       const { isDelete, keyValue } = change;
       const { key, value, modRevision } = keyValue;
       const text = key.toString();
-      if (text.startsWith(namespaces)) {
+      if (text.startsWith(namespaces) && modRevision > compacted) {
         const life = this.#lives.get(text.slice(namespaces.length));
         life?.unchangedUpTo(revisionBefore(change));
         life?.see(isDelete ? undefined : keyValue, modRevision);
@@ -103,7 +103,7 @@ export class ObjectHistory {
     };
     for await (const changes of keyHistory(
       source,
-      { range, from, to: last, acceptsLoss: true },
+      { ...request, range, from, to: last },
       revisions,
       isWanted,
     )) {

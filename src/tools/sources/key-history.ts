@@ -1,5 +1,6 @@
 import { keyText } from '../../base/bytes.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { lastPuts } from './net-changes.js';
 import {
   type ChangesRequest,
   type KeySource,
@@ -19,6 +20,11 @@ export interface KeyChange extends SourceChange {
   readonly previous: KeyValue | undefined;
 }
 
+export interface HistoryRequest extends ChangesRequest {
+  /** The first compacted revision whose puts are wanted, as far as their keys have kept them. */
+  readonly keptFrom?: number | undefined;
+}
+
 /**
  * Yields the uncompacted changes of a range in revision order. Each change includes the value that
  * it replaced. Memory use is bounded regardless of the number of keys.
@@ -27,10 +33,16 @@ export interface KeyChange extends SourceChange {
  */
 export async function* keyHistory(
   source: KeySource,
-  request: ChangesRequest,
+  request: HistoryRequest,
   { compacted }: SourceRevisions,
   isWanted: (change: SourceChange) => boolean = () => true,
 ): AsyncGenerator<KeyChange[]> {
+  const { range, keptFrom = Infinity, to = compacted } = request;
+  const kept = { from: keptFrom, to: Math.min(to, compacted) };
+  for await (const puts of kept.from > kept.to
+    ? []
+    : lastPuts({ source, revision: compacted }, range, kept))
+    yield puts.filter(isWanted).map((put) => ({ ...put, previous: undefined }));
   const last = new LastValues();
   for await (const changes of source.changes(request)) {
     const found: KeyChange[] = [];

@@ -192,6 +192,7 @@ export class LogSource implements KeySource {
       const { decoding } = request;
       yield* await loggedTimes(log.reader, {
         positionOf: (entry) => outcomes.of(entry).revision,
+        datesRevisions: true,
         decoding,
       });
     }

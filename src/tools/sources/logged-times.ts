@@ -10,6 +10,7 @@ import type { LogEntry, LogReader } from '../logs/log-reader.js';
 import {
   forEachOperation,
   loggedRequestOf,
+  type Operation,
   operationOf,
 } from '../replay/outcomes/logged-request.js';
 import { timeOf } from './logged-writes.js';
@@ -20,6 +21,8 @@ const MIN_RESTARTS = 3;
 const FIRST_COUNTERS = 3;
 /** Maximum number of requests of one member that wait for that. */
 const MAX_UNDECIDED = 1000;
+/** Maximum number of Leases whose last renewal waits for its revision. */
+const MAX_RENEWALS = 1000;
 
 /** Returns the record that a member has kept in its data directory, which may have no spans. */
 export async function recordedTimes(fs: Fs, dataDirectory: string): Promise<TimeEvidence> {
@@ -39,6 +42,8 @@ export interface LoggedTimesOptions {
   readonly positionOf: (entry: LogEntry) => number | undefined;
   /** Whether the times of sending are wanted. Otherwise a request may take a second more. */
   readonly datesRequests?: boolean;
+  /** Whether the positions are revisions, of which the conditions of requests tell more. */
+  readonly datesRevisions?: boolean;
   readonly decoding?: DecodeOptions | undefined;
 }
 
@@ -55,9 +60,10 @@ interface Sender {
  */
 export async function loggedTimes(
   reader: LogReader,
-  { positionOf, datesRequests = false, decoding }: LoggedTimesOptions,
+  { positionOf, datesRequests = false, datesRevisions = false, decoding }: LoggedTimesOptions,
 ): Promise<TimeEvidence[]> {
   const clocks = new LeaseClocks(decoding);
+  const renewals = new GuardedRenewals(clocks);
   const senders = new Map<bigint, Sender>();
   const times = new RevisionTimes();
   const add = (span: TimeSpan): void => {
@@ -75,6 +81,7 @@ export async function loggedTimes(
     const sender = nextOf(isStart ? undefined : senders.get(logged.id >> 48n), logged.id);
     senders.set(logged.id >> 48n, sender);
     const first = positionOf(entry);
+    if (datesRevisions) renewals.see(operationOf(logged), first !== undefined);
     if (first !== undefined) {
       const notAfter = sent + (datesRequests ? 1 : EXACT_MILLIS);
       if (sender.undecided.length < MAX_UNDECIDED)
@@ -87,6 +94,36 @@ export async function loggedTimes(
     if (sender.restarts >= MIN_RESTARTS) for (const span of sender.undecided.splice(0)) add(span);
   });
   return [{ name: 'the requests in the log', spans: times.after(0) }, clocks.evidence()];
+}
+
+/**
+ * Finds the revisions of renewals that a purged log does not prove. The API server makes each one
+ * depend on the revision of the one before.
+ */
+class GuardedRenewals {
+  readonly #clocks: LeaseClocks;
+  readonly #last = new Map<string, { readonly guard: number; readonly value: Buffer }>();
+
+  constructor(clocks: LeaseClocks) {
+    this.#clocks = clocks;
+  }
+
+  /** @param isPlaced whether the revision of this request is known */
+  see(operation: Operation | undefined, isPlaced: boolean): void {
+    if (operation?.$case !== 'requestTxn') return;
+    const [condition, put] = [operation.value.compare[0], operation.value.success[0]?.request];
+    if (condition?.targetUnion?.$case !== 'modRevision' || put?.$case !== 'requestPut') return;
+    const { key, value } = put.value;
+    if (!key.includes('leases/') || !key.equals(condition.key)) return;
+    const [name, guard] = [key.toString('latin1'), condition.targetUnion.value];
+    const last = this.#last.get(name);
+    // Of several requests with one condition, only the first can succeed.
+    if (last !== undefined && guard <= last.guard && guard > 0) return;
+    if (last !== undefined && guard > 0) this.#clocks.see(key, last.value, guard);
+    this.#last.delete(name);
+    if (!isPlaced && this.#last.size < MAX_RENEWALS)
+      this.#last.set(name, { guard, value: Buffer.from(value) });
+  }
 }
 
 function nextOf(last: Sender | undefined, id: bigint): Sender {

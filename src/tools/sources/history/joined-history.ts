@@ -14,6 +14,7 @@ import {
   UnknownValueError,
   unlessUnknown,
 } from '../gaps.js';
+import { netChanges } from '../net-changes.js';
 import {
   type ChangesRequest,
   fetchByKey,
@@ -32,7 +33,6 @@ import {
   type TimesRequest,
 } from '../source.js';
 import { type JoinOptions, KnownPieces } from './known-pieces.js';
-import { netChanges } from './net-changes.js';
 import { lastOf, type Piece, pieceAt, type Stretch } from './piece.js';
 
 /** All that some places know of one cluster, joined by revision. See DESIGN.md. */

@@ -1,8 +1,8 @@
 import { ToolError } from '../../../base/tool-error.js';
 import { backupError } from '../../backup/backup-error.js';
 import { SegmentDamage } from '../../backup/segments/segment-store.js';
+import { OtherHistoryError } from '../net-changes.js';
 import type { KeySource, SourceRange, SourceRevisions } from '../source.js';
-import { OtherHistoryError } from './net-changes.js';
 import {
   lastOf,
   type Piece,

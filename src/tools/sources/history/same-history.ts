@@ -3,6 +3,7 @@ import { joinKeys } from '../../../base/key-join.js';
 import { errorFromReason, errorText } from '../../../client/errors.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { contradicts, differenceText, isDoubted, keysOf } from '../net-changes.js';
 import {
   ALL_KEYS,
   keyAt,
@@ -11,7 +12,6 @@ import {
   type SourceRange,
 } from '../source.js';
 import type { SourceState } from '../source-diff.js';
-import { contradicts, differenceText, isDoubted, keysOf } from './net-changes.js';
 import { lastOf, type Piece, pieceAt } from './piece.js';
 
 /** Number of revisions, and of keys, whose values are compared. The newest ones are taken. */

@@ -1,17 +1,17 @@
-import { type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
-import { joinKeys } from '../../../base/key-join.js';
-import { shownKey } from '../../../base/shown-key.js';
-import { ToolError } from '../../../base/tool-error.js';
-import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import { narrowPages } from '../narrow-pages.js';
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { joinKeys } from '../../base/key-join.js';
+import { shownKey } from '../../base/shown-key.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { narrowPages } from './narrow-pages.js';
 import {
   deletionOf,
   keyAt,
   type RevisionSpan,
   type SourceChange,
   type SourceRange,
-} from '../source.js';
-import type { SourceState } from '../source-diff.js';
+} from './source.js';
+import type { SourceState } from './source-diff.js';
 
 /** Number of keys that are read at the same time. */
 const BATCH_KEYS = 32;
@@ -75,6 +75,19 @@ export async function* netChanges(
     found.add(key, after?.modRevision ?? gap.to);
   }
   for await (const changes of found.read(late)) yield changes.map((change) => ({ ...change, gap }));
+}
+
+/** Yields what the oldest state tells of the revisions that led to it: the last put of each key. */
+export async function* lastPuts(
+  state: SourceState,
+  range: SourceRange,
+  wanted: RevisionSpan,
+): AsyncGenerator<SourceChange[]> {
+  const gap = { from: wanted.from, to: state.revision };
+  const found = new ChangedKeys(wanted);
+  for await (const { key, modRevision } of keysOf(state, range)) found.add(key, modRevision);
+  for await (const changes of found.read(state))
+    yield changes.map((change) => ({ ...change, gap }));
 }
 
 export function differenceText(key: Buffer): string {
