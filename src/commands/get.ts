@@ -4,13 +4,13 @@ import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
-import { type Session } from '../cli/frame/connection/session.js';
+import type { Session } from '../cli/frame/connection/session.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 import { writeOutput } from '../cli/output/output.js';
 import type { OutputFormat } from '../cli/output/output-format.js';
-import { type Printer } from '../cli/output/printer.js';
+import type { Printer } from '../cli/output/printer.js';
 import { OWN_GET_FLAGS } from '../cli/read/get-flags.js';
-import { type RangeResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RangeResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 
 const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS, ...OWN_GET_FLAGS };
 

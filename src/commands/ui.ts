@@ -16,7 +16,6 @@ import { plainEndpoint } from '../cli/frame/connection/target-endpoints.js';
 import { abortedBySignals } from '../cli/frame/terminal/interruption.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import type { Progress } from '../cli/reading.js';
-import { sourceOptions } from '../cli/sources/named-source.js';
 import { connectedRequest } from '../cli/sources/open-keys.js';
 import { chosenState, FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';

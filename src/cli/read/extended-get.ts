@@ -1,12 +1,10 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import type { FlagValues } from '../../base/flags/declaration.js';
-import { type Client } from '../../client/client.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { answerRange, passesFilters } from '../../tools/read/read-range.js';
-import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import { UnknownValueError } from '../../tools/sources/gaps.js';
 import { selectedObjects, selectKeys } from '../../tools/sources/selected-objects.js';
 import { eachKey, type KeySource } from '../../tools/sources/source.js';
@@ -15,8 +13,7 @@ import { decodeOptions } from '../decoding/decode-flags.js';
 import { type GET_FLAGS, rangeRequest } from '../etcdctl/kv/get.js';
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
-import { momentOf, type Period, periodOf, requireAtMostOne } from '../frame/args/time-flags.js';
-import type { ClientContext } from '../frame/bases/client-command.js';
+import { type Period, periodOf, requireAtMostOne } from '../frame/args/time-flags.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import {
   requireDecided,

@@ -5,12 +5,7 @@ import { matchesContent } from '../../decoding/content-match.js';
 import type { Selection } from '../../decoding/object-selector.js';
 import { newestFirst, revisionBefore } from '../../sources/gaps.js';
 import { selectKeys } from '../../sources/selected-objects.js';
-import {
-  type ChangesRequest,
-  prefixRange,
-  type RevisionSpan,
-  type SourceRange,
-} from '../../sources/source.js';
+import { type ChangesRequest, prefixRange, type SourceRange } from '../../sources/source.js';
 import type { Registry } from './registry.js';
 import { NAMESPACES, type StoredObject, shownObject } from './stored-object.js';
 

@@ -4,7 +4,7 @@ import { recordedRelease } from '../../decoding/content-match.js';
 import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
 import { textAt } from '../../decoding/object-fields.js';
 import type { Selection } from '../../decoding/object-selector.js';
-import { newestFirst, revisionBefore } from '../../sources/gaps.js';
+import { newestFirst } from '../../sources/gaps.js';
 import { findRegistryPrefix } from '../../sources/selected-objects.js';
 import { type KeySource, prefixRange, type RevisionSpan } from '../../sources/source.js';
 

@@ -152,8 +152,7 @@ export class ChainRows {
 
   async #readChanges(block: Block): Promise<void> {
     const { from, to, segments, receipts } = block;
-    const before = { ...this.#chain.manifest, revision: from - 1 };
-    for await (const { records } of readHistory(this.#reader, before, segments)) {
+    for await (const records of readHistory(this.#reader, { revision: from - 1 }, segments, to)) {
       const start = this.file.count;
       let time: TimeRecord | undefined;
       for (const record of records) {
@@ -161,7 +160,6 @@ export class ChainRows {
         else if (record.kind === 'lease') this.#addLease(record.row);
         else {
           const revision = mainRevisionOf(record.row[0]);
-          if (revision > to) break;
           this.#add(record.row);
           if (time !== undefined) addReceipt(receipts, revision, time);
         }

@@ -1,5 +1,4 @@
 import { EMPTY_BYTES, keyText } from '../../../base/bytes.js';
-import { shownKey } from '../../../base/shown-key.js';
 import { isVague, type TimeEvidence } from '../../../base/time-span.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { CompactedError } from '../../../client/errors.js';

@@ -1,6 +1,7 @@
 import { ToolError } from '../../../base/tool-error.js';
 import { backupError } from '../../backup/backup-error.js';
-import { SegmentDamage } from '../../backup/segments/segment-store.js';
+import { SegmentDamage } from '../../backup/segments/continuation.js';
+import { SegmentRefusal } from '../../backup/segments/segment-store.js';
 import { OtherHistoryError } from '../net-changes.js';
 import type { KeySource, SourceRange, SourceRevisions } from '../source.js';
 import {
@@ -214,7 +215,8 @@ export class KnownPieces {
     // Several reads may have failed at the same time.
     if (!owner.pieces.includes(piece)) return;
     const cause = error instanceof ToolError ? error.cause : undefined;
-    const sound = cause instanceof SegmentDamage ? cause.soundRevision : -1;
+    const isOfFile = cause instanceof SegmentDamage || cause instanceof SegmentRefusal;
+    const sound = isOfFile ? cause.segment.firstRevision - 1 : -1;
     owner.pieces = owner.pieces.flatMap((each) => {
       if (each.source !== piece.source) return each;
       return each.first > sound ? [] : { ...each, last: Math.min(each.last, sound) };

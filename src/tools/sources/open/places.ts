@@ -26,11 +26,9 @@ export async function piecesOfStore(
   targets: readonly BackupTarget[],
   { location, scope, clusterId, timeMillis, ...access }: StoreRequest,
 ): Promise<PieceGroup> {
-  const own = targets.filter(
-    ({ manifest }) =>
-      !(manifest instanceof Error) && manifest?.clusterId === clusterId?.toString(16),
-  );
-  const chains = await storedChains(location, own.length > 0 ? own : targets);
+  const all = targets[0]?.inventory?.chains ?? [];
+  const own = all.filter(({ manifest }) => manifest.clusterId === clusterId?.toString(16));
+  const chains = own.length > 0 ? own : await storedChains(location, targets, { timeMillis });
   const [store, newest] = [targets[0]?.store, chains.at(-1)];
   if (store === undefined || newest === undefined)
     throw new ToolError('failed', `there is no usable backup in ${location}`);
@@ -40,7 +38,7 @@ export async function piecesOfStore(
       : await planRecovery(store, chains, { timeMillis }, access.keys);
   const last = chains.find(({ manifest }) => manifest === plan?.manifest) ?? newest;
   const lineage = lineageOf(chains, last);
-  const older = chains[chains.indexOf(last) - lineage.length]?.manifest;
+  const older = chains[chains.indexOf(lineage[0] ?? last) - 1]?.manifest;
   if (older !== undefined) {
     const how = clusterId === undefined ? '--time reads' : '--from with --time reads';
     access.onNotice?.(

@@ -1,0 +1,337 @@
+import { cp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { prefixRange } from '../../../src/base/key-range.js';
+import type { Random } from '../../../src/base/platform/random/random.js';
+import { operation } from '../../../src/client/transactions.js';
+import { readInventory } from '../../../src/tools/backup/inventory.js';
+import { openStore } from '../../../src/tools/backup/open-store.js';
+import { history, openSource } from '../../../src/tools.js';
+import { seededRandom } from '../../support/seeded-random.js';
+import type { BackedUp } from '../sources/support.js';
+import { output, undoOf } from '../time/support.js';
+import { Knowledge, type ModelChange, type Reach, type State } from './model.js';
+import { type Run, restoreAs, startMember, workplace } from './support.js';
+
+const SEEDS = Number(process.env.ETCDKIT_PAST_SEEDS ?? 4);
+const KEYS = ['/a', '/b', '/c', '/d1', '/d2', '/d3', '/e', '/f'];
+/** How a command says that it lacks a revision. */
+const LACKS = /has a gap at|compacted|do not have revision/;
+
+/** The life of a cluster up to a restore, and the pieces that it leaves behind. */
+class Life {
+  /** By revision. */
+  readonly states: State[];
+  readonly pieces = new Map<string, Reach[]>();
+  cluster: BackedUp;
+  compacted = 0;
+  readonly #random: Random;
+  readonly #directory: string;
+  /** The backups in the stores that belong to the life before. */
+  readonly #inherited = new Set<string>();
+  readonly #isFirst: boolean;
+
+  constructor(random: Random, cluster: BackedUp, directory: string, states?: State[]) {
+    this.#random = random;
+    this.cluster = cluster;
+    this.#directory = directory;
+    this.states = states ?? [new Map(), new Map()];
+    this.#isFirst = states === undefined;
+  }
+
+  get revision(): number {
+    return this.states.length - 1;
+  }
+
+  pick<T>(items: readonly T[]): T {
+    return items[this.#random.integer(items.length)] as T;
+  }
+
+  async write(kind = this.pick(['put', 'put', 'put', 'two', 'delete', 'range'])): Promise<void> {
+    const state = new Map(this.states.at(-1));
+    const key = kind === 'range' ? '/d' : this.pick(KEYS);
+    const isDeletion = kind === 'range' || kind === 'delete';
+    const doomed = [...state.keys()].filter((each) => isDeletion && each.startsWith(key));
+    if (isDeletion && doomed.length === 0) return;
+    for (const each of doomed) state.delete(each);
+    const puts = new Set(isDeletion ? [] : [key, kind === 'two' ? this.pick(KEYS) : key]);
+    const value = `v${this.#random.integer(1e9)}`;
+    for (const each of puts) state.set(each, { value, revision: this.revision + 1 });
+    const { kv } = this.cluster.client;
+    const { header } = await (isDeletion
+      ? kv.deleteRange(prefixRange(Buffer.from(key)))
+      : kv.txn({ success: [...puts].map((each) => operation.put({ key: each, value })) }));
+    expect(header?.revision).toBe(this.states.push(state) - 1);
+  }
+
+  async goOn(): Promise<void> {
+    for (let left = this.pick([0, 1, 3, 6]); left > 0; left--) await this.write();
+  }
+
+  async compact(): Promise<void> {
+    const revision = this.revision - this.pick([0, 0, 1, 3, 99]);
+    if (revision <= Math.max(1, this.compacted)) return;
+    await this.cluster.client.kv.compact({ revision, physical: true });
+    this.compacted = revision;
+  }
+
+  async leavePieces(stores: readonly string[], count: number): Promise<void> {
+    for (let left = count; left > 0; left--) {
+      await this.goOn();
+      await this.compact();
+      const store = this.pick(stores);
+      await this.pick([
+        () => this.snapshot(),
+        () => this.backUp(store),
+        () => this.#follow(store),
+        () => this.#follow(store),
+        () => this.#copyDirectory(),
+      ])();
+    }
+  }
+
+  async snapshot(): Promise<string> {
+    const path = `${this.#directory}-${this.pieces.size}.db`;
+    await this.cluster.save(path);
+    this.pieces.set(path, [[this.compacted, this.revision]]);
+    return path;
+  }
+
+  async backUp(store: string): Promise<void> {
+    await this.cluster.backUp(store);
+    await this.#note(store);
+  }
+
+  async inherit(store: string): Promise<void> {
+    for (const { name } of (await readInventory(await openStore(store))).entries)
+      this.#inherited.add(name);
+  }
+
+  async #follow(store: string): Promise<void> {
+    await this.cluster.follow(store, async () => {
+      const end = async () => Math.max(0, ...(await this.#note(store)).map(([, last]) => last));
+      for (const _round of [1, 2, 3]) {
+        await this.write('put');
+        await this.goOn();
+        await expect.poll(end, { timeout: 60_000, interval: 20 }).toBe(this.revision);
+      }
+    });
+    await this.#note(store);
+  }
+
+  async #note(store: string): Promise<Reach[]> {
+    const reaches = (await readInventory(await openStore(store))).chains
+      .filter(({ manifest }) => !this.#inherited.has(manifest.name))
+      .map(({ manifest, end }): Reach => [Math.max(0, manifest.compactRevision), end.revision]);
+    this.pieces.set(store, reaches);
+    return reaches;
+  }
+
+  async #copyDirectory(): Promise<void> {
+    const path = `${this.#directory}-${this.pieces.size}.etcd`;
+    await this.cluster.stop();
+    await cp(this.#directory, path, { recursive: true });
+    this.cluster = await startMember(this.#directory);
+    const hasLog = this.#isFirst && this.pick([true, true, false]);
+    if (!hasLog) await rm(join(path, 'member', 'wal'), { recursive: true });
+    this.pieces.set(path, [[hasLog ? 0 : this.compacted, this.revision]]);
+  }
+
+  /** Chooses some of the pieces, in any order. */
+  choose(isLive: boolean): { names: string[]; model: Knowledge } {
+    const all = [...this.pieces.keys()];
+    const names = [...new Set(Array.from({ length: this.pick([2, 3, 6]) }, () => this.pick(all)))];
+    return { names, model: this.knowledge(names, isLive) };
+  }
+
+  knowledge(names: readonly string[], isLive: boolean): Knowledge {
+    const reaches = names.flatMap((name) => this.pieces.get(name) ?? []);
+    if (isLive) reaches.push([this.compacted, this.revision]);
+    return new Knowledge(this.states, reaches);
+  }
+
+  async present(): Promise<Record<string, string>> {
+    const { kvs } = await this.cluster.client.kv.range(prefixRange(Buffer.from('/')));
+    return Object.fromEntries(kvs.map(({ key, value }) => [`${key}`, `${value}`]));
+  }
+}
+
+const fromWords = (names: readonly string[]) => names.map((name) => `--from=${name}`).join(' ');
+const linesOf = (text: string) => text.split('\n').filter(Boolean);
+const recordsOf = (text: string) => linesOf(text).map((line) => JSON.parse(line));
+const sorted = (changes: readonly ModelChange[]) =>
+  changes.toSorted((a, b) => a.revision - b.revision || a.key.localeCompare(b.key));
+
+async function checkHistory(run: Run, model: Knowledge, [from, to]: Reach): Promise<void> {
+  const records = recordsOf(
+    await output(run(`history / --prefix --start-rev=${from} --end-rev=${to} -w=jsonl`)),
+  );
+  const { summary } = records.pop();
+  const changes = records.map(({ type, key, mod_revision: revision, value, prev_value, gap }) => {
+    return { key, revision, before: prev_value, after: type === 'PUT' ? value : undefined, gap };
+  });
+  const expected = sorted(
+    model.changes.filter(({ revision }) => from <= revision && revision <= to),
+  );
+  expect(sorted(changes)).toEqual(expected);
+  expect(changes.map(({ revision }) => revision)).toEqual(expected.map(({ revision }) => revision));
+  const gaps = model.gaps.map((gap) => ({
+    from: Math.max(from, gap.from),
+    to: Math.min(to, gap.to),
+  }));
+  expect(summary.gaps ?? []).toEqual(gaps.filter((gap) => gap.from <= gap.to));
+  expect(Math.max(from - 1, summary.compacted)).toBe(Math.max(from - 1, model.first));
+}
+
+async function checkState(run: Run, model: Knowledge, revision: number, key: string) {
+  const values = model.values(revision);
+  const keys = Object.keys(values).sort();
+  const differences = model.differences(revision, model.last);
+  const answers: [line: string, read: (stdout: string) => unknown, expected: unknown][] = [
+    ['get / --prefix', linesOf, keys.flatMap((each) => [each, values[each]])],
+    [`get ${key} --print-value-only`, (text) => text.trim(), values[key] ?? ''],
+    ['ls / -w=jsonl', (text) => recordsOf(text).flatMap((each) => each.key ?? []), keys],
+    ['grep v', linesOf, keys.map((each) => `${each}: ${values[each]}`)],
+    [
+      `diff / --prefix --to=${model.last} -w=jsonl`,
+      (text) =>
+        recordsOf(text)
+          .slice(0, -1)
+          .map((each) => [each.key, each.before?.value, each.after?.value]),
+      differences.map((each) => [each.key, each.before, each.after]),
+    ],
+  ];
+  for (const [line, read, expected] of answers) {
+    const { stdout, stderr, exitCode } = await run(`${line} --rev=${revision}`);
+    if (exitCode !== 0 && LACKS.test(stderr) && !model.known.includes(revision)) continue;
+    expect(stderr, line).not.toContain('Error');
+    expect(read(stdout), `${line} at ${revision}`).toEqual(expected);
+  }
+}
+
+async function checkReads(life: Life, bare: Run, words: string, model: Knowledge): Promise<void> {
+  const run: Run = (line) => bare(`${line} ${words}`);
+  const any = () => life.pick([...life.states.keys()].slice(1, model.last + 1));
+  const ends = [any(), any()];
+  await checkHistory(run, model, [1, model.last]);
+  await checkHistory(run, model, [Math.min(...ends), Math.max(...ends)]);
+  for (const revision of ends) await checkState(run, model, revision, life.pick(KEYS));
+}
+
+async function checkVersions(run: Run, names: string[], model: Knowledge): Promise<void> {
+  const { stdout, stderr } = await run(`grep v -l --history ${fromWords(names)}`);
+  const versions = model.known.flatMap((at) =>
+    [...(model.states[at] ?? [])].map(([key, { revision }]) => `${key}@${revision}`),
+  );
+  expect(linesOf(stdout).sort()).toEqual([...new Set(versions)].sort());
+  expect(stderr.match(/in no backup/g) ?? []).toHaveLength(model.gaps.length);
+  const source = await openSource(names as [string, ...string[]]);
+  const changes: ModelChange[] = [];
+  try {
+    for await (const { key, revision, before, after, gap } of history(source, { netChanges: true }))
+      changes.push({
+        key: `${key}`,
+        revision,
+        before: before?.value.toString(),
+        after: after?.value.toString(),
+        gap,
+      });
+  } finally {
+    await source.close();
+  }
+  expect(sorted(changes)).toEqual(sorted(model.changes));
+}
+
+/** Each write is undone again, so that the keys stay those of the model's last state. */
+async function checkWrites(life: Life, run: Run): Promise<void> {
+  const before = await life.present();
+  for (const round of [1, 2, 3, 4]) {
+    const { names, model } = life.choose(true);
+    const revisions = (round === 1 ? [...life.states.keys()] : model.known).filter(Boolean);
+    const [start = 0, end = 0] = [life.pick(revisions), life.pick(revisions)].sort((a, b) => a - b);
+    const { endpoints } = life.cluster;
+    const old = model.values(start);
+    const touched = model.changes.filter(({ revision }) => start < revision && revision <= end);
+    const isRevert = round < 4 && start < end;
+    const line = isRevert
+      ? `revert --rev=${start + 1}..${end} --overwrite --yes`
+      : `undelete / --rev=${start} ${endpoints.replace('endpoints', 'from')}`;
+    const { stdout, stderr, exitCode } = await run(`${line} ${fromWords(names)} ${endpoints}`);
+    if (!model.known.includes(start) || (isRevert && !model.known.includes(end))) {
+      expect([exitCode, stderr]).toEqual([1, expect.stringMatching(LACKS)]);
+    } else {
+      const reverted = Object.fromEntries(touched.map(({ key }) => [key, old[key]]));
+      expect(exitCode, stderr).toBe(isRevert && touched.length === 0 ? 1 : 0);
+      expect(await life.present(), line).toEqual(
+        isRevert ? { ...before, ...reverted } : { ...old, ...before },
+      );
+      const undo = undoOf(`${stdout}${stderr}`);
+      if (undo !== 'no undo') await output(run(undo.replace('revert', 'revert --yes')));
+    }
+    expect(await life.present(), stdout + stderr).toEqual(before);
+  }
+}
+
+async function checkLife(life: Life, run: Run, stores: readonly string[]): Promise<void> {
+  const { endpoints } = life.cluster;
+  for (const isLive of [false, true]) {
+    const { names, model } = life.choose(isLive);
+    if (isLive) names.unshift(endpoints.replace('--endpoints=', ''));
+    // A store by itself also offers the states from before a restore.
+    if (names.length === 1) continue;
+    await checkReads(life, run, fromWords(names), model);
+    await checkVersions(run, names, model);
+  }
+  const backups = stores.filter((store) => life.pieces.has(store));
+  const directory = [...life.pieces.keys()].findLast((name) => name.endsWith('.etcd')) ?? '';
+  const flags = stores.map((store) => `--backups=${store}`).join(' ');
+  await output(run(`context set prod ${endpoints} ${flags} --data-dir=${directory}`));
+  await checkReads(life, run, '--context=prod', life.knowledge([...backups, directory], true));
+}
+
+it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
+  'any pieces of a history give its answers, or name what they lack: seed %i',
+  async (seed) => {
+    const random = seededRandom(seed);
+    const { home, run } = await workplace();
+    const stores = [join(home, 'one'), join(home, 'two')];
+    const first = new Life(random, await startMember(join(home, 'data')), join(home, 'data'));
+    await first.write('put');
+    await first.leavePieces(stores, 3);
+    const fork = {
+      path: await first.snapshot(),
+      revision: first.revision,
+      compacted: first.compacted,
+    };
+    await first.write('put');
+    await first.leavePieces(stores, 3);
+    for (const store of stores) await first.backUp(store);
+    await first.goOn();
+    await first.compact();
+    await checkLife(first, run, stores);
+    await checkWrites(first, run);
+
+    const directory = await restoreAs(first.cluster, fork.path);
+    const shared = first.states.slice(0, fork.revision + 1);
+    const second = new Life(random, await startMember(directory), directory, shared);
+    second.compacted = fork.compacted;
+    const idOf = async ({ cluster }: Life) =>
+      (await cluster.client.kv.range({ key: '/' })).header?.clusterId;
+    expect(await idOf(second)).toBe(await idOf(first));
+    for (const store of stores) await second.inherit(store);
+    const reached = first.revision + second.pick([-3, 0, 5]);
+    while (second.revision < reached) await second.write();
+    await second.compact();
+    for (const [name, reaches] of first.pieces) {
+      if (reaches.every(([, last]) => last <= fork.revision)) continue;
+      const line = `revert --rev=${second.revision} --yes --from=${name} ${second.cluster.endpoints}`;
+      expect((await run(line)).stderr, name).toContain('are not one history');
+    }
+    await second.leavePieces(stores, 4);
+    await second.goOn();
+    await second.compact();
+    await checkLife(second, run, stores);
+    await checkWrites(second, run);
+  },
+  300_000,
+);

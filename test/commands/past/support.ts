@@ -1,0 +1,67 @@
+import { join } from 'node:path';
+import { onTestFinished } from 'vitest';
+import ContextSet from '../../../src/commands/context/set.js';
+import Diff from '../../../src/commands/diff.js';
+import Get from '../../../src/commands/get.js';
+import Grep from '../../../src/commands/grep.js';
+import History from '../../../src/commands/history.js';
+import Ls from '../../../src/commands/ls.js';
+import Revert from '../../../src/commands/revert.js';
+import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
+import Undelete from '../../../src/commands/undelete.js';
+import { type CommandResult, runCommand } from '../../support/run-command.js';
+import { tempDir } from '../../support/temp-dir.js';
+import { type BackedUp, startBackedUp } from '../sources/support.js';
+import { output } from '../time/support.js';
+
+const COMMANDS = {
+  context: ContextSet,
+  diff: Diff,
+  get: Get,
+  grep: Grep,
+  history: History,
+  ls: Ls,
+  revert: Revert,
+  undelete: Undelete,
+};
+
+export type Run = (line: string) => Promise<CommandResult>;
+
+/** Returns a directory, and a function that runs a line without quotes with the contexts there. */
+export async function workplace(): Promise<{ home: string; run: Run }> {
+  const home = await tempDir();
+  const run: Run = (line) => {
+    const [name, ...argv] = line
+      .replace(/^etcdkit /, '')
+      .replace(/^context set/, 'context')
+      .split(' ');
+    const limit = name === 'context' ? [] : ['--command-timeout=60s'];
+    const options = { program: 'etcdkit', environment: { XDG_CONFIG_HOME: home } } as const;
+    return runCommand(COMMANDS[name as keyof typeof COMMANDS], [...limit, ...argv], options);
+  };
+  return { home, run };
+}
+
+/** Starts a member that is stopped at the end of the test. */
+export async function startMember(directory?: string): Promise<BackedUp> {
+  const cluster = await startBackedUp(directory === undefined ? {} : { storage: { directory } });
+  onTestFinished(() => cluster.stop());
+  return cluster;
+}
+
+/** Restores a snapshot as a cluster with the id of `original`, and returns its data directory. */
+export async function restoreAs(original: BackedUp, snapshot: string): Promise<string> {
+  const [{ name = '', peerURLs = [] } = {}] = (await original.client.cluster.memberList()).members;
+  const directory = join(await tempDir(), 'restored');
+  const member = [
+    `--name=${name}`,
+    `--initial-cluster=${name}=${peerURLs}`,
+    `--initial-advertise-peer-urls=${peerURLs}`,
+  ];
+  await output(
+    runCommand(SnapshotRestore, [snapshot, `--data-dir=${directory}`, ...member], {
+      program: 'etcdutl',
+    }),
+  );
+  return directory;
+}
