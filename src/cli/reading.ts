@@ -20,7 +20,10 @@ export async function withProgress<T>(
   work: (onProgress: Progress | undefined) => Promise<T>,
 ): Promise<T> {
   const progress = new ProgressLine(terminal, nodeClock, label);
-  const onProgress = (done: number, total: number) => progress.update(done, total);
+  const onProgress = (done: number, total: number) => {
+    terminal.interruption?.throwIfAborted();
+    progress.update(done, total);
+  };
   try {
     return await work(isJson(format) ? undefined : onProgress);
   } catch (error) {

@@ -112,6 +112,7 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
       invocation: this.invocation,
       input,
       keepsGoing: typed.flags['keep-going'],
+      endCalls: () => clients.close(),
       run: async (line) => (await run(line, 0))?.exitCode,
     }).finally(() => clients.close());
     if (exitCode !== ExitCode.Success) throw new CommandFailure(exitCode);

@@ -73,6 +73,30 @@ describe.skipIf(!hasTmux)('in a terminal', () => {
     expect(await etcd.contents('')).toEqual(['a=1', 'app/first key=one', 'app/second=three']);
   });
 
+  it('Ctrl-C ends a command that waits or asks, and the prompt goes on', async () => {
+    const etcd = await server();
+    await etcd.change('a=1');
+    const stalled = await startRelay(etcd.endpoint, { fault: 'stall', afterBytes: 1 });
+    onTestFinished(() => stalled.close());
+    const { tmux, expectEnd } = await start(`batch --keep-going --endpoints=${etcd.endpoint}`);
+    await tmux.until(thenPrompt('Ctrl-D ends.'));
+    for (const [line, shown] of [
+      ['wait b --timeout 5m\rdel a', /working, \d+ s\s*$/],
+      [`ls --endpoints=${stalled.endpoint}`, /working, \d+ s\s*$/],
+      ['revert --rev 2', /\[y\/N\]\s*$/],
+      ['user add bob', /Password of bob:\s*$/],
+    ] as const) {
+      await tmux.press(`${line}\r`);
+      await tmux.until(shown);
+      await tmux.press('C-c');
+      await tmux.until(thenPrompt('(leaves the prompt.|not run: 1)'));
+    }
+    await tmux.press('get a', 'Enter');
+    await tmux.until(thenPrompt('a\\n1'));
+    await tmux.press('C-d');
+    await expectEnd(0);
+  });
+
   it('edit opens invalid text again', async () => {
     const etcd = await server();
     await etcd.change('a/k={}');

@@ -4,6 +4,7 @@ import type { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import type { Output } from '../../output/output.js';
+import { lineInterruption } from '../terminal/interruption.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 /** Maximum number of bytes of a command's output that are kept in memory. */
@@ -60,6 +61,10 @@ export class BatchTerminal implements Terminal {
     return this.#output.run(output, run);
   }
 
+  get interruption(): AbortSignal | undefined {
+    return lineInterruption();
+  }
+
   get stdin(): Readable {
     throw new CommandFailure(
       ExitCode.BadArguments,
@@ -70,18 +75,22 @@ export class BatchTerminal implements Terminal {
 
   /** This is an arrow function because `top` calls it on an object derived from this one. */
   readonly out = (content: string | Uint8Array): void => {
+    if (this.interruption?.aborted) return;
     const output = this.#output.getStore();
     if (output === undefined) this.#terminal.out(content);
     else output.keep('stdout', content);
   };
 
   error(content: string | Uint8Array): void {
+    // The errors that follow an interruption are only its effects.
+    if (this.interruption?.aborted) return;
     const output = this.#output.getStore();
     if (output === undefined) this.#terminal.error(content);
     else output.keep('stderr', content);
   }
 
   readonly outDrained = async (): Promise<void> => {
+    this.interruption?.throwIfAborted();
     if (this.#output.getStore() === undefined) await this.#terminal.outDrained?.();
   };
 }

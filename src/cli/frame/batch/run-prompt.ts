@@ -3,6 +3,7 @@ import { ExitCode } from '../../exit.js';
 import { findCommand, UnknownCommandError } from '../args/command-tree.js';
 import type { BatchContext, Invocation } from '../bases/base-command.js';
 import { programTree } from '../catalog/program-tree.js';
+import { asTypedLine, EXIT_BY_CTRL_C } from '../terminal/interruption.js';
 import { PromptHistory } from './prompt-history.js';
 import { TypedLines } from './typed-lines.js';
 
@@ -11,13 +12,15 @@ export interface PromptOptions {
   readonly input: BatchContext['input'];
   /** Whether pasted lines go on after one has failed. */
   readonly keepsGoing: boolean;
+  /** Ends the calls of the running command. */
+  readonly endCalls: () => void;
   /** Runs a line and returns its exit code, or undefined if the line has no command. */
   readonly run: (line: string) => Promise<number | undefined>;
 }
 
 /** Runs the commands that the user types, and returns the exit code of the last one. */
 export async function runPrompt(options: PromptOptions): Promise<number> {
-  const { invocation, input, keepsGoing, run } = options;
+  const { invocation, input, keepsGoing } = options;
   const { program, commands, terminal } = invocation;
   const tree = programTree(program, commands);
   const isCommand = (line: string): boolean => {
@@ -40,12 +43,31 @@ export async function runPrompt(options: PromptOptions): Promise<number> {
     if (line === undefined || /^\s*(exit|quit)\s*$/.test(line)) return exitCode;
     if (line.trim() === '') continue;
     await history.add(line, isCommand(line));
-    const code = await run(line);
+    const code = await runLine(line, options);
     if (code === undefined) continue;
     exitCode = code;
-    const dropped = code === ExitCode.Success || keepsGoing ? 0 : lines.dropWaiting();
+    const goesOn = code === ExitCode.Success || (keepsGoing && code !== EXIT_BY_CTRL_C);
+    const dropped = goesOn ? 0 : lines.dropWaiting();
     if (dropped > 0) terminal.error(`pasted lines that were not run: ${dropped}\n`);
   }
+}
+
+/** Waits for an interrupted command too, so that nothing goes on behind the next prompt. */
+function runLine(
+  line: string,
+  { run, endCalls, invocation: { terminal } }: PromptOptions,
+): Promise<number | undefined> {
+  return asTypedLine(async (signal) => {
+    signal.addEventListener('abort', () => {
+      terminal.error(
+        '\nInterrupted. If the command does not end, another Ctrl-C leaves the prompt.\n',
+      );
+      endCalls();
+    });
+    const code = await run(line);
+    if (signal.aborted && code === ExitCode.Success) terminal.error('It has run to its end.\n');
+    return signal.aborted ? EXIT_BY_CTRL_C : code;
+  });
 }
 
 /** Names the cluster, in the order in which the settings win. */

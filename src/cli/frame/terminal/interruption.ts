@@ -1,10 +1,46 @@
+import { cleaningListeners } from '../../../base/platform/files/removal-at-exit.js';
 import { isUnderNohup } from '../../../base/platform/process/nohup.js';
 import { raise } from '../../../base/platform/process/signals.js';
+import { CommandFailure } from '../../exit.js';
 
 type Signals = readonly NodeJS.Signals[];
 
 /** The signals that etcd's own commands handle. */
 export const ETCD_SIGNALS: Signals = ['SIGINT', 'SIGTERM'];
+
+/** The exit code that a shell reports after Ctrl-C. */
+export const EXIT_BY_CTRL_C = 130;
+
+/** Set while a line of the prompt runs. */
+let typedLine: AbortController | undefined;
+
+/** At the prompt, is aborted by Ctrl-C, unless the command handles that itself. */
+export function lineInterruption(): AbortSignal | undefined {
+  return typedLine?.signal;
+}
+
+/** Runs a line of the prompt, so that the first Ctrl-C ends only its command. */
+export async function asTypedLine<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const controller = new AbortController();
+  const others = stopSignals().map((name) => [name, process.listeners(name)] as const);
+  const handlers = (): number => process.listenerCount('SIGINT') - cleaningListeners();
+  const listener = (): void => {
+    if (controller.signal.aborted) process.exit(EXIT_BY_CTRL_C);
+    if (handlers() <= own) controller.abort(new CommandFailure(EXIT_BY_CTRL_C));
+  };
+  process.on('SIGINT', listener);
+  const own = handlers();
+  typedLine = controller;
+  try {
+    return await work(controller.signal);
+  } finally {
+    typedLine = undefined;
+    // A command may leave its listeners to the end of the process.
+    for (const [name, kept] of others) {
+      for (const each of process.listeners(name)) if (!kept.includes(each)) process.off(name, each);
+    }
+  }
+}
 
 /** Signals that ask a command to stop. */
 function stopSignals(): Signals {
@@ -44,6 +80,7 @@ export async function undoneBySignals<T>(work: (signal: AbortSignal) => Promise<
   } catch (error) {
     if (error !== controller.signal.reason) throw error;
     stopListening();
+    if (error === 'SIGINT' && typedLine !== undefined) throw new CommandFailure(EXIT_BY_CTRL_C);
     raise(controller.signal.reason);
     return await new Promise<never>(() => {});
   } finally {

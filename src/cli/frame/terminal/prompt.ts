@@ -27,7 +27,7 @@ export async function askSecret(terminal: Terminal, prompt: string): Promise<str
   if (stdin instanceof ReadStream) stdin.setRawMode(true);
   try {
     terminal.out(prompt);
-    return (await readUntil(stdin, cut)).trim();
+    return (await readUntil(stdin, cut, terminal.interruption)).trim();
   } finally {
     if (stdin instanceof ReadStream) stdin.setRawMode(false);
     terminal.out('\n');
@@ -35,8 +35,8 @@ export async function askSecret(terminal: Terminal, prompt: string): Promise<str
 }
 
 /** Reads a line without its newline. The end of the input ends the line too. */
-export function readLine(stdin: Readable): Promise<string> {
-  return readUntil(stdin, plainLine);
+export function readLine(stdin: Readable, signal?: AbortSignal): Promise<string> {
+  return readUntil(stdin, plainLine, signal);
 }
 
 interface CutInput {
@@ -51,10 +51,11 @@ interface CutInput {
 async function readUntil(
   stdin: Readable,
   cut: (bytes: Buffer) => CutInput | undefined,
+  signal: AbortSignal | undefined,
 ): Promise<string> {
   let bytes: Buffer = Buffer.alloc(0);
   for (;;) {
-    const chunk = await nextChunk(stdin);
+    const chunk = await nextChunk(stdin, signal);
     if (chunk === undefined) return bytes.toString();
     // A file with passwords is small enough to arrive in one chunk.
     bytes = bytes.length === 0 ? toUtf8(chunk) : Buffer.concat([bytes, chunk]);
@@ -69,10 +70,11 @@ async function readUntil(
 }
 
 /** Returns the next chunk of a stream, or undefined at its end. */
-function nextChunk(stdin: Readable): Promise<Buffer | undefined> {
+function nextChunk(stdin: Readable, signal?: AbortSignal): Promise<Buffer | undefined> {
   return new Promise((resolve, reject) => {
     const settle = (act: () => void): void => {
       stdin.off('readable', look).off('end', onEnd).off('error', onError);
+      signal?.removeEventListener('abort', onAbort);
       act();
     };
     const look = (): void => {
@@ -81,11 +83,14 @@ function nextChunk(stdin: Readable): Promise<Buffer | undefined> {
     };
     const onEnd = (): void => settle(() => resolve(undefined));
     const onError = (error: Error): void => settle(() => reject(error));
+    const onAbort = (): void => onError(signal?.reason);
+    signal?.throwIfAborted();
     if (stdin.readableEnded) {
       resolve(undefined);
       return;
     }
     stdin.on('readable', look).on('end', onEnd).on('error', onError);
+    signal?.addEventListener('abort', onAbort);
     look();
   });
 }
@@ -132,5 +137,6 @@ function eraseCharacter(line: number[]): void {
 export async function agrees(terminal: Terminal, question: string): Promise<boolean> {
   if (!terminal.errorIsTerminal) return false;
   terminal.error(`${question} [y/N] `);
-  return /^y(es)?$/i.test((await readLine(terminal.keyboard ?? terminal.stdin)).trim());
+  const answer = await readLine(terminal.keyboard ?? terminal.stdin, terminal.interruption);
+  return /^y(es)?$/i.test(answer.trim());
 }

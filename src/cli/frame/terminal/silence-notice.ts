@@ -42,6 +42,10 @@ export class SilenceNotice implements Terminal {
     return this.#terminal.keyboard;
   }
 
+  get interruption(): AbortSignal | undefined {
+    return this.#terminal.interruption;
+  }
+
   get errorIsTerminal(): boolean {
     return this.#terminal.errorIsTerminal;
   }

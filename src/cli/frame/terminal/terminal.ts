@@ -12,6 +12,8 @@ export interface Terminal {
   readonly stdin: Readable;
   /** Set at the prompt of `batch`, whose commands may ask the user but have no `stdin`. */
   readonly keyboard?: Readable | undefined;
+  /** At that prompt, is aborted when the command is to end. */
+  readonly interruption?: AbortSignal | undefined;
   /** Whether stderr is a terminal. If so, commands print more than etcdctl does. */
   readonly errorIsTerminal: boolean;
   /** Whether stdout is a terminal, which must not get binary data from `-w raw`. */
