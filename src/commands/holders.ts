@@ -49,7 +49,7 @@ interface Row extends Contender, LeaseTimes {
 export default class Holders extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows who holds a lock or leads an election, and who waits';
   static override description =
-    'Finds the keys of locks and elections, which are named NAME/LEASE, and lists each holder, followed by the waiters in their order. The oldest key below NAME/ holds the name, even if it is no lock; such a key is named. Services that register under their lease look the same. The Lease objects of Kubernetes are listed too, except those of nodes. "lease revoke" takes a lock from a holder that hangs.';
+    'Finds the keys of locks and elections, which are named NAME/LEASE, and lists each holder, followed by the waiters in their order. The oldest key below NAME/ holds the name, even if it is no lock; such a key is named. Services that register under their lease look the same. Also listed are keys with a lease whose names end with leader, lock, master or primary, and the Lease objects of Kubernetes, except those of nodes. "lease revoke" takes a lock from a holder that hangs.';
   static override usage = 'holders [options] [prefix]';
   static override examples = ['<%= config.bin %> holders', '<%= config.bin %> holders deployment'];
   static override section: Section = 'Concurrency commands';
@@ -77,7 +77,7 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
       const revision = await pastRevision(source, wanted, { terminal, decoding });
       const onProgress = keyProgress(terminal, format);
       const search = { prefix, revision, decoding, onProgress };
-      const { contests, encrypted } = await findContests(source, search);
+      const { contests, encrypted, leased } = await findContests(source, search);
       const isLive = source.kind === 'cluster' && revision === undefined;
       const client = isLive
         ? await session.client(request && [String(request.location)])
@@ -97,6 +97,12 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
         const which = typed === '' ? '' : ` whose name begins with ${shownKey(prefix)}`;
         terminal.error(`no lock is held, and no election is led${which}\n`);
         terminal.error(misplacedSourceHint('holders', positionals));
+      }
+      if (leased !== undefined) {
+        const example = leased === 'unknown' ? '' : `, such as ${shownKey(leased)},`;
+        terminal.error(
+          `other keys with a lease${example} are not counted; "ls" shows their leases\n`,
+        );
       }
       for (const { name: each, more } of contests) {
         if (more > 0) terminal.error(`${shownKey(each)} has ${more} more waiters\n`);

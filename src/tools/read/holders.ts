@@ -5,12 +5,16 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodedValue, type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
 import { textAt, valueAt } from '../decoding/object-fields.js';
 import { narrowPages } from '../sources/narrow-pages.js';
-import { type KeySource, prefixRange } from '../sources/source.js';
+import { eachKey, type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
 
 /** A contender's key is the name, a slash and its own lease in hexadecimal. */
 const CONTENDER = /\/-?[0-9a-f]{1,16}$/;
 /** The Lease objects of Kubernetes, except for the heartbeats of nodes. */
 const LEASE_OBJECT = /\/leases\/(?!kube-node-lease\/)[^/]+\/[^/]+$/;
+/** One key with the leader's lease, as Patroni and others have it. */
+const FIXED_NAME = /(^|[/_.:-])(leader|lock|master|primary)$/i;
+/** Number of keys among which other leases are looked for. Only a read of values shows leases. */
+const MAX_OTHER_KEYS = 2_000;
 const MAX_NAMES = 10_000;
 /** Number of contenders of one name that are returned. */
 const MAX_CONTENDERS = 1_000;
@@ -48,6 +52,8 @@ interface FoundContests {
   readonly contests: readonly Contest[];
   /** Number of Lease objects whose holder is not known, because they were not decrypted. */
   readonly encrypted: number;
+  /** If nothing was found: a key that has a lease all the same, or `unknown` among too many keys. */
+  readonly leased: Buffer | 'unknown' | undefined;
 }
 
 /**
@@ -70,6 +76,9 @@ export function findContests(source: KeySource, options: ContestOptions): Promis
           const decoded = decodeValue(keyValue.key, keyValue.value, options.decoding);
           if (decoded?.storage === 'encrypted') encrypted++;
           else if (decoded !== undefined) contests.push(...leaseObject(keyValue, decoded));
+        } else if (keyValue.lease !== 0n && FIXED_NAME.test(key)) {
+          const name = Buffer.from(keyValue.key);
+          contests.push({ name, contenders: [contenderOf(keyValue, false)], more: 0 });
         }
       }
       if (names.size + contests.length > MAX_NAMES) {
@@ -80,8 +89,30 @@ export function findContests(source: KeySource, options: ContestOptions): Promis
       report(done, page.total);
     }
     for (const name of names) contests.push(await contestOf(source, name, revision));
-    return { contests: contests.sort((a, b) => a.name.compare(b.name)), encrypted };
+    const leased = contests.length > 0 ? undefined : await leasedKey(source, range, revision);
+    return { contests: contests.sort((a, b) => a.name.compare(b.name)), encrypted, leased };
   });
+}
+
+async function leasedKey(
+  source: KeySource,
+  range: SourceRange,
+  revision?: number,
+): Promise<FoundContests['leased']> {
+  let count = 0;
+  for await (const { key, lease } of eachKey(source, { range, revision })) {
+    if (lease !== 0n) return Buffer.from(key);
+    if (++count > MAX_OTHER_KEYS) return 'unknown';
+  }
+  return undefined;
+}
+
+function contenderOf(
+  { key, value, lease, createRevision }: KeyValue,
+  isForeign: boolean,
+): Contender {
+  const shown = isForeign ? EMPTY_BYTES : Buffer.from(value.subarray(0, MAX_VALUE_BYTES));
+  return { key: Buffer.from(key), value: shown, lease, createRevision, isForeign };
 }
 
 /** etcd 3.7 leaves out the lease with the value, so the keys that look right are read again. */
@@ -92,7 +123,7 @@ async function* candidatesIn(
 ): AsyncGenerator<KeyValue> {
   const candidates = keyValues.filter(({ key }) => {
     const text = keyText(key);
-    return CONTENDER.test(text) || LEASE_OBJECT.test(text);
+    return CONTENDER.test(text) || LEASE_OBJECT.test(text) || FIXED_NAME.test(text);
   });
   const [first, last] = [candidates[0], candidates.at(-1)];
   if (first === undefined || last === undefined) return;
@@ -110,15 +141,7 @@ async function contestOf(source: KeySource, name: KeyText, revision?: number): P
   const range = prefixRange(keyBytes(`${name}/`));
   for await (const { keyValues } of narrowPages(source, { range, revision })) {
     count += keyValues.length;
-    const contenders = keyValues.map((keyValue) => ({
-      key: Buffer.from(keyValue.key),
-      value: isContender(keyValue, name)
-        ? Buffer.from(keyValue.value.subarray(0, MAX_VALUE_BYTES))
-        : EMPTY_BYTES,
-      lease: keyValue.lease,
-      createRevision: keyValue.createRevision,
-      isForeign: !isContender(keyValue, name),
-    }));
+    const contenders = keyValues.map((each) => contenderOf(each, !isContender(each, name)));
     oldest = [...oldest, ...contenders]
       .sort((a, b) => a.createRevision - b.createRevision)
       .slice(0, MAX_CONTENDERS);
