@@ -1,17 +1,15 @@
-import { boolFlag } from '../base/flags/declaration.js';
 import { followingClient } from '../cli/cluster/following-client.js';
 import { noArguments } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { agrees } from '../cli/frame/terminal/prompt.js';
 import { followedText } from '../cli/output/follow-text.js';
 import { FOLLOW_METHODS } from '../protocol/proto/follow-methods.js';
 
-const FLAGS = { yes: boolFlag('delete the keys without asking', { short: 'y' }) };
-
 /** `delete-moved`, which only etcdkit has: the last step of a move. */
-export default class DeleteMoved extends ClientCommand<typeof FLAGS> {
+export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
   static override summary =
     'Deletes, at its former source, the keys that a promoted cluster took over';
   static override description =
@@ -20,9 +18,9 @@ export default class DeleteMoved extends ClientCommand<typeof FLAGS> {
   static override examples = ['<%= config.bin %> delete-moved --endpoints new:2379 --yes'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
-  static override flags = FLAGS;
+  static override flags = CONFIRM_FLAGS;
 
-  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+  protected override async execute(input: ParsedArguments<typeof CONFIRM_FLAGS>): Promise<void> {
     noArguments(input.positionals, 'delete-moved takes no arguments');
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const { terminal } = this;
@@ -32,7 +30,8 @@ export default class DeleteMoved extends ClientCommand<typeof FLAGS> {
       if (!asJson)
         terminal.out(`The source still has ${keysText(keys)}: ${followedText(status)}\n`);
       const isWanted =
-        input.flags.yes || (!asJson && (await agrees(terminal, 'Delete them there?')));
+        !input.flags['dry-run'] &&
+        (input.flags.yes || (!asJson && (await agrees(terminal, 'Delete them there?'))));
       let deleted = 0;
       try {
         for (let start = isWanted ? Buffer.alloc(0) : undefined; start !== undefined; ) {
@@ -48,7 +47,7 @@ export default class DeleteMoved extends ClientCommand<typeof FLAGS> {
       }
       if (asJson) terminal.out(`${JSON.stringify({ keys, deleted })}\n`);
       else if (isWanted) terminal.out(`Deleted ${keysText(deleted)} at the source.\n`);
-      else terminal.out('Nothing was changed. --yes deletes them.\n');
+      else if (!input.flags['dry-run']) terminal.out('Nothing was changed. --yes deletes them.\n');
     });
   }
 }

@@ -1,11 +1,14 @@
 import { PUT_FLAGS, PUT_USAGE, putRequest } from '../cli/etcdctl/kv/put.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { LineReader } from '../cli/frame/terminal/line-reader.js';
 
+const FLAGS = { ...PUT_FLAGS, ...CONFIRM_FLAGS };
+
 /** `put` (etcd: etcdctl/ctlv3/command/put_command.go). */
-export default class Put extends ClientCommand<typeof PUT_FLAGS> {
+export default class Put extends ClientCommand<typeof FLAGS> {
   static override summary = 'Sets the value of a key';
   static override description = `
 Sets the value of a key, and creates the key if it does not exist.
@@ -24,14 +27,18 @@ $ put <key> -- -1`;
     '<%= config.bin %> put settings < settings.json',
   ];
   static override section: Section = 'Key-value commands';
-  static override flags = PUT_FLAGS;
+  static override flags = FLAGS;
+  static override etcdkitFlags = Object.keys(CONFIRM_FLAGS);
   static override hasShortcut = true;
 
-  protected override async execute(input: ParsedArguments<typeof PUT_FLAGS>): Promise<void> {
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const readInput = () => new LineReader(this.terminal.stdin).readRest();
     const request = await putRequest(input.positionals, input.flags, readInput);
     await this.withClient('before-setup', async ({ client, printer, options }) => {
-      this.terminal.out(printer.put(await client.kv.put(request, options)));
+      if (!input.flags['dry-run'])
+        return this.terminal.out(printer.put(await client.kv.put(request, options)));
+      const { count } = await client.kv.range({ key: request.key, countOnly: true }, options);
+      this.terminal.error(`Dry run: the key would be ${count > 0 ? 'replaced' : 'created'}\n`);
     });
   }
 }

@@ -3,6 +3,7 @@ import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { FROM_CLUSTER_FLAG } from '../cli/frame/args/grammar.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { callFailure } from '../cli/frame/connection/session.js';
@@ -19,6 +20,7 @@ const FLAGS = {
   gone: boolFlag('wait until the key does not exist'),
   value: valueFlag('string', '', 'wait until the key has exactly this value'),
   prefix: boolFlag('wait for any key with this prefix; with --gone, until there is none'),
+  ...FROM_CLUSTER_FLAG,
   timeout: valueFlag('duration', '1m0s', 'give up after this time with the code 124; 0 tests once'),
 };
 
@@ -48,7 +50,8 @@ export default class Wait extends ClientCommand<typeof FLAGS> {
     if (state?.isPrefix === false && state.key.toString().endsWith('/')) {
       this.terminal.error('Warning: without --prefix, the keys below this one do not count\n');
     }
-    await this.withSession(async (session) => {
+    await this.withSession(async (named) => {
+      const session = await named.at(input.flags.from, '--from');
       const condition = state
         ? keyCondition(state)
         : healthCondition(cluster ? 'members' : session.endpoints);

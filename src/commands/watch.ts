@@ -1,3 +1,4 @@
+import { decodeOptions } from '../cli/decoding/decode-flags.js';
 import {
   WATCH_FLAGS,
   WATCH_VARIABLES,
@@ -10,11 +11,19 @@ import { watchInteractively } from '../cli/etcdctl/watch/interactive.js';
 import { showWatch } from '../cli/etcdctl/watch/show.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand } from '../cli/frame/bases/client-command.js';
+import { FROM_CLUSTER_FLAG } from '../cli/frame/args/grammar.js';
+import { momentOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
+import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
+import type { WatchOptions } from '../client/watcher.js';
+import type { Moment } from '../tools/sources/time/moment.js';
 
-const FLAGS = { ...WATCH_FLAGS, ...ENCODING_FLAGS };
+const OWN_FLAGS = {
+  ...FROM_CLUSTER_FLAG,
+  since: { ...timeFlag('begin with the changes after this time'), aliases: ['since-time', 'time'] },
+};
+const FLAGS = { ...WATCH_FLAGS, ...ENCODING_FLAGS, ...OWN_FLAGS };
 
 /** `watch` (etcd: etcdctl/ctlv3/command/watch_command.go). */
 export default class Watch extends ClientCommand<typeof FLAGS> {
@@ -28,6 +37,7 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
   ];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;
+  static override etcdkitFlags = Object.keys(OWN_FLAGS);
   protected override readonly moreFormats = ['csv', 'jsonl', 'k8s', 'raw', 'yaml'] as const;
   protected override readonly ownVariables = WATCH_VARIABLES;
 
@@ -42,17 +52,56 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
 
   async #watch(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const environment = watchEnvironment(this.terminal.environment);
-    if (input.flags.interactive) {
+    const { flags, given } = input;
+    requireAtMostOne(given, ['since', 'rev'], ['since', 'interactive'], ['from', 'interactive']);
+    const since = given.has('since') ? momentOf(flags.since, '--since') : undefined;
+    if (flags.interactive) {
       await this.withClient('none', ({ client, printer }) =>
         watchInteractively(client, this.terminal, printer, environment),
       );
       return;
     }
     const { keys, exec } = watchArguments(input, environment);
-    const options = watchOptions(keys, input.flags);
-    await this.withClient('none', async ({ client, printer }) => {
-      await showWatch(client.watch.watch(options), exec, this.terminal, printer);
-      throw new CommandFailure(ExitCode.Interrupted, 'watch is canceled by the server');
+    const options = watchOptions(keys, flags);
+    await this.withClient(
+      'none',
+      async (context) => {
+        const { client, printer } = context;
+        const start = since && { startRevision: await this.#firstAfter(since, options, context) };
+        await showWatch(client.watch.watch({ ...options, ...start }), exec, this.terminal, printer);
+        throw new CommandFailure(ExitCode.Interrupted, 'watch is canceled by the server');
+      },
+      given.has('from') ? flags.from : '',
+    );
+  }
+
+  /** Returns the first revision that may have been made after a time. */
+  async #firstAfter(
+    since: Moment,
+    { key, rangeEnd = '' }: WatchOptions,
+    { client, session }: ClientContext,
+  ): Promise<number> {
+    const { ClusterSource } = await import('../tools/sources/cluster-source.js');
+    const { TimeReport } = await import('../cli/sources/chosen-time.js');
+    const scope = { key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) };
+    const name = session.endpoints.join();
+    const source = new ClusterSource({
+      client,
+      name,
+      scope,
+      callOptions: () => session.deadline(),
     });
+    const decoding = await decodeOptions(this.parsedArguments.flags);
+    const times = await TimeReport.of(source, { terminal: this.terminal, decoding }, since);
+    const { low } = times.around(since, '--since');
+    const { compacted } = await source.revisions();
+    if (low >= compacted) return low + 1;
+    throw new CommandFailure(
+      ExitCode.Interrupted,
+      `the changes up to revision ${compacted} are compacted`,
+      {
+        hint: `--rev ${compacted + 1} begins with the oldest that is left, and "etcdkit history" also reads backups and logs`,
+      },
+    );
   }
 }

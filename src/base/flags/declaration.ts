@@ -118,7 +118,7 @@ export function valueFlag<Kind extends Exclude<FlagKind, 'bool'>, Field extends 
     kind,
     type: 'option',
     multiple: kind === 'strings',
-    helpValue: kind,
+    helpValue: extras.mayBeSwitch ? '' : kind,
     default: defaultText,
     defaultText,
     description,

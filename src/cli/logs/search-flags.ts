@@ -3,13 +3,12 @@ import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { prefixEnd } from '../../base/key-range.js';
 import { type EntrySearch, SEARCH_KINDS } from '../../tools/logs/entry-search.js';
 import { CommandFailure, ExitCode } from '../exit.js';
+import { type ChosenKeys, prefixFlag } from '../frame/args/grammar.js';
 
 /** The flags that select entries of a log. */
 export const SEARCH_FLAGS = {
   key: valueFlag('string', '', 'entries that write this key'),
-  prefix: valueFlag('string', '', 'entries that write a key with this prefix', {
-    mayBeEmpty: true,
-  }),
+  prefix: prefixFlag('entries that write any key that begins with the given one'),
   value: valueFlag('string', '', 'entries that put a value which contains this text'),
   user: valueFlag('string', '', 'entries of requests of this user'),
   kind: valueFlag(
@@ -22,14 +21,15 @@ export const SEARCH_FLAGS = {
 type Values = FlagValues<typeof SEARCH_FLAGS>;
 
 /** @throws CommandFailure */
-export function searchOf(flags: Values): EntrySearch {
-  if (flags.key !== '' && flags.prefix !== '') {
-    const message = '--key and --prefix cannot be used together';
+export function searchOf(flags: Values, { key, isPrefix }: ChosenKeys): EntrySearch {
+  if (flags.key !== '' && key !== '') {
+    const message = `--key and ${isPrefix ? '--prefix' : 'another key'} cannot be used together`;
     throw new CommandFailure(ExitCode.BadArguments, message);
   }
+  const keys = keysOf({ ...flags, [isPrefix ? 'prefix' : 'key']: key });
   const kinds = flags.kind === '' ? [] : flags.kind.split(',').flatMap(kindsOf);
   const value = flags.value === '' ? undefined : argumentBytes(flags.value);
-  return { keys: keysOf(flags), value, user: flags.user === '' ? undefined : flags.user, kinds };
+  return { keys, value, user: flags.user === '' ? undefined : flags.user, kinds };
 }
 
 /**

@@ -2,9 +2,9 @@ import { valueFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
-import { singleArgument } from '../../cli/frame/args/argument-count.js';
+import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { chosenKeys, prefixFlag } from '../../cli/frame/args/grammar.js';
 import { SourceCommand } from '../../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import {
@@ -16,9 +16,10 @@ import {
 import { columns } from '../../cli/output/columns.js';
 import { JsonObject } from '../../cli/output/go-json.js';
 import { shownKey } from '../../cli/output/shown-value.js';
-import { namedSource } from '../../cli/sources/named-source.js';
+import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import type { DiskUsage, PrefixUsage } from '../../tools/files/keys/disk-usage.js';
+import { type Source, withSource } from '../../tools/sources/open/open-source.js';
 
 /** The values of `--by`. */
 const GROUPINGS = ['prefix', 'kind', 'namespace'] as const;
@@ -27,7 +28,12 @@ const FLAGS = {
   by: valueFlag('string', 'prefix', 'group keys by prefix, or by Kubernetes kind or namespace', {
     values: GROUPINGS,
   }),
-  prefix: valueFlag('string', '', 'count only keys with this prefix', { mayBeEmpty: true }),
+  prefix: prefixFlag('count all keys that begin with the key'),
+  from: valueFlag(
+    'string',
+    '',
+    'read this snapshot, backups, data directory, endpoint or context:NAME (default: the cluster)',
+  ),
   depth: valueFlag('uint', '2', 'number of key parts by which keys are grouped'),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   limit: valueFlag(
@@ -46,20 +52,22 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     'Shows the disk usage of keys by prefix, and how much space can be freed';
   static override description =
     'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. With `--by kind` or `--by namespace` it shows which resources or namespaces of Kubernetes fill the database. --namespace, --kind and --name count only some Kubernetes objects.';
-  static override usage = 'data du <filename, data dir or endpoint>';
+  static override usage = 'data du [options] [key]';
   static override examples = [
-    '<%= config.bin %> data du default.etcd --depth 2',
-    '<%= config.bin %> data du backup.db --prefix /app/',
-    '# Resources of Kubernetes\n<%= config.bin %> data du backup.db --by kind',
-    '<%= config.bin %> data du backup.db --by namespace',
+    '<%= config.bin %> data du --from default.etcd --depth 2',
+    '<%= config.bin %> data du /app/ --prefix --from backup.db',
+    '# Resources of Kubernetes\n<%= config.bin %> data du --from backup.db --by kind',
+    '<%= config.bin %> data du --from backup.db --by namespace',
   ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, given, positionals } = input;
-    const name = singleArgument(positionals, 'data du requires exactly one argument');
+    const { flags, given } = input;
+    const { key, rest } = chosenKeys(input);
+    const [name, surplus] = given.has('from') ? [flags.from, ...rest] : rest;
+    if (surplus !== undefined) throw badArguments('data du reads one source');
     const format = this.requireFormat('simple', 'json', 'table');
     if (flags.separator === '') {
       throw new CommandFailure(ExitCode.BadArguments, '--separator must not be empty');
@@ -72,7 +80,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       if (by === 'prefix' || !given.has(flag)) continue;
       throw new CommandFailure(ExitCode.BadArguments, `--${flag} cannot be used with --by ${by}`);
     }
-    const source = namedSource(name, {
+    const source = sourceOptions({
       terminal: this.terminal,
       flags,
       format,
@@ -82,11 +90,11 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     const { SelectionScan } = await import('../../tools/decoding/selection-scan.js');
     const selection = selectionOf(flags);
     const scan = selection && new SelectionScan(selection, await decodeOptions(flags));
-    const usage = await this.withAnySource(source, async (opened) => {
+    const measure = async (opened: Source): Promise<DiskUsage> => {
       const path = await opened.path();
       return this.reading('adding up', (onProgress) =>
         diskUsage(nodeFs, path, {
-          prefix: latin1(flags.prefix),
+          prefix: latin1(key),
           separator: latin1(flags.separator),
           depth: Number(flags.depth),
           by: by === 'prefix' ? undefined : by,
@@ -94,11 +102,21 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
           onProgress,
         }),
       );
-    });
+    };
+    const usage = await (name === undefined
+      ? this.withSession(async (session) => {
+          const location = { name: session.endpoints.join(), client: await session.client() };
+          return withSource(
+            { ...source, location, callOptions: () => session.deadline() },
+            measure,
+          );
+        })
+      : this.withAnySource({ ...source, location: name }, measure));
     if (scan !== undefined) {
       const selected = scan.result();
       requireKnownKinds(selected);
-      if (usage.prefixes.length === 0) throw nothingSelected(selected.selector, `in ${name}`);
+      if (usage.prefixes.length === 0)
+        throw nothingSelected(selected.selector, `in ${name ?? 'the cluster'}`);
     }
     const limit = flags.limit === 0n ? usage.prefixes.length : Number(flags.limit);
     const shown = usage.prefixes.slice(0, limit);

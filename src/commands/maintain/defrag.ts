@@ -1,12 +1,13 @@
 import { valueFlag } from '../../base/flags/declaration.js';
-import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/cluster/maintain/maintain-command.js';
+import { MaintainCommand } from '../../cli/cluster/maintain/maintain-command.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../../cli/frame/args/grammar.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { defragmentationSteps } from '../../tools/cluster/maintain/plan.js';
 
 const FLAGS = {
-  ...MAINTAIN_FLAGS,
+  ...CONFIRM_FLAGS,
   'min-free': valueFlag('string', '10%', 'leave out members with a smaller free part than this'),
 };
 

@@ -1,8 +1,9 @@
 import { errorMessage } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { MAINTAIN_FLAGS, MaintainCommand } from '../../cli/cluster/maintain/maintain-command.js';
+import { MaintainCommand } from '../../cli/cluster/maintain/maintain-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../../cli/frame/args/grammar.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import type { Session } from '../../cli/frame/connection/session.js';
 import { columns } from '../../cli/output/columns.js';
@@ -28,7 +29,7 @@ const FOLLOWING_REMEDY = {
 };
 
 /** `maintain recover-space`, which only etcdkit has: makes room in a full database. */
-export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAIN_FLAGS> {
+export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM_FLAGS> {
   static override summary = 'Frees the space of old revisions, and ends the alarm NOSPACE';
   static override description =
     'Shows which keys fill the database, and prints a plan: compact the history, defragment the members one after another, the leader last, and disarm the alarm NOSPACE. Carries it out with --yes or after a question on a terminal, and stops at the first surprise. Reads the sizes from a snapshot, which needs space in the temporary directory. After the compaction, earlier values of keys can no longer be read.';
@@ -36,9 +37,9 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof MAINTAI
   static override examples = ['<%= config.bin %> maintain recover-space'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
-  static override flags = MAINTAIN_FLAGS;
+  static override flags = CONFIRM_FLAGS;
 
-  protected override async execute(_: ParsedArguments<typeof MAINTAIN_FLAGS>): Promise<void> {
+  protected override async execute(_: ParsedArguments<typeof CONFIRM_FLAGS>): Promise<void> {
     this.requireFormat('simple', 'json');
     await this.withSession(async (session) => {
       const { members, state } = await this.examine(session, (endpoint) =>

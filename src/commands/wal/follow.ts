@@ -4,6 +4,7 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { incompleteLog } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { keysAfterSource } from '../../cli/frame/args/grammar.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
@@ -31,15 +32,16 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Prints the entries of a write-ahead log as they are written';
   static override description =
     'Prints each new entry of the write-ahead log of a running member, of etcdkit or etcd, as a line of JSON, and waits for more until it is interrupted. The entries are printed as the member writes them, before they are committed: one that was never committed is followed by another with the same index.';
-  static override usage = 'wal follow <data dir or WAL dir> [options]';
-  static override examples = ['<%= config.bin %> wal follow default.etcd --prefix /app/'];
+  static override usage = 'wal follow <data dir or WAL dir> [key --prefix] [options]';
+  static override examples = ['<%= config.bin %> wal follow default.etcd /app/ --prefix'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, given, positionals } = input;
-    const path = singleArgument(positionals, 'wal follow requires exactly one argument');
+    const { flags, given } = input;
+    const keys = keysAfterSource(input, '');
+    const path = singleArgument(keys.rest, 'wal follow requires exactly one argument');
     this.requireFormat('simple', 'json', 'jsonl');
     /** False as long as the printed entries may have been written before the command started. */
     let isNew = !given.has('start-index');
@@ -53,7 +55,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
         if (isNew) json.requiredString('time', new Date(nodeClock.wallMillis()).toISOString());
         return json.toString();
       },
-      passes: searchFilter(searchOf(flags)),
+      passes: searchFilter(searchOf(flags, keys)),
       endIndex: Number.POSITIVE_INFINITY,
       decoder: '',
     });

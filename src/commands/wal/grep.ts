@@ -2,7 +2,14 @@ import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { momentOf, periodOf, requireAtMostOne, timeFlag } from '../../cli/frame/args/time-flags.js';
+import { keysAfterSource } from '../../cli/frame/args/grammar.js';
+import {
+  momentOf,
+  periodOf,
+  requireAtMostOne,
+  sinceFlag,
+  timeFlag,
+} from '../../cli/frame/args/time-flags.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import {
@@ -36,6 +43,8 @@ import { OUTCOME_KINDS, type OutcomeKind } from '../../tools/replay/outcomes/out
 
 const FLAGS = {
   ...SEARCH_FLAGS,
+  key: { ...SEARCH_FLAGS.key, hidden: true },
+  from: valueFlag('string', '', 'the data directory, WAL directory or file to read'),
   ...SELECTION_FLAGS,
   kind: valueFlag(
     'strings',
@@ -46,7 +55,7 @@ const FLAGS = {
   'only-matching': boolFlag('of a transaction, print only the operations that match'),
   ...DECODE_FLAGS,
   ...REVISION_FLAGS,
-  since: timeFlag('entries whose requests were sent after this time'),
+  since: sinceFlag('entries whose requests were sent after this time'),
   until: timeFlag('entries whose requests were sent before this time'),
   time: timeFlag('search the log as it was at this time, like --until'),
   'start-index': valueFlag('uint', '0', 'index of the first entry to read'),
@@ -75,31 +84,29 @@ interface Wanted {
 export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Finds the entries of a write-ahead log that changed a key';
   static override description =
-    'Prints the entries of a write-ahead log that write some keys or values, are of some kind, were sent by a user (if authentication was enabled), made some revisions, or were sent in some period (in a log of etcdkit, or under Kubernetes). Each has its outcome, for which the database beside the log is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Also reads the log of a running member, and goes on behind damage. Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the log cannot be read.';
-  static override usage = 'wal grep <data dir, WAL dir or files> [options]';
+    'Prints the entries of a write-ahead log that write some keys or values, are of some kind, were sent by a user (if authentication was enabled), made some revisions, or were sent in some period (in a log of etcdkit, or under Kubernetes). Each has its outcome, for which the database beside the log is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Several files are given as arguments, in place of --from. Also reads the log of a running member, and goes on behind damage. Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the log cannot be read.';
+  static override usage = 'wal grep [options] [key] --from <data dir, WAL dir or file>';
   static override examples = [
-    '<%= config.bin %> wal grep default.etcd --key /app/config',
-    '<%= config.bin %> wal grep default.etcd --prefix /app/ --kind delete_range,txn --user alice',
-    '<%= config.bin %> wal grep default.etcd --value db.example.com --only-matching',
-    '<%= config.bin %> wal grep default.etcd --since 14:00 --until 14:05',
-    '<%= config.bin %> wal grep default.etcd --outcome refused',
-    '<%= config.bin %> wal grep default.etcd --rev 1200..1300',
-    '# Kubernetes objects\n<%= config.bin %> wal grep /var/lib/etcd --namespace shop --kind deploy --name web',
+    '<%= config.bin %> wal grep /app/config --from default.etcd',
+    '<%= config.bin %> wal grep /app/ --prefix --from default.etcd --kind delete_range,txn --user alice',
+    '<%= config.bin %> wal grep --from default.etcd --value db.example.com --only-matching',
+    '<%= config.bin %> wal grep --from default.etcd --since 14:00 --until 14:05',
+    '<%= config.bin %> wal grep --from default.etcd --outcome refused',
+    '<%= config.bin %> wal grep --from default.etcd --rev 1200..1300',
+    '# Kubernetes objects\n<%= config.bin %> wal grep --from /var/lib/etcd --namespace shop --kind deploy --name web',
   ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
-  protected override async execute({
-    flags,
-    positionals,
-    given,
-  }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const paths = logPaths(positionals, 'wal grep');
+  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const { flags, given } = input;
+    const keys = keysAfterSource(input, flags.from);
+    const paths = logPaths(keys.rest, 'wal grep');
     const format = this.requireFormat('simple', 'json', 'k8s', 'yaml');
     // A word that names kinds of entries, such as `lease`, does not name Kubernetes objects.
     const isOfEntries = (word: string) => entryKindsOf(word).length > 0;
-    const search = searchOf({ ...flags, kind: flags.kind.filter(isOfEntries).join() });
+    const search = searchOf({ ...flags, kind: flags.kind.filter(isOfEntries).join() }, keys);
     const kind = flags.kind.filter((word) => !isOfEntries(word));
     const selection = selectionOf({ ...flags, kind });
     const revisions = chosenRevisions(flags);

@@ -3,6 +3,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { CommandFailure, ExitCode, incompleteLog } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { CONFIRM_FLAGS } from '../../cli/frame/args/grammar.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
@@ -24,6 +25,7 @@ const FLAGS = {
   rate: valueFlag('uint', '0', 'writes per second, in place of the recorded times'),
   'start-index': valueFlag('uint', '0', 'index of the first entry to send', { aliases: ['from'] }),
   ...LOG_FLAGS,
+  ...CONFIRM_FLAGS,
 };
 
 /** Number of writes per second to send if the log does not show the original rate. */
@@ -72,6 +74,12 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
             ExitCode.Error,
             `${flags.to} is the cluster that wrote this log`,
           );
+        }
+        if (flags['dry-run']) {
+          const [first, last] = [Math.max(from, outline.firstIndex), outline.lastIndex];
+          const json = JSON.stringify({ dry_run: true, first_index: first, last_index: last });
+          const text = `The writes among the entries ${first} to ${last} would be sent to ${flags.to}.`;
+          return this.write(`${asJson ? json : text}\n`);
         }
         const signal = abortedBySignals();
         const callOptions = () => ({ ...session.deadline(), expected: 'any' as const });

@@ -1,4 +1,4 @@
-import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
+import type { Flags } from '../../../base/flags/declaration.js';
 import { humanizeBytes } from '../../../base/go-format.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import {
@@ -33,10 +33,6 @@ import {
   stepJson,
   stepText,
 } from './plan-text.js';
-
-export const MAINTAIN_FLAGS = {
-  yes: boolFlag('carry out the plan without asking', { short: 'y' }),
-};
 
 const NO_ARGUMENTS =
   'this command takes no arguments: it works on all members of the cluster of --endpoints';
@@ -91,7 +87,8 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
   protected async follow(plan: Plan, session: Session): Promise<void> {
     const { state, steps, text = '', shortfall } = plan;
     const asJson = this.requireFormat('simple', 'json') === 'json';
-    const isWanted = this.parsedArguments.flags.yes === true;
+    const isDryRun = this.parsedArguments.flags['dry-run'] === true;
+    const isWanted = !isDryRun && this.parsedArguments.flags.yes === true;
     const asked = { ...planJson(state, steps), ...plan.json };
     if (asJson) {
       const outcome = isWanted ? await this.#run(plan, session, true) : undefined;
@@ -107,6 +104,7 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
     }
     const list = steps.map((step, at) => `  ${at + 1}. ${stepText(step)}\n`).join('');
     await this.write(`\nPlan:\n${list}${leftOutText(state, steps)}`);
+    if (isDryRun) return;
     if (!isWanted && !(await agrees(this.terminal, 'Carry out this plan?'))) {
       await this.write('Nothing was changed. --yes carries out the plan.\n');
       return;

@@ -21,15 +21,20 @@ export const TO_FLAG = {
   }),
 };
 
+/** `--from` of the commands that wait for changes, which only a running cluster has. */
+export const FROM_CLUSTER_FLAG = {
+  from: { ...TO_FLAG.to, description: 'read this endpoint or context:NAME (default: the cluster)' },
+};
+
 /** For commands that take their key as a prefix anyway. */
 export const PREFIX_SWITCH = { prefix: boolFlag('take all keys that begin with the key') };
 
 /** Declares `KEY --prefix` for a command that also accepts `--prefix KEY`. */
-export function prefixFlag(description: string): Flag<'string'> {
-  return valueFlag('string', '', description, { mayBeEmpty: true, mayBeSwitch: true });
+export function prefixFlag(description: string, mayBeEmpty = true): Flag<'string'> {
+  return valueFlag('string', '', description, { mayBeEmpty, mayBeSwitch: true });
 }
 
-interface ChosenKeys {
+export interface ChosenKeys {
   /** The empty prefix if no key is named. */
   readonly key: string;
   readonly isPrefix: boolean;
@@ -51,4 +56,18 @@ export function chosenKeys(input: ParsedArguments<{ prefix: Flag<'string'> }>, a
   return key !== undefined && (isPrefix || (given.has('from') && !given.has('prefix')))
     ? { key, isPrefix, rest: positionals.toSpliced(at, 1) }
     : { key: flags.prefix, isPrefix: true, rest: positionals };
+}
+
+/**
+ * Like {@link chosenKeys}, for a command that cannot do without a source. That is named by `--from`
+ * or by the arguments before the key, and is returned in `rest`.
+ */
+export function keysAfterSource(
+  input: ParsedArguments<{ prefix: Flag<'string'> }>,
+  from: string,
+): ChosenKeys {
+  const keys = chosenKeys(input, from === '' ? Math.max(1, input.positionals.length - 1) : 0);
+  if (from !== '' && keys.rest.length > 0)
+    throw badArguments(`two sources are given: ${from} and ${keys.rest[0]}`);
+  return from === '' ? keys : { ...keys, rest: [from] };
 }

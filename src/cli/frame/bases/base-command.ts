@@ -136,6 +136,13 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
       const { checkReplaced } = await import('./command-rules.js');
       checkReplaced(input.replaced, this.ownFlags(), isOwn, this.invocation.terminal);
     }
+    if (input.given.has('context') && this.invocation.terminal.errorIsTerminal) {
+      await (await import('./command-rules.js')).confirmCluster(
+        command.usage,
+        input,
+        this.invocation,
+      );
+    }
     this.#parsed = input;
     try {
       await this.execute(input as unknown as ParsedArguments<Declared>);

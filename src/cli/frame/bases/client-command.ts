@@ -84,16 +84,21 @@ export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<
     }
   }
 
-  /** Runs `work` with a client that uses all endpoints. */
+  /**
+   * Runs `work` with a client that uses all endpoints.
+   * @param from another cluster, as `--from` names it
+   */
   protected async withClient(
     rule: DeadlineRule,
     work: (context: ClientContext) => Promise<void>,
+    from = '',
   ): Promise<void> {
     const started = nodeClock.monotonicMillis();
     // The flag is declared as a duration, so its value is a number.
     const timeout = Number(this.parsedArguments.flags['command-timeout']);
-    await this.withSession(async (session, printer) => {
+    await this.withSession(async (own, printer) => {
       this.checkFormat(printer.format);
+      const session = await own.at(from, '--from');
       const client = await session.client();
       const options =
         rule === 'before-setup' ? { deadlineMillis: started + timeout } : session.deadline(rule);

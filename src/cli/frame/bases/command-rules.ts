@@ -1,14 +1,54 @@
 /** Rules for etcdkit's own commands and flags. `BaseCommand` loads them only when they may apply. */
+
 import { errorMessage, isError } from '../../../base/errors.js';
 import type { Flags } from '../../../base/flags/declaration.js';
 import { refusesSecondValue } from '../../../base/flags/flag-set.js';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
+import { shownText } from '../../../base/shown-key.js';
 import { diagnosesOf } from '../../../client/errors.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../exit.js';
+import type { ParsedArguments } from '../args/flag-set.js';
+import { variableOf } from '../connection/environment.js';
+import { agrees } from '../terminal/prompt.js';
 import type { Terminal } from '../terminal/terminal.js';
+import type { Invocation } from './base-command.js';
 
 /** For these commands, missing data or a missing answer is a verdict, and their reference gives it the code 1. */
 const JUDGING = /^((db |wal )?verify|conformance)\b/;
+
+/** The commands that change a cluster, other than those with `--yes`. */
+const CHANGING =
+  /^(txn|compaction|defrag|lock|elect|check|conformance|promote|move-leader|\w+ (add|cancel|delete|disable|disarm|enable|grant|passwd|promote|remove|revoke|update))\b/;
+
+/**
+ * A variable wins over `--context`, as scripts expect. Someone at a terminal has more likely
+ * forgotten it, and so is asked before a write.
+ * @throws CommandFailure unless the user agrees
+ */
+export async function confirmCluster(
+  usage: string,
+  { flags, given }: ParsedArguments<Flags>,
+  { terminal, batch }: Invocation,
+): Promise<void> {
+  const { PLACE_SETTINGS } = await import('../connection/contexts-file.js');
+  const variable = PLACE_SETTINGS.map(variableOf).find((name) => terminal.environment[name]);
+  const writes = 'yes' in flags ? !flags.yes && !flags['dry-run'] : CHANGING.test(usage);
+  const isOffline = given.has('data-dir') || /^context /.test(usage);
+  if (variable === undefined || !writes || isOffline) return;
+  const keyboard = batch === undefined ? terminal.stdin : terminal.keyboard;
+  if (keyboard === undefined || !('isTTY' in keyboard)) return;
+  const setting = shownText(`${variable}=${terminal.environment[variable]}`);
+  if (
+    await agrees(
+      terminal,
+      `${setting} wins over --context ${flags.context}. Go on with that cluster?`,
+    )
+  )
+    return;
+  throw new CommandFailure(ExitCode.Error, 'nothing was changed', {
+    hint: `"unset ${variable}" lets the context count`,
+  });
+}
 
 /**
  * A flag that is given twice keeps its last value. That is refused where it would lose data or

@@ -62,9 +62,10 @@ export function declaredFlags(flags: ManifestCommand['flags']): Flags {
         aliases: flag.aliases ?? [],
         inherited: helpGroup === INHERITED_GROUP,
         hidden,
+        mayBeSwitch: flag.helpValue === '',
       };
       if (flag.type === 'boolean') return [name, boolFlag(description, extras)];
-      const kind = (flag.helpValue ?? 'string') as Exclude<FlagKind, 'bool'>;
+      const kind = (flag.helpValue || 'string') as Exclude<FlagKind, 'bool'>;
       return [name, valueFlag(kind, flag.default ?? '', description, extras)];
     }),
   );

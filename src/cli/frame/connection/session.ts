@@ -143,12 +143,12 @@ export class Session {
    *   for this session's own cluster
    * @throws CommandFailure
    */
-  async at(place: string): Promise<Session> {
+  async at(place: string, flag = '--to'): Promise<Session> {
     if (place === '') return this;
     const name = contextNameIn(place);
     if (name !== undefined) return this.#ofContext(name);
     if (!namesCluster(place)) {
-      throw badArguments(`--to needs an endpoint (HOST:PORT) or context:NAME, not ${place}`);
+      throw badArguments(`${flag} needs an endpoint (HOST:PORT) or context:NAME, not ${place}`);
     }
     const endpoints = place.split(',');
     const session =
