@@ -28,7 +28,7 @@ export interface CallOptions extends CallBounds {
 }
 
 /** Receives the messages of a bidirectional stream. */
-export interface StreamListener<Response> extends Pick<CallListener, 'onData'> {
+export interface StreamListener<Response> extends Pick<CallListener, 'onData' | 'cutter'> {
   onMessage(message: Response): void;
   /**
    * Called when the stream has ended; `error` is undefined for status OK. Not called after
@@ -220,6 +220,7 @@ export class RpcCaller {
       const { token } = this.#options.credentials;
       const call = await this.openCall(method.path, options, context, {
         onData: listener.onData,
+        cutter: listener.cutter,
         onMessage: (message) =>
           decodeInto(
             method,

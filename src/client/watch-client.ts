@@ -7,7 +7,10 @@ import type { RpcCaller, StreamCall } from './caller.js';
 import { MAX_REFUSALS } from './credentials.js';
 import { errorFromReason, RollbackError } from './errors.js';
 import { isHaltError } from './halt.js';
+import type { CallListener } from './transport/transport.js';
 import { type HistoryCheck, type WatchBounds, Watcher, type WatchOptions } from './watcher.js';
+
+type PartListener = Pick<CallListener, 'onData' | 'cutter'>;
 
 /** Time limit of a read. The next attempt may go to another member. */
 const READ_MILLIS = 15_000;
@@ -24,13 +27,13 @@ const REOPEN_MAX_MILLIS = 100;
 export class WatchClient {
   readonly #caller: RpcCaller;
   readonly #streams = new Map<boolean, WatchStream>();
-  readonly #onData: (() => void) | undefined;
+  readonly #parts: PartListener;
   #closed = false;
 
-  /** @param onData called whenever bytes arrive, even if they do not complete a response */
-  constructor(caller: RpcCaller, onData?: () => void) {
+  /** @param parts sees bytes when they arrive, even if they do not complete a response */
+  constructor(caller: RpcCaller, parts: PartListener = {}) {
     this.#caller = caller;
-    this.#onData = onData;
+    this.#parts = parts;
   }
 
   /** Watches a key or a range until the caller stops iterating or `bounds.signal` is aborted. */
@@ -57,7 +60,7 @@ export class WatchClient {
   #stream(requireLeader: boolean): WatchStream {
     let stream = this.#streams.get(requireLeader);
     if (stream === undefined) {
-      stream = new WatchStream(this.#caller, requireLeader, this.#onData);
+      stream = new WatchStream(this.#caller, requireLeader, this.#parts);
       this.#streams.set(requireLeader, stream);
       if (this.#closed) {
         stream.close();
@@ -71,7 +74,7 @@ export class WatchClient {
 class WatchStream {
   readonly #caller: RpcCaller;
   readonly #requireLeader: boolean;
-  readonly #onData: (() => void) | undefined;
+  readonly #parts: PartListener;
   readonly #active = new Map<bigint, Watcher>();
   /**
    * Watches that the server has not created yet. If the stream is open, the create request for the
@@ -89,9 +92,9 @@ class WatchStream {
   #refusals = 0;
   #closed = false;
 
-  constructor(caller: RpcCaller, requireLeader: boolean, onData: (() => void) | undefined) {
+  constructor(caller: RpcCaller, requireLeader: boolean, parts: PartListener) {
     this.#caller = caller;
-    this.#onData = onData;
+    this.#parts = parts;
     this.#requireLeader = requireLeader;
   }
 
@@ -136,7 +139,7 @@ class WatchStream {
     if (this.#call !== undefined || this.#opening || this.#reopenTimer !== undefined) return;
     this.#opening = true;
     const listener = {
-      onData: this.#onData,
+      ...this.#parts,
       onMessage: (response: WatchResponse) => this.#onMessage(response),
       onClose: (error: RpcError | undefined) => this.#onBroken(error),
     };

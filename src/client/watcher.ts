@@ -279,7 +279,8 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
       return;
     }
     if (response.fragment) {
-      this.#fragments.push(...response.events);
+      for (const event of response.events) this.#fragments.push(event);
+      if (this.owner !== undefined) this.#passWholeRevisions(response);
       return;
     }
     const events =
@@ -291,6 +292,16 @@ export class Watcher implements AsyncIterable<WatchUpdate> {
     if (response.canceled) {
       this.finish();
     }
+  }
+
+  /** An owner resumes by revisions, and so need not wait for the end of a response. */
+  #passWholeRevisions(response: WatchResponse): void {
+    const last = this.#fragments.at(-1)?.kv?.modRevision;
+    const count = this.#fragments.findIndex(({ kv }) => kv?.modRevision === last);
+    if (count <= 0) return;
+    const events = this.#fragments.splice(0, count);
+    this.#seen.add(response.header, events);
+    this.#queue.push({ ...toUpdate(response, events), isFragment: true });
   }
 
   /** Handles the server's refusal to create the watch. */

@@ -9,6 +9,7 @@ import { CallError, CompactedError, RollbackError } from '../errors.js';
 import type { RangeRead } from '../seen-history.js';
 import { WatchClient } from '../watch-client.js';
 import type { OwnedWatchOptions, Watcher, WatchUpdate } from '../watcher.js';
+import { cutResponse } from './cut-response.js';
 import { type EndSignal, endSignalOf, keepsCompactedDeletions } from './releases.js';
 
 /** The stream is paused while revisions of this many bytes wait to be taken. */
@@ -103,6 +104,8 @@ export class RevisionFeed {
   /** A revision that the member can send whole although it has compacted the one before. */
   #wholeStart = 0;
   #release: { readonly header: ResponseHeader; readonly version: Promise<string> } | undefined;
+  /** Number of revisions in the earlier fragments of a response. Too high a number proves less. */
+  #fragmentRevisions = 0;
   #interruptions = 0;
   #hasNews = false;
   #quietMillis = 0;
@@ -121,7 +124,8 @@ export class RevisionFeed {
     };
     this.#options = options;
     this.#caller = 'watch' in via ? undefined : via;
-    this.#watches = 'watch' in via ? via : new WatchClient(via, onData);
+    const cutter = options.range === 'every-revision' ? undefined : cutResponse;
+    this.#watches = 'watch' in via ? via : new WatchClient(via, { onData, cutter });
     this.#received = options.after - (options.repeatsStart ? 1 : 0);
     this.#watcher = this.#watch(undefined);
     void this.#collect();
@@ -264,7 +268,9 @@ export class RevisionFeed {
   }
 
   async #add(update: WatchUpdate): Promise<void> {
-    const { events, isFragment = false } = update;
+    const { events } = update;
+    // The fragments of a range have whole revisions.
+    const isFragment = update.isFragment === true && this.#options.range === 'every-revision';
     const [expected, found] = [this.#options.clusterId, update.header?.clusterId];
     if (expected && found && found !== expected) throw RollbackError.otherCluster(expected, found);
     const proven = this.#options.progress === undefined ? 0 : await this.#provenBy(update);
@@ -309,16 +315,18 @@ export class RevisionFeed {
   }
 
   /** Returns the revision up to which an update proves that the range has no further events. */
-  async #provenBy({ events, header }: WatchUpdate): Promise<number> {
-    if (header === undefined) return 0;
+  async #provenBy({ events, header, isFragment }: WatchUpdate): Promise<number> {
+    const revisions =
+      this.#fragmentRevisions + new Set(events.map(({ kv }) => kv?.modRevision)).size;
+    this.#fragmentRevisions = isFragment ? revisions : 0;
+    if (header === undefined || isFragment) return 0;
     if (this.#options.progress === 'periodic') return events.length === 0 ? header.revision : 0;
     // A queued update may come from the member before the last interruption.
     if (header.memberId !== this.#watcher.header?.memberId) return 0;
     const signal = endSignalOf(await this.#version());
     if (events.length === 0) return signal === 'progress' ? header.revision : 0;
     if (signal !== 'short-batch') return 0;
-    const revisions = new Set(events.map(({ kv }) => kv?.modRevision));
-    return revisions.size < BATCH_REVISIONS ? header.revision : 0;
+    return revisions < BATCH_REVISIONS ? header.revision : 0;
   }
 
   /** Returns the release of the member that serves the watch, or nothing if it is not known. */

@@ -35,7 +35,7 @@ export class Http2Call implements TransportCall {
     this.peer = peer;
     this.#listener = listener;
     this.#limits = limits;
-    this.#decoder = new MessageDecoder(limits.maxReceiveBytes);
+    this.#decoder = new MessageDecoder(limits.maxReceiveBytes, listener.cutter);
     this.#connectionError = connectionError;
     this.#stopContext = context.onEnd((error) => this.#finish(error));
     stream.on('response', (headers) => this.#onHeaders(headers));

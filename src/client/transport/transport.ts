@@ -1,6 +1,7 @@
 import type { RpcError } from '../../protocol/proto/errors.js';
 import type { CallContext } from '../call-context.js';
 import type { ConnectionDiagnosis } from '../diagnosis.js';
+import type { MessageCutter } from './message-decoder.js';
 
 /** What is needed to start a call. */
 export interface CallStart {
@@ -16,6 +17,8 @@ export interface CallListener {
   onMessage(message: Buffer): void;
   /** Called for each part of a message, which shows that a slow link is not stalled. */
   readonly onData?: (() => void) | undefined;
+  /** Saves memory in a transport that sees the parts of a message. */
+  readonly cutter?: MessageCutter | undefined;
   /** Called when the call has ended; `error` is undefined for status OK. */
   onClose(error: RpcError | undefined): void;
 }
