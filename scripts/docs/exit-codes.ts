@@ -37,7 +37,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     6: 'the directory or bucket cannot be read, or refuses a removal',
   },
   'backup restore': {
-    1: 'there is no such backup, or it is damaged; with `--into`, a key was not put back',
+    1: 'there is no such backup, or it is damaged; into a cluster, a key was not put back',
     3: 'the backup is encrypted, and the key is missing or wrong',
     7: INCOMPLETE,
   },
@@ -92,7 +92,9 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     other: 'the code of the program that ran under the lock',
   },
   'maintain recover-space': { 1: 'a step failed, or the database stays full' },
-  mv: { 7: 'another client changed a key meanwhile, or the target lacks its lease; it is not deleted' },
+  mv: {
+    7: 'another client changed a key meanwhile, or the target lacks its lease; it is not deleted',
+  },
   'make-mirror': { 1: 'an error; with `--verify`, keys differ', 2: 'with `--verify`, an error' },
   'pick-survivor': {
     1: 'none of the members can start with its data, or every directory is missing',

@@ -1,7 +1,11 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
+import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import { badArguments } from '../exit.js';
 import { RESTORE_FLAGS } from '../files/member-flags.js';
+import { type ParsedArguments } from '../frame/args/flag-set.js';
+import { CONFIRM_FLAGS, keysAfterSource, prefixFlag } from '../frame/args/grammar.js';
+import { requireAtMostOne } from '../frame/args/time-flags.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
 import { SOURCE_FLAGS } from '../sources/source-flags.js';
 
@@ -27,22 +31,18 @@ const KEY_FLAGS = ['prefix', 'all-keys', 'with-leases', 'without-leases', 'delet
 
 /** Flags of a restore into a running cluster. */
 const PARTIAL_FLAGS = {
-  into: valueFlag(
-    'string',
-    '',
-    'endpoint of a running cluster: put keys back into it and create no data directory',
-  ),
-  prefix: valueFlag('string', '', 'prefix of the keys to put back with --into', {
-    mayBeEmpty: true,
-  }),
-  'all-keys': boolFlag('with --into: put back all keys, instead of those of --prefix'),
-  'dry-run': boolFlag('with --into: only show the differences'),
-  overwrite: boolFlag('with --into: also replace values that may be newer than the backup'),
+  into: valueFlag('string', '', 'like --to, for a running cluster', { hidden: true }),
+  prefix: prefixFlag('into a cluster: put back the keys that begin with the given one'),
+  'all-keys': boolFlag('into a cluster: put back all keys, instead of those of --prefix'),
+  'dry-run': boolFlag('into a cluster: only show the differences'),
+  overwrite: boolFlag('into a cluster: also replace values that may be newer than the backup'),
   'with-leases': boolFlag(
-    "with --into: grant the backup's leases that the cluster lacks (default: if the backup is of another cluster)",
+    "into a cluster: grant the backup's leases that the cluster lacks (default: if the backup is of another cluster)",
   ),
-  'without-leases': boolFlag('with --into: put back keys whose lease has ended, without a lease'),
-  'delete-created': boolFlag('with --into: also delete keys that were created since the backup'),
+  'without-leases': boolFlag(
+    'into a cluster: put back keys whose lease has ended, without a lease',
+  ),
+  'delete-created': boolFlag('into a cluster: also delete keys that were created since the backup'),
   ...OBJECT_FLAGS,
 };
 
@@ -50,14 +50,45 @@ export const BACKUP_RESTORE_FLAGS = {
   ...RESTORE_FLAGS,
   name: {
     ...RESTORE_FLAGS.name,
-    description: `${RESTORE_FLAGS.name.description}; with --into: only Kubernetes objects with these names, separated by commas`,
+    description: `${RESTORE_FLAGS.name.description}; into a cluster: only Kubernetes objects with these names, separated by commas`,
   },
   ...CLUSTER_FLAGS,
   ...PARTIAL_FLAGS,
+  from: valueFlag('string', '', 'the directory, bucket or file to restore'),
+  to: valueFlag(
+    'string',
+    '',
+    'a new data directory, or the endpoint or context:NAME of a running cluster that gets keys back',
+  ),
+  yes: CONFIRM_FLAGS.yes,
   ...SOURCE_FLAGS,
 };
 
 export type BackupRestoreFlags = FlagValues<typeof BACKUP_RESTORE_FLAGS>;
+
+type Input = ParsedArguments<typeof BACKUP_RESTORE_FLAGS>;
+
+/**
+ * Returns the command line with the source as its argument, the key as the value of `--prefix`, and
+ * `--to` as `--into` or `--data-dir`.
+ * @throws CommandFailure
+ */
+export function resolvedInput(input: Input): Input {
+  const { key, isPrefix, rest } = keysAfterSource(input, input.flags.from);
+  if (!isPrefix) {
+    throw badArguments('backup restore needs --prefix after the key', {
+      hint: '"undelete KEY --exact --from BACKUPS" brings back a single key',
+    });
+  }
+  requireAtMostOne(input.given, ['to', 'into'], ['to', 'data-dir']);
+  const { to } = input.flags;
+  const named = {
+    ...(input.switches.has('prefix') && { prefix: key }),
+    ...(to !== '' && (namesCluster(to) ? { into: to } : { 'data-dir': to })),
+  };
+  const given = new Set([...input.given, ...Object.keys(named)]);
+  return { ...input, flags: { ...input.flags, ...named }, given, positionals: rest };
+}
 
 /**
  * Returns the Kubernetes objects to put back, or undefined if none are selected.
@@ -81,17 +112,23 @@ export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<
   if (flags.into === '') {
     const [partial] = Object.keys(PARTIAL_FLAGS).filter((name) => given.has(name));
     if (partial !== undefined) {
-      throw badArguments(`--${partial} needs --into, the endpoint of a running cluster`);
+      throw badArguments(
+        `--${partial} needs --into or --to with the endpoint or context:NAME of a running cluster`,
+      );
     }
   } else {
+    const target = given.has('to') ? '--to with a cluster' : '--into';
     const whole = { ...RESTORE_FLAGS, ...CLUSTER_FLAGS };
     const [other] = Object.keys(whole).filter((name) => name !== 'name' && given.has(name));
-    if (other !== undefined) throw badArguments(`--into excludes --${other}`);
+    if (other !== undefined) throw badArguments(`${target} excludes --${other}`);
     const isSelected = selectionToPutBack(flags, given) !== undefined;
     if (!isSelected && given.has('prefix') === flags['all-keys']) {
-      throw badArguments('--into needs the --prefix of the keys to put back, or else --all-keys', {
-        hint: '--namespace, --kind and --name select Kubernetes objects instead',
-      });
+      throw badArguments(
+        `${target} needs the --prefix of the keys to put back, or else --all-keys`,
+        {
+          hint: '--namespace, --kind and --name select Kubernetes objects instead',
+        },
+      );
     }
     if (flags['with-leases'] && flags['without-leases']) {
       throw badArguments('--with-leases excludes --without-leases');

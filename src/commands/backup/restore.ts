@@ -6,6 +6,7 @@ import {
   type BackupRestoreFlags,
   checkRestoreFlags,
   BACKUP_RESTORE_FLAGS as FLAGS,
+  resolvedInput,
 } from '../../cli/backup/restore-flags.js';
 import { decodeOptions } from '../../cli/decoding/decode-flags.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
@@ -31,19 +32,21 @@ import {
 export default class BackupRestore extends RestoreCommand {
   static override summary = 'Creates data directories from a backup, or puts keys back';
   static override description =
-    'Creates a new data directory with the latest state in a directory or bucket: that of the last full backup, and the changes that backup follow has stored since. --rev and --time choose an earlier state; the name of a file chooses that backup. Everything is compared with the manifests first. A directory is complete or does not exist. With --into, puts the keys with a prefix, or the Kubernetes objects of --namespace, --kind and --name, back into a running cluster instead.';
-  static override usage = 'backup restore <directory or file> --data-dir {output dir} [options]';
+    'Creates a new data directory with the latest state in a directory or bucket: that of the last full backup, and the changes that backup follow has stored since. --rev and --time choose an earlier state; the name of a file chooses that backup. Everything is compared with the manifests first. A directory is complete or does not exist. If --to names a running cluster, puts the keys with a prefix, or the Kubernetes objects of --namespace, --kind and --name, back into it instead.';
+  static override usage =
+    'backup restore [options] [key --prefix] --from <backups> --to <data dir or cluster>';
   static override examples = [
-    '<%= config.bin %> backup restore backups --data-dir restored.etcd',
-    '# All members of a Kubernetes cluster, as of a time\n<%= config.bin %> backup restore backups --time 2026-01-31T12:00:00Z --all-members --for kubernetes --data-dir restored',
-    '# Only some keys\n<%= config.bin %> backup restore backups --into 127.0.0.1:2379 --prefix /app/ --dry-run',
-    '# A Kubernetes namespace\n<%= config.bin %> backup restore backups --into 127.0.0.1:2379 --namespace shop',
+    '<%= config.bin %> backup restore --from backups --to restored.etcd',
+    '# All members of a Kubernetes cluster, as of a time\n<%= config.bin %> backup restore --from backups --time 2026-01-31T12:00:00Z --all-members --for kubernetes --to restored',
+    '# Only some keys\n<%= config.bin %> backup restore /app/ --prefix --from backups --to 127.0.0.1:2379 --dry-run',
+    '# A Kubernetes namespace\n<%= config.bin %> backup restore --from backups --to 127.0.0.1:2379 --namespace shop',
   ];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
-  protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
+  protected override async execute(typed: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const input = resolvedInput(typed);
     const { flags, positionals, given } = input;
     const location = singleArgument(positionals, 'backup restore requires exactly one argument');
     this.checkFlags(flags);

@@ -33,8 +33,8 @@ export async function confirmCluster(
   const { PLACE_SETTINGS } = await import('../connection/contexts-file.js');
   const variable = PLACE_SETTINGS.map(variableOf).find((name) => terminal.environment[name]);
   const writes = 'yes' in flags ? !flags.yes && !flags['dry-run'] : CHANGING.test(usage);
-  const isOffline = given.has('data-dir') || /^context /.test(usage);
-  if (variable === undefined || !writes || isOffline) return;
+  const isElsewhere = given.has('data-dir') || /^(context|backup|wal) /.test(usage);
+  if (variable === undefined || !writes || isElsewhere) return;
   const keyboard = batch === undefined ? terminal.stdin : terminal.keyboard;
   if (keyboard === undefined || !('isTTY' in keyboard)) return;
   const setting = shownText(`${variable}=${terminal.environment[variable]}`);
