@@ -13,18 +13,17 @@ import {
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
-import { stateAt, wantedState } from '../cli/sources/chosen-time.js';
-import { namedSource } from '../cli/sources/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { stateAt } from '../cli/sources/chosen-time.js';
+import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
+import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { keyAt } from '../tools/sources/source.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'directory for the files, which must be new or empty'),
-  from: valueFlag('string', '', 'snapshot, backups, data directory or endpoint to read'),
   ...OBJECT_FLAGS,
   'show-secrets': boolFlag('also write Secrets, with their contents'),
   ...PROVIDER_CONFIG_FLAG,
-  ...SOURCE_FLAGS,
+  ...LISTING_FLAGS,
 };
 
 /** `manifests`, which only etcdkit has: writes Kubernetes objects as files for `kubectl apply`. */
@@ -32,10 +31,9 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
   static override summary = 'Writes Kubernetes objects as YAML files for kubectl apply';
   static override description =
     'Writes the Kubernetes objects of the cluster, or of a snapshot, backup, data directory or endpoint, as a tree of YAML files that "kubectl apply" accepts in any cluster. --rev reads an earlier revision of any source. Removes what the cluster has assigned (UIDs, status, addresses), leaves out what Kubernetes makes again, and adds the cluster-wide objects that the selected ones need. Secrets are written only with --show-secrets. Exits with 1 if an object could not be written.';
-  static override usage =
-    'manifests [snapshot, backups, data dir or endpoint] --to <directory> [options]';
+  static override usage = 'manifests [options] --to <directory>';
   static override examples = [
-    '<%= config.bin %> manifests backup.db --namespace shop --to shop',
+    '<%= config.bin %> manifests --from backup.db --namespace shop --to shop',
     '# One object as it was at an earlier revision\n<%= config.bin %> manifests --rev 1200 -n shop --kind deploy --name web --to web',
   ];
   static override section: Section = 'Key-value commands';
@@ -46,15 +44,19 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     flags,
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const [name, surplus] = flags.from === '' ? positionals : [flags.from, ...positionals];
+    const [name, surplus] = positionals;
+    const names = sourceNames(flags.from, name);
     if (surplus !== undefined) throw badArguments(`two sources are given: ${name} and ${surplus}`);
     const directory = flags.to;
     if (directory === '' || directory === '-') {
       throw badArguments('manifests needs --to: the directory for the files');
     }
     const format = this.requireFormat('simple', 'json');
-    const wanted = await wantedState(name, chosenState(flags));
-    const { state } = wanted;
+    const { request, wanted } = await stateRequest(names, {
+      terminal: this.terminal,
+      flags,
+      format,
+    });
     const selection = selectionOf(flags) ?? ALL_OBJECTS;
     const decoding = await decodeOptions(flags);
     const { withManifestDirectory } = await import(
@@ -64,9 +66,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     const { ManifestWriter } = await import('../tools/kubernetes/manifests/manifest-writer.js');
     const { SelectionMatches } = await import('../tools/decoding/selection-matches.js');
     const { selectedObjects, selectKeys } = await import('../tools/sources/selected-objects.js');
-    const options = { terminal: this.terminal, flags, format, state, readsRevisions: true };
-    const named = name === undefined ? undefined : namedSource(name, options);
-    await this.withKeys([named], selectionScope(selection), async ([source]) => {
+    await this.withKeys([request], selectionScope(selection), async ([source]) => {
       if (source === undefined) return;
       const past = await stateAt(source, wanted, {
         ...selection,

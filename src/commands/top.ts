@@ -5,14 +5,15 @@ import { nodeClock } from '../base/platform/time/node-clock.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import type { Session } from '../cli/frame/connection/session.js';
-import { plainEndpoint } from '../cli/frame/connection/target-endpoints.js';
 import { undoneBySignals } from '../cli/frame/terminal/interruption.js';
 import { type Terminal, withErrorOutput } from '../cli/frame/terminal/terminal.js';
 import { namedSource } from '../cli/sources/named-source.js';
-import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
+import { chosenState, LISTING_FLAGS } from '../cli/sources/source-flags.js';
+import { sourceNames } from '../cli/sources/state-request.js';
 import type { App } from '../cli/top/app.js';
 import type { ListingContext } from '../cli/top/listing-page.js';
 import type { Navigation, Page } from '../cli/top/page.js';
@@ -26,12 +27,10 @@ import { ALL_KEYS, type KeySource } from '../tools/sources/source.js';
 
 const FLAGS = {
   interval: valueFlag('duration', '2s', 'time between two readings of a cluster'),
-  prefix: valueFlag('string', '', 'start with the keys that have this prefix', {
-    mayBeEmpty: true,
-  }),
+  prefix: prefixFlag('start with the keys that begin with the given one'),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   ...DECODE_FLAGS,
-  ...SOURCE_FLAGS,
+  ...LISTING_FLAGS,
 };
 
 type Values = FlagValues<typeof FLAGS>;
@@ -45,11 +44,11 @@ const PROGRESS_MILLIS = 250;
 export default class Top extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the members of a cluster, their load, and the keys';
   static override description =
-    'Shows members, rates, latencies, sizes and the busiest prefixes, and goes from there to the clients, and to the keys with their values and history. With a snapshot, a backup, a database file, a data directory or a log it shows the keys in there. If the output is no terminal, prints the state once.';
-  static override usage = 'top [options] [snapshot, data dir or endpoint]';
+    'Shows members, rates, latencies, sizes and the busiest prefixes, and goes from there to the clients, and to the keys with their values and history. With --from a snapshot, a backup, a database file, a data directory or a log it shows the keys in there. If the output is no terminal, prints the state once.';
+  static override usage = 'top [options] [key]';
   static override examples = [
     '<%= config.bin %> top --endpoints 127.0.0.1:2379',
-    '# The keys in a snapshot\n<%= config.bin %> top backup.db',
+    '# The keys in a snapshot\n<%= config.bin %> top --from backup.db',
     '# For a script\n<%= config.bin %> top -w json | jq .members',
   ];
   static override section: Section = 'Cluster maintenance commands';
@@ -75,9 +74,11 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, given, positionals } = input;
-    const [name] = positionals;
-    if (positionals.length > 1) {
+    const { key, rest } = chosenKeys(input);
+    const flags = { ...input.flags, prefix: key };
+    const [name, ...others] = sourceNames(flags.from, rest[0]);
+    const isFile = name !== undefined && !(await isEndpoint(nodeFs, name));
+    if (rest.length > 1 || (others.length > 0 && !isFile)) {
       throw new CommandFailure(ExitCode.BadArguments, 'top shows one source at a time');
     }
     if (flags.separator === '') {
@@ -89,14 +90,14 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     }
     const format = this.requireFormat('simple', 'json');
     const state = chosenState(flags);
-    if (name !== undefined && !(await isEndpoint(nodeFs, name))) {
+    if (isFile) {
       await this.#showFile(
-        namedSource(name, { terminal: this.terminal, flags, format, state }),
+        { ...namedSource(name, { terminal: this.terminal, flags, format, state }), others },
         flags,
       );
     } else {
       requireNoBackups(name ?? 'the cluster', state);
-      await this.#showCluster(name, flags, given.has('prefix'));
+      await this.#showCluster(name, flags, key !== '' || input.given.has('prefix'));
     }
   }
 
@@ -127,8 +128,9 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   async #showCluster(name: string | undefined, flags: Values, startsWithKeys: boolean) {
-    await this.withSession(async (session) => {
-      const endpoints = name === undefined ? session.endpoints : [plainEndpoint(name)];
+    await this.withSession(async (own) => {
+      const session = await own.at(name ?? '');
+      const { endpoints } = session;
       const client = await session.client(endpoints);
       // If no server answers, this call fails and the command exits with the reason.
       await client.maintenance.status(session.deadline());

@@ -71,7 +71,7 @@ describe('a flag that is given twice', () => {
       const execute = vi.spyOn(command.prototype, 'execute').mockResolvedValue(undefined);
       onTestFinished(() => execute.mockRestore());
       for (const [name, flag] of flagsOf(words)) {
-        if (flag.helpValue !== 'string' || flag.default) continue;
+        if (!/^(string)?$/.test(`${flag.helpValue}`) || flag.default) continue;
         const { stderr, exitCode } = await run(words, [
           endpoints,
           `--${name}=${place}/a`,
