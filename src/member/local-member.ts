@@ -89,6 +89,11 @@ export class LocalMember extends MemberState {
     this.#campaignIfAlone();
   }
 
+  /** Starts an election without waiting for the election timeout. */
+  campaign(): void {
+    this.#loop.campaign();
+  }
+
   /** The id of the leader, or `NONE` if no leader is known. */
   get leaderId(): bigint {
     return this.#leadership.leader;

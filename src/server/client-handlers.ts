@@ -119,7 +119,8 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
   });
   const { readOnlyReason } = options;
   const allowed = readOnlyReason === undefined ? services : refuseWrites(services, readOnlyReason);
-  const tracked = options.leaderStreams.track(guardLearner(allowed, member));
+  const intercepted = platform.interceptors?.methods(allowed) ?? allowed;
+  const tracked = options.leaderStreams.track(guardLearner(intercepted, member));
   const list = [clientListMethod(parts, limits), timesMethod(options.times, callers, clock)];
   const methods = [
     ...(limits?.wrap(tracked) ?? tracked),

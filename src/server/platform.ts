@@ -21,9 +21,12 @@ import type { Random } from '../base/platform/random/random.js';
 import type { Clock } from '../base/platform/time/clock.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { queueLimits } from '../base/queue-limits.js';
+import type { LocalMember } from '../member/local-member.js';
+import type { RpcMethod } from '../protocol/grpc/transport.js';
 import type { Backend } from '../storage/backend/backend.js';
 import type { LmdbBackendMetrics } from '../storage/backend/lmdb.js';
 import { MemoryBackend, MemoryDisk } from '../storage/backend/memory.js';
+import type { InterceptConnection } from './http/port-multiplexer.js';
 import type { ConnectPeer } from './peers/peer-agent.js';
 
 /** Interval between log lines about the progress of the database check, ms. */
@@ -44,6 +47,16 @@ interface BackendRequest {
   readonly metrics: LmdbBackendMetrics;
   readonly logger: Logger;
   readonly onFatal: (error: unknown) => void;
+}
+
+/** The places at which a test server makes its faults. `serve` has none. */
+export interface Interceptors {
+  readonly connection: InterceptConnection;
+  readonly methods: (methods: readonly RpcMethod[]) => readonly RpcMethod[];
+  /** The clock by which tokens expire. */
+  readonly tokenClock: Pick<Clock, 'monotonicMillis' | 'wallMillis'>;
+  /** Called when the member takes part in elections, which is before it serves clients. */
+  readonly onMember: (member: LocalMember) => void;
 }
 
 /** The clock, disk and other resources of a server: the real ones, or replacements for tests. */
@@ -70,6 +83,7 @@ export interface ServerPlatform {
   readonly lockDirectory: (directory: string) => Promise<() => Promise<void>>;
   /** Connects to another member; default: `connect` of node:net. */
   readonly connectPeer?: ConnectPeer | undefined;
+  readonly interceptors?: Interceptors | undefined;
   /** If this is absent, the key index is never packed. */
   readonly onFullCollection?: OnFullCollection | undefined;
   /** If this is absent, only the quota limits the number of keys. */
@@ -139,8 +153,7 @@ export const nodePlatform: ServerPlatform = {
  * Returns a platform that keeps the server's files in the memory of this process. A server that
  * restarts on the same platform object still has its data.
  */
-export function memoryPlatform(): ServerPlatform {
-  const disk = new MemoryDisk();
+export function memoryPlatform(disk: MemoryDisk = new MemoryDisk()): ServerPlatform {
   return {
     fs: new MemoryFs(),
     clock: nodeClock,

@@ -6,7 +6,11 @@ import type { RpcTransport } from '../protocol/grpc/transport.js';
 import type { ServerConfig } from './config/server-config.js';
 import type { ConnectionRoom } from './http/connection-room.js';
 import { CAN_REUSE_PORT } from './http/listener.js';
-import { PortMultiplexer, type WebSocketListener } from './http/port-multiplexer.js';
+import {
+  type InterceptConnection,
+  PortMultiplexer,
+  type WebSocketListener,
+} from './http/port-multiplexer.js';
 import { bindListeners, type ListenerGroup, type ServerTls } from './listeners.js';
 
 /** The handlers for gRPC calls, client HTTP requests, and metrics requests. */
@@ -32,6 +36,7 @@ export interface ServerPortsOptions {
   readonly room: ConnectionRoom;
   /** Handles the requests on the peer listeners. */
   readonly peerHandler: RequestListener;
+  readonly interceptClient?: InterceptConnection | undefined;
 }
 
 /**
@@ -53,11 +58,11 @@ export class ServerPorts {
 
   constructor(options: ServerPortsOptions) {
     this.#options = options;
-    const { config, clock, logger, room, peerHandler } = options;
+    const { config, clock, logger, room, peerHandler, interceptClient: intercept } = options;
     const reusesPort = config.socketReusePort && CAN_REUSE_PORT;
     const shared = { clock, logger, room, reusesPort };
     const rpc: RpcTransport = {
-      accept: (socket) => this.#handlers?.rpc.accept(socket),
+      accept: (socket) => this.acceptRpc(socket),
       acceptTls: (socket) => this.#handlers?.rpc.acceptTls?.(socket) ?? false,
       close: async (graceMillis) => this.#handlers?.rpc.close(graceMillis),
     };
@@ -73,10 +78,10 @@ export class ServerPorts {
     });
     this.#clients = new PortMultiplexer(
       config.listenClientHttpUrls.length === 0
-        ? { ...shared, rpc, http, webSocket }
-        : { ...shared, rpc },
+        ? { ...shared, intercept, rpc, http, webSocket }
+        : { ...shared, intercept, rpc },
     );
-    this.#clientHttp = new PortMultiplexer({ ...shared, http, webSocket });
+    this.#clientHttp = new PortMultiplexer({ ...shared, intercept, http, webSocket });
     this.#metrics = new PortMultiplexer({
       ...shared,
       kind: 'metrics',
@@ -131,6 +136,10 @@ export class ServerPorts {
   serveClients(handlers: ClientHandlers): void {
     this.#handlers = handlers;
     for (const multiplexer of [this.#clients, this.#clientHttp, this.#metrics]) multiplexer.start();
+  }
+
+  acceptRpc(socket: Socket): void {
+    this.#handlers?.rpc.accept(socket);
   }
 
   /** See {@link PortMultiplexer.acceptHttp}. */

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import { errorMessage } from '../base/errors.js';
 import { humanizeBytes } from '../base/go-format.js';
 import type { Logger } from '../base/logger.js';
@@ -112,6 +113,8 @@ export interface EtcdServer {
   readonly joined: Promise<void>;
   /** The watchers that clients have created. */
   readonly watches: WatchHub;
+  /** Serves gRPC without TLS on a connection that none of the server's listeners has accepted. */
+  acceptRpc(socket: Socket): void;
   /**
    * Stops serving clients, then stops the member. When the promise resolves, all acknowledged
    * changes are on disk.
@@ -174,7 +177,14 @@ async function start(setup: Setup): Promise<EtcdServer> {
   room.setLimit(descriptorLimit);
   const tls = await prepareTls(config, platform, logger);
   const peerSide = new PeerSide({ config, platform, logger, metrics, tls: tls.peer });
-  const ports = new ServerPorts({ config, clock, logger, room, peerHandler: peerSide.handle });
+  const ports = new ServerPorts({
+    config,
+    clock,
+    logger,
+    room,
+    peerHandler: peerSide.handle,
+    interceptClient: platform.interceptors?.connection,
+  });
   cleanups.add(() => ports.close());
   const addresses = await ports.bind(tls);
   // Until the member runs, requests from peers are refused with status 503.
@@ -223,6 +233,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
     callers: callersOf(false),
   });
   member.start();
+  platform.interceptors?.onMember(member);
   // Stop leases from expiring in read-only mode, because an expired lease would delete its keys.
   if (setup.readOnlyReason !== undefined) member.leases.stop();
 
@@ -298,6 +309,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
     metricsAddresses: addresses.metrics,
     joined: joining.finish(member),
     watches: opened.watches,
+    acceptRpc: (socket) => ports.acceptRpc(socket),
     stop: () => shutdown.stop(),
     kill: () => {
       room.breakAll();
@@ -376,7 +388,7 @@ function openTokens({ config, platform, logger }: Setup): Promise<TokenProvider>
   return createTokenProvider({
     text: config.authToken,
     simpleTtlSeconds: config.authTokenTtlSeconds,
-    clock,
+    clock: platform.interceptors?.tokenClock ?? clock,
     random,
     logger,
     readFile: readConfigFile,

@@ -1,6 +1,6 @@
 import { errorMessage } from '../../base/errors.js';
 import { parseGoDuration } from '../../base/go-format.js';
-import type { Logger } from '../../base/logger.js';
+import { type Logger, silentLogger } from '../../base/logger.js';
 import type { Random } from '../../base/platform/random/random.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { JWT_ALGORITHMS } from './jwt-algorithms.js';
@@ -20,7 +20,7 @@ export interface TokenProviderOptions {
   readonly text: string;
   /** How long a simple token stays valid after its last use, in seconds. */
   readonly simpleTtlSeconds: number;
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'monotonicMillis' | 'wallMillis'>;
   readonly random: Pick<Random, 'bytes'>;
   readonly logger: Logger;
   /** Reads a key file. */
@@ -66,6 +66,18 @@ async function create(options: TokenProviderOptions): Promise<TokenProvider> {
   }
 }
 
+/** Returns how long a token is valid, in ms, for options that {@link createTokenProvider} accepts. */
+export function tokenLifetimeMillis(text: string, simpleTtlSeconds: number): number {
+  const [type, ...parts] = text.split(',');
+  if (type !== 'jwt') return simpleTtlSeconds * 1000;
+  return jwtTtlMillis(parseSettings(parts, text, silentLogger));
+}
+
+function jwtTtlMillis(settings: ReadonlyMap<string, string>): number {
+  const ttl = settings.get('ttl') || undefined;
+  return ttl === undefined ? DEFAULT_JWT_TTL_MILLIS : parseGoDuration(ttl) / NANOS_PER_MILLI;
+}
+
 /** Parses the options. Each part must have exactly one `=`, and names must be unique. */
 function parseSettings(parts: readonly string[], text: string, logger: Logger) {
   const settings = new Map<string, string>();
@@ -101,9 +113,7 @@ async function parseJwt(
   settings: ReadonlyMap<string, string>,
   readFile: (path: string) => Promise<Buffer>,
 ) {
-  const ttl = settings.get('ttl') || undefined;
-  const ttlMillis =
-    ttl === undefined ? DEFAULT_JWT_TTL_MILLIS : parseGoDuration(ttl) / NANOS_PER_MILLI;
+  const ttlMillis = jwtTtlMillis(settings);
   const read = async (name: string): Promise<Buffer> => {
     const path = settings.get(name) || undefined;
     return path === undefined ? NO_KEY : readFile(path);

@@ -39,7 +39,15 @@ export type WebSocketListener = (
   head: Buffer,
 ) => void;
 
+/**
+ * Is told of a new connection, and again when it has a TLS socket. The connection waits until
+ * `proceed` is called.
+ * @param replaced the TCP socket below a TLS socket
+ */
+export type InterceptConnection = (socket: Socket, proceed: () => void, replaced?: Socket) => void;
+
 export interface PortMultiplexerOptions {
+  readonly intercept?: InterceptConnection | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Serves HTTP/2 connections; absent: they are closed. */
@@ -98,6 +106,7 @@ class SelectiveUpgrade extends http.IncomingMessage {
  */
 export class PortMultiplexer {
   readonly #options: PortMultiplexerOptions;
+  readonly #intercept: InterceptConnection;
   readonly #http: http.Server;
   readonly #listeners: Listener[] = [];
   /** Connections whose protocol is not known yet. */
@@ -110,6 +119,7 @@ export class PortMultiplexer {
 
   constructor(options: PortMultiplexerOptions) {
     this.#options = options;
+    this.#intercept = options.intercept ?? ((_socket, proceed) => proceed());
     const { idleMillis: keepAliveTimeout = 0, webSocket } = options;
     this.#http = http.createServer(
       { keepAliveTimeout, requestTimeout: 0, IncomingMessage: SelectiveUpgrade },
@@ -140,7 +150,7 @@ export class PortMultiplexer {
     const listener = await listen(url, {
       maxConnections: this.#options.maxConnections,
       reusesPort: this.#options.reusesPort,
-      onConnection: (socket) => this.#accept(socket, security),
+      onConnection: (socket) => this.#intercept(socket, () => this.#accept(socket, security)),
     });
     this.#listeners.push(listener);
     return listener;
@@ -160,7 +170,8 @@ export class PortMultiplexer {
       tls,
       protocols,
       logger,
-      onSecure: (socket, raw) => this.#acceptSecure(socket, raw),
+      onSecure: (socket, raw) =>
+        this.#intercept(socket, () => this.#acceptSecure(socket, raw), raw),
     });
   }
 

@@ -286,6 +286,8 @@ function openTrusted(
   // On Windows the owner and the permissions of a file are not known.
   const user = process.getuid?.();
   if (user === undefined) return 'unusable';
+  // Yarn's zip archives let a missing file be opened.
+  if (!existsSync(path)) return 'missing';
   let file: number;
   try {
     file = openSync(path, 'r');

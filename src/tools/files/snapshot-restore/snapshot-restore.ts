@@ -333,7 +333,7 @@ interface RestoredLogOptions {
  * snapshot whose file lists the members for etcd up to 3.6. All members of a restored cluster get
  * the same entries.
  */
-async function writeRestoredLog(
+export async function writeRestoredLog(
   { fs, clock, walDirectory, snapDirectory }: RestoredLogOptions,
   { memberId, clusterId, peers }: RestoredCluster,
 ): Promise<void> {
