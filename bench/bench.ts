@@ -7,6 +7,7 @@ import { ClusterBench } from './cluster-bench.js';
 import { replayFigures, stalledSnapshotFigures, steadyFigures } from './cluster-traffic-bench.js';
 import { CommandBench } from './command-bench.js';
 import { everydayFigures } from './everyday-bench.js';
+import { execFigures } from './exec-bench.js';
 import { FairBench } from './fair-bench.js';
 import { FilesBench } from './files-bench.js';
 import { findFigures } from './find-bench.js';
@@ -136,6 +137,7 @@ export class Bench {
     if (only.includes('offline')) figures.push(...(await this.#offline.run()));
     if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));
     if (only.includes('command')) figures.push(...(await this.#commands.run()));
+    if (only.includes('exec')) figures.push(...(await execFigures(this.#parts)));
     if (only.includes('large')) figures.push(...(await largeFigures(this.#parts)));
     if (only.includes('stalled-snapshot'))
       figures.push(...(await stalledSnapshotFigures(this.#parts)));

@@ -45,6 +45,7 @@ export const WORKLOAD_NAMES = [
   'follow',
   'offline',
   'command',
+  'exec',
   'find',
   'large',
   'stalled-snapshot',

@@ -7,6 +7,8 @@
  *     await etcd.stop();
  */
 export type { ConsoleLogger } from './testing/console-logger.js';
+export type { Credentials } from './testing/credentials.js';
+export type { FaultControl, FaultName, FaultResult } from './testing/faults.js';
 export {
   type StartClusterOptions,
   startCluster,

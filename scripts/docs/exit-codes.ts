@@ -77,6 +77,10 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     127: 'the program was not found',
     other: 'the code of the program; 128 + N if the signal N killed it',
   },
+  fault: {
+    1: 'the command does not run under `exec`, or the fault cannot be made, as without a majority',
+    128: 'an unknown fault or member, or wrong arguments',
+  },
   grep: { 0: 'something matches', 1: 'nothing matches', 2: 'an error' },
   history: { 1: 'the output may be incomplete, or an error', 7: PARTIAL_LOG },
   import: { 3: 'the file is refused, and nothing was written', 7: DELETED_AGAIN },

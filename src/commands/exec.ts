@@ -1,20 +1,51 @@
 import { constants } from 'node:os';
-import { valueFlag } from '../base/flags/declaration.js';
+import { boolFlag, type FlagValues, type ValueType, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { shellWord } from '../base/shell-word.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { ignoringSignals } from '../cli/frame/terminal/interruption.js';
+import type { ProgramFailure } from '../cli/frame/terminal/run-program.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
-import type { StartClusterOptions, TestCluster } from '../testing.js';
+import type { Cluster, ClusterRequest } from '../testing/cluster.js';
+import { type KeptRun, keepRunIn } from '../testing/kept-run.js';
+import { PLACEHOLDER_LIST, ProgramEnvironment } from '../testing/program-environment.js';
 import { withSource } from '../tools/sources/open/open-source.js';
 import { needsUnpacking, requireNoBackups } from '../tools/sources/open/source-kind.js';
 
+/** Each use of the flag gives one item, which may contain commas and quotes. */
+const REPEATED: ValueType<'strings'> = { kind: 'strings', repeats: true, read: (text) => [text] };
+
 const FLAGS = {
   members: valueFlag('uint', '1', 'number of members of the cluster'),
+  port: valueFlag(
+    'uint',
+    '0',
+    'port for clients, and the next ones for further members (default: free ports)',
+  ),
+  env: valueFlag(
+    REPEATED,
+    '',
+    `set a variable for the program: NAME=TEMPLATE, with any of ${PLACEHOLDER_LIST}; can be repeated`,
+  ),
+  unset: valueFlag(
+    'strings',
+    '',
+    'variables that the program does not get; "etcdctl --endpoints" needs --unset ETCDCTL_ENDPOINTS',
+  ),
+  tls: boolFlag(
+    'serve TLS and require client certificates; the program gets ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY',
+  ),
+  auth: boolFlag('require a login; the program gets ETCDCTL_USER and ETCDCTL_PASSWORD'),
+  'keep-failed': valueFlag(
+    'string',
+    '',
+    'directory in which the log and the data stay if the program fails',
+  ),
   'server-flags': valueFlag(
     'strings',
     '',
@@ -35,16 +66,19 @@ const EXIT_SIGNAL = 128;
 const SNIFFED_BYTES = 4;
 /** The lowest byte that text begins with. */
 const TAB = 9;
+/** A larger database on disk gets no checkpoint at the start, which would copy it into memory. */
+const MAX_CHECKPOINT_BYTES = 32 * 1024 * 1024;
 
 /** `exec`, which only etcdkit has: runs a program with its own temporary etcd. */
 export default class Exec extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Runs a program, such as a test suite, with an etcd of its own';
   static override description =
-    'Starts an etcd, empty or with the data of a file, on free ports of this machine, runs a program, and stops the etcd. The program finds it through the variable ETCDCTL_ENDPOINTS, which etcdctl also reads. Exits with the exit code of the program.';
+    'Starts an etcd, empty or with the data of a file, on free ports of this machine, runs a program, and stops the etcd. The program finds it through the variable ETCDCTL_ENDPOINTS, which etcdctl also reads, and can disturb it with "fault". Exits with the exit code of the program.';
   static override usage = 'exec [options] -- <program> [arguments]';
   static override examples = [
     '<%= config.bin %> exec -- npm test',
     '# A cluster of three members\n<%= config.bin %> exec --members 3 -- go test ./...',
+    "# For a suite that reads its own variable\n<%= config.bin %> exec --env 'ETCD_URL={url}' -- npm test",
     '# With keys from a file\n<%= config.bin %> get /app/ --prefix -w jsonl > keys.jsonl\n<%= config.bin %> exec --seed keys.jsonl -- npm test',
   ];
   static override section: Section = 'Utility commands';
@@ -61,49 +95,77 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       const message = 'exec requires a program: etcdkit exec -- npm test';
       throw new CommandFailure(ExitCode.BadArguments, message);
     }
-    const { runProgram } = await import('../cli/frame/terminal/run-program.js');
-    const cluster = await this.#startCluster(flags);
-    const environment = {
-      ...this.terminal.environment,
-      ETCDCTL_ENDPOINTS: endpointsOf(cluster).join(','),
-      // This variable would take precedence over the endpoints.
-      ETCDCTL_DISCOVERY_SRV: undefined,
-    };
-    const failure = await ignoringSignals(() =>
-      runProgram(positionals, environment, { stdin: 'inherit', passesTermination: true }),
+    const environment = new ProgramEnvironment(flags);
+    const kept = flags['keep-failed'] === '' ? undefined : await keepRunIn(flags['keep-failed']);
+    const cluster = await this.#startCluster(flags, kept).catch(async (error: unknown) => {
+      await kept?.discard();
+      throw error;
+    });
+    const failure = await this.#runWith(cluster, positionals, environment).finally(() =>
+      cluster.stopAtOnce(),
     );
-    await cluster.stop();
+    if (failure === undefined || failure.isMissing === true) await kept?.discard();
     if (failure === undefined) return;
     if (failure.isMissing === true) throw new CommandFailure(EXIT_MISSING, failure.message);
+    if (kept !== undefined) {
+      const data = shellWord(cluster.member(0).dataDirectory ?? '');
+      this.terminal.error(
+        `The server's log is ${shellWord(kept.logFile)}. To see its data: etcdkit ui ${data}\n`,
+      );
+    }
     throw new CommandFailure(exitCodeOf(failure));
   }
 
-  async #startCluster(flags: ParsedArguments<typeof FLAGS>['flags']): Promise<TestCluster> {
-    const { seed, 'server-flags': serverFlags } = flags;
-    const members = Number(flags.members);
-    const state = chosenState(flags);
-    if (seed !== '' && ((await needsUnpacking(seed)) || !(await isText(seed)))) {
-      const source = namedSource(seed, { terminal: this.terminal, flags, format: 'simple', state });
-      return withSource(source, async (snapshot) =>
-        this.#restoreCluster(await snapshot.path(), {
-          members,
-          flags: ['--unsafe-no-fsync', ...serverFlags],
-        }),
-      );
-    }
-    requireNoBackups('--seed', state);
-    const cluster = await start({ members, flags: serverFlags });
-    if (seed === '') return cluster;
+  async #runWith(
+    cluster: Cluster,
+    argv: readonly string[],
+    environment: ProgramEnvironment,
+  ): Promise<ProgramFailure | undefined> {
+    const { runProgram } = await import('../cli/frame/terminal/run-program.js');
+    const { serveFaults } = await import('../testing/fault-server.js');
+    await cluster.checkpoint(MAX_CHECKPOINT_BYTES);
+    const faults = await serveFaults(cluster);
     try {
-      await this.#writeKeys(seed, cluster);
-      return cluster;
-    } catch (error) {
-      await cluster.stop();
-      throw error;
+      const variables = environment.variables(this.terminal.environment, cluster, faults.url);
+      return await ignoringSignals(() =>
+        runProgram(argv, variables, { stdin: 'inherit', passesTermination: true }),
+      );
+    } finally {
+      faults.close();
     }
   }
 
-  async #restoreCluster(snapshot: string, options: StartClusterOptions): Promise<TestCluster> {
+  async #startCluster(
+    flags: FlagValues<typeof FLAGS>,
+    kept: KeptRun | undefined,
+  ): Promise<Cluster> {
+    const { seed, tls, auth } = flags;
+    const state = chosenState(flags);
+    const isSnapshot = seed !== '' && ((await needsUnpacking(seed)) || !(await isText(seed)));
+    const request: ClusterRequest = {
+      members: Number(flags.members),
+      port: Number(flags.port),
+      tls,
+      auth,
+      flags: flags['server-flags'],
+      storage: kept,
+      logFile: kept?.logFile,
+      skipsSyncs: isSnapshot || kept !== undefined,
+      onWarning: (text) => this.terminal.error(`Warning: ${text}\n`),
+    };
+    if (isSnapshot) {
+      const source = namedSource(seed, { terminal: this.terminal, flags, format: 'simple', state });
+      return withSource(source, async (snapshot) =>
+        this.#restoreCluster(await snapshot.path(), request),
+      );
+    }
+    requireNoBackups('--seed', state);
+    return start(
+      seed === '' ? request : { ...request, seed: (endpoint) => this.#writeKeys(seed, endpoint) },
+    );
+  }
+
+  async #restoreCluster(snapshot: string, options: ClusterRequest): Promise<Cluster> {
     const cluster = await start({ ...options, snapshot }).catch(async (error: unknown) => {
       const { restoreError } = await import('../tools/backup/restore/data-directories.js');
       throw restoreError(error);
@@ -120,34 +182,28 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     }
   }
 
-  async #writeKeys(path: string, { members }: TestCluster): Promise<void> {
+  async #writeKeys(path: string, endpoint: string): Promise<void> {
     const { Client } = await import('../client/client.js');
     const { seedKeys } = await import('../cli/write/import-file.js');
-    const endpoints = members.map(({ url }) => url);
-    const client = new Client({ endpoints, tls: { insecureSkipVerify: true } });
-    try {
-      await seedKeys(path, client, this.terminal);
-    } finally {
-      client.close();
-    }
+    const client = new Client({ endpoints: [endpoint] });
+    await seedKeys(path, client, this.terminal).finally(() => client.close());
   }
 }
 
-async function start(options: StartClusterOptions): Promise<TestCluster> {
-  const { startCluster } = await import('../testing.js');
-  return startCluster(options).catch((error: unknown) => {
+async function start(request: ClusterRequest): Promise<Cluster> {
+  const { Cluster } = await import('../testing/cluster.js');
+  return Cluster.start(request).catch((error: unknown) => {
     if (!(error instanceof RangeError)) throw error;
-    if (!error.message.includes(' members, not ')) {
-      const message = `the etcd cannot start: ${error.message}`;
-      throw new CommandFailure(ExitCode.Error, message, { cause: error });
+    if ('option' in error) {
+      throw new CommandFailure(
+        ExitCode.BadArguments,
+        `invalid --${error.option}: ${error.message}`,
+      );
     }
-    throw new CommandFailure(ExitCode.BadArguments, `invalid --members: ${error.message}`);
+    throw new CommandFailure(ExitCode.Error, `the etcd cannot start: ${error.message}`, {
+      cause: error,
+    });
   });
-}
-
-/** Returns URLs for TLS, and otherwise `host:port`, because not all clients accept URLs. */
-function endpointsOf({ members }: TestCluster): readonly string[] {
-  return members.map(({ url, endpoint }) => (url.startsWith('https:') ? url : endpoint));
 }
 
 /**

@@ -1,8 +1,8 @@
 /** Runs asynchronous actions one after the other. A failed action does not stop the next. */
 export class ActionQueue {
-  #last: Promise<void> = Promise.resolve();
+  #last: Promise<unknown> = Promise.resolve();
 
-  run(action: () => Promise<void>): Promise<void> {
+  run<Result>(action: () => Promise<Result>): Promise<Result> {
     const done = this.#last.then(action);
     this.#last = done.catch(() => {});
     return done;

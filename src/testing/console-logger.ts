@@ -12,7 +12,8 @@ export interface ConsoleLogger {
  * Wraps a console-like logger as a `Logger`. The logger's name becomes a prefix of each message,
  * and levels above `error` are logged as `error`.
  */
-export function loggerOf(output: ConsoleLogger, name = ''): Logger {
+export function loggerOf(output: Logger | ConsoleLogger, name = ''): Logger {
+  if ('named' in output) return output;
   const line =
     (level: keyof ConsoleLogger) =>
     (message: string, fields?: LogFields): void => {

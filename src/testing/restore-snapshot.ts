@@ -1,44 +1,77 @@
 import { join } from 'node:path';
 import { silentLogger } from '../base/logger.js';
+import type { Fs } from '../base/platform/files/fs.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import { planCluster } from '../member/bootstrap/new-member.js';
+import { makeDirectories, memberDirectories } from '../member/bootstrap/directories.js';
+import { identities, type NewMember } from '../member/bootstrap/new-member.js';
+import type { ServerConfig } from '../server/config/server-config.js';
+import type { RowBatch } from '../storage/backend/backend.js';
+import { createLmdbDatabase } from '../storage/backend/lmdb-builder.js';
+import { MemoryBackend, type MemoryDisk } from '../storage/backend/memory.js';
 import { hasTrailingHash } from '../storage/snap/snapshot-checksum.js';
-import { restoreSnapshot } from '../tools/files/snapshot-restore/snapshot-restore.js';
-
-export interface RestoredMember {
-  readonly name: string;
-  readonly dataDirectory: string;
-  /** Maps each member's name to its peer URL. */
-  readonly peerUrls: ReadonlyMap<string, string>;
-}
+import { planChanges } from '../tools/files/snapshot-restore/restored-rows.js';
+import {
+  restoreSnapshot,
+  writeRestoredLog,
+} from '../tools/files/snapshot-restore/snapshot-restore.js';
 
 /**
  * Creates the data directory of a member from a file that `snapshot save` wrote, or from a member's
  * database file, which has no checksum.
  * @throws the same errors as `restoreSnapshot`
  */
-export async function restoreMember(
-  path: string,
-  { name, dataDirectory, peerUrls }: RestoredMember,
-): Promise<void> {
+export async function restoreMember(path: string, config: ServerConfig): Promise<void> {
   const size = (await nodeFs.stat(path))?.size ?? 0;
   await restoreSnapshot({
     fs: nodeFs,
     clock: nodeClock,
     logger: silentLogger,
     path,
-    dataDirectory,
-    walDirectory: join(dataDirectory, 'member', 'wal'),
-    cluster: planCluster({
-      name,
-      peerUrls: new Map([...peerUrls].map(([member, url]) => [member, [url]])),
-      advertisedPeerUrls: [peerUrls.get(name) ?? ''],
-      token: 'etcd-cluster',
-    }),
+    dataDirectory: config.dataDir,
+    walDirectory: memberDirectories(config.dataDir, config.walDir ?? '').wal,
+    cluster: clusterOf(config),
     format: 'etcdkit',
     skipsHashCheck: !hasTrailingHash(size),
     bumpRevision: 0n,
     initialMemoryMapBytes: 0n,
   });
+}
+
+/**
+ * Replaces the files of a stopped member with those that `snapshot restore` makes of these rows.
+ * @param memory holds the database, unless it is a file
+ */
+export async function restoreRows(
+  rows: () => Iterable<RowBatch>,
+  config: ServerConfig,
+  fs: Fs,
+  memory: MemoryDisk | undefined,
+): Promise<void> {
+  const cluster = clusterOf(config);
+  const batches = [...rows()];
+  const meta = batches.flatMap((batch) => (batch.bucket === 'meta' ? batch.rows : []));
+  const { replaced } = planChanges(meta, cluster, undefined);
+  const restored = [
+    ...batches.filter(({ bucket }) => !replaced.has(bucket)),
+    ...[...replaced].map(([bucket, rows]) => ({ bucket, rows })),
+  ];
+  const directories = memberDirectories(config.dataDir, config.walDir ?? '');
+  const { snap: snapDirectory, wal: walDirectory } = directories;
+  // The directory that `--wal-dir` names may hold other files too.
+  for (const name of await fs.readDirectory(walDirectory)) {
+    if (name.endsWith('.wal')) await fs.remove(join(walDirectory, name));
+  }
+  await fs.removeTree(directories.member);
+  await makeDirectories(fs, directories);
+  if (memory === undefined) await createLmdbDatabase(fs, join(snapDirectory, 'db.lmdb'), restored);
+  else await new MemoryBackend({ disk: memory }).replaceWith(restored);
+  await writeRestoredLog({ fs, clock: nodeClock, walDirectory, snapDirectory }, cluster);
+}
+
+function clusterOf({ name, initialCluster, initialClusterToken: token }: ServerConfig): NewMember {
+  const peerUrls = new Map(
+    [...initialCluster].map(([member, urls]) => [member, urls.map(({ text }) => text)]),
+  );
+  return identities({ name, peerUrls, token });
 }

@@ -1,28 +1,22 @@
-import type { Logger } from '../base/logger.js';
-import { temporaryDirectory } from '../base/platform/files/temporary-directory.js';
-import { memoryPlatform, nodePlatform } from '../server/platform.js';
-import type { ConsoleLogger } from './console-logger.js';
-import { TestClock } from './test-clock.js';
-import { type ServerFaults, TestServer } from './test-server.js';
-import { type StateControl, TestState } from './test-state.js';
+import { Cluster } from './cluster.js';
+import type { Credentials } from './credentials.js';
+import type { FaultControl } from './faults.js';
+import type { ServerOptions } from './settings.js';
+import type { TestClock } from './test-clock.js';
+import type { ServerFaults } from './test-server.js';
+import type { StateControl } from './test-state.js';
 
-export interface StartEtcdOptions {
+export interface StartEtcdOptions extends ServerOptions {
   /**
    * Where the data is stored. `memory` (default) is fast, and the data is lost when the server
    * stops. `disk` uses a temporary directory that is deleted when the server stops. A `directory`
    * that the caller supplies is not deleted.
    */
   readonly storage?: 'memory' | 'disk' | { readonly directory: string };
-  /** Additional flags of the server, e.g. `['--max-txn-ops=1024']`. */
-  readonly flags?: readonly string[];
-  /** Receives the server's log lines, e.g. `console`. By default nothing is logged. */
-  readonly logger?: Logger | ConsoleLogger;
 }
 
 /** A running server, the only member of its cluster. */
-export interface TestEtcd extends ServerFaults, StateControl {
-  /** `http://127.0.0.1:PORT`, for `/health`, `/metrics` and clients that want a URL. */
-  readonly url: string;
+export interface TestEtcd extends ServerFaults, StateControl, FaultControl, Credentials {
   /** The server's clock. `await clock.advance('30s')` moves it forward by 30 seconds. */
   readonly clock: Pick<TestClock, 'advance'>;
   /** Stops the server and deletes its temporary directory. Further calls do nothing. */
@@ -35,42 +29,24 @@ export interface TestEtcd extends ServerFaults, StateControl {
  * @throws Error if a flag is invalid or the directory cannot be used
  */
 export async function startEtcd(options: StartEtcdOptions = {}): Promise<TestEtcd> {
-  const storage = options.storage ?? 'memory';
-  const temporary = storage === 'disk' ? await temporaryDirectory('etcdkit-testing-') : undefined;
-  const dataDirectory =
-    temporary?.path ?? (typeof storage === 'object' ? storage.directory : undefined);
-  const clock = new TestClock();
-  const server = new TestServer({
-    name: 'default',
-    dataDirectory,
-    flags: options.flags ?? [],
-    logger: options.logger,
-    platform: { ...(dataDirectory === undefined ? memoryPlatform() : nodePlatform), clock },
-  });
-  const stop = async (): Promise<void> => {
-    await server.stop();
-    await temporary?.remove();
-  };
-  try {
-    await server.start();
-  } catch (error) {
-    await stop();
-    throw error;
-  }
-  const state = new TestState([server]);
+  const cluster = await Cluster.start({ ...options, members: 'standalone' });
+  const server = cluster.member(0);
   return {
     endpoint: server.endpoint,
-    url: `http://${server.endpoint}`,
-    dataDirectory,
-    clock,
-    reset: () => state.reset(),
-    checkpoint: () => state.checkpoint(),
-    rollback: () => state.rollback(),
-    compact: () => state.compact(),
+    url: server.url,
+    dataDirectory: server.dataDirectory,
+    clock: cluster.clock,
+    tls: cluster.tls,
+    login: cluster.login,
+    fault: (name, ...args) => cluster.fault(name, ...args),
+    reset: () => cluster.reset(),
+    checkpoint: () => cluster.checkpoint(),
+    rollback: () => cluster.rollback(),
+    compact: () => cluster.compact(),
     kill: () => server.kill(),
     restart: () => server.restart(),
     slowDisk: (millis) => server.slowDisk(millis),
-    stop,
-    [Symbol.asyncDispose]: stop,
+    stop: () => cluster.stop(),
+    [Symbol.asyncDispose]: () => cluster.stop(),
   };
 }

@@ -30,6 +30,13 @@ export class TestClock implements Clock {
   readonly #advances = new ActionQueue();
   /** How far this clock is ahead of the real clock. */
   #aheadMillis = 0;
+  readonly #isIdle: () => boolean;
+  #advancing = new AbortController();
+
+  /** @param isIdle whether no message or write is under way, so that a step needs no pause */
+  constructor(isIdle: () => boolean) {
+    this.#isIdle = isIdle;
+  }
 
   wallMillis(): number {
     return nodeClock.wallMillis() + this.#aheadMillis;
@@ -68,7 +75,7 @@ export class TestClock implements Clock {
 
   /**
    * Moves the clock forward, so that timers fire and leases expire. Resolves when the members have
-   * handled these events. Advancing by an hour takes more than a minute of real time.
+   * handled these events. With several members, an hour takes more than a minute of real time.
    * @param duration a Go duration such as `'30s'`, or a number of milliseconds
    * @throws Error if the duration is invalid or negative
    */
@@ -76,26 +83,46 @@ export class TestClock implements Clock {
     const millis =
       typeof duration === 'number' ? duration : parseGoDuration(duration) / NANOS_PER_MILLI;
     if (!Number.isFinite(millis) || millis < 0) throw new Error(`invalid duration: ${duration}`);
-    await this.#advances.run(() => this.#pass(millis));
+    const { signal } = this.#advancing;
+    await this.#advances.run(() => this.#pass(millis, signal));
   }
 
-  async #pass(millis: number): Promise<void> {
-    for (let rest = millis; rest > 0; rest -= STEP_MILLIS) {
-      this.#aheadMillis += Math.min(rest, STEP_MILLIS);
+  /** Ends the calls of `advance` that are under way. */
+  stopAdvancing(): void {
+    this.#advancing.abort();
+    this.#advancing = new AbortController();
+  }
+
+  async #pass(millis: number, signal: AbortSignal): Promise<void> {
+    for (let rest = millis; rest > 0 && !signal.aborted; ) {
+      const step = Math.min(rest, Math.max(STEP_MILLIS, this.#isIdle() ? this.#untilNext() : 0));
+      rest -= step;
+      this.#aheadMillis += step;
       this.#fireDue();
-      await pause(PAUSE_MILLIS);
+      await new Promise<void>((resolve) => nodeClock.defer(resolve));
+      if (!this.#isIdle()) await pause(PAUSE_MILLIS);
+    }
+    const now = this.monotonicMillis();
+    for (const timer of this.#pending) {
+      timer.real.cancel();
+      timer.real = nodeClock.setTimer(Math.max(0, timer.dueMillis - now), () => this.#fire(timer));
     }
     await pause(SETTLE_MILLIS);
   }
 
+  #untilNext(): number {
+    let next = Number.POSITIVE_INFINITY;
+    for (const { dueMillis } of this.#pending) next = Math.min(next, dueMillis);
+    return next - this.monotonicMillis();
+  }
+
   #fireDue(): void {
     const now = this.monotonicMillis();
-    const pending = [...this.#pending].sort((a, b) => a.dueMillis - b.dueMillis);
-    for (const timer of pending) {
+    const due = [...this.#pending].filter(({ dueMillis }) => dueMillis <= now);
+    for (const timer of due.sort((a, b) => a.dueMillis - b.dueMillis)) {
       if (!this.#pending.has(timer)) continue;
       timer.real.cancel();
-      if (timer.dueMillis <= now) this.#fire(timer);
-      else timer.real = nodeClock.setTimer(timer.dueMillis - now, () => this.#fire(timer));
+      this.#fire(timer);
     }
   }
 
@@ -110,7 +137,8 @@ export class TestClock implements Clock {
   }
 }
 
-function pause(millis: number): Promise<void> {
+/** Waits in real time. */
+export function pause(millis: number): Promise<void> {
   return new Promise((resolve) => {
     nodeClock.setTimer(millis, resolve);
   });

@@ -18,10 +18,14 @@ type Method = (...args: unknown[]) => unknown;
 export class TestDisk {
   readonly #fs: Fs;
   readonly #clock: Pick<Clock, 'setTimer'>;
+  readonly #skipsSyncs: boolean;
   #syncMillis = 0;
   #mounted = new AbortController();
+  /** Aborted to end the delays that are under way. */
+  #delays = new AbortController();
 
-  constructor(fs: Fs, clock: Pick<Clock, 'setTimer'>) {
+  constructor(fs: Fs, clock: Pick<Clock, 'setTimer'>, skipsSyncs: boolean) {
+    this.#skipsSyncs = skipsSyncs;
     this.#fs = fs;
     this.#clock = clock;
   }
@@ -32,6 +36,11 @@ export class TestDisk {
       throw new RangeError(`invalid delay: ${syncMillis}`);
     }
     this.#syncMillis = syncMillis;
+    if (syncMillis === 0) this.#endDelays();
+  }
+
+  get isSlow(): boolean {
+    return this.#syncMillis > 0;
   }
 
   /** Returns the file system for one run of the server. */
@@ -47,6 +56,12 @@ export class TestDisk {
    */
   unmount(): void {
     this.#mounted.abort();
+    this.#endDelays();
+  }
+
+  #endDelays(): void {
+    this.#delays.abort();
+    this.#delays = new AbortController();
   }
 
   /** Adds the delays and errors to the methods of a file system or of an open file. */
@@ -59,10 +74,14 @@ export class TestDisk {
       if (syncs.has(name)) await this.#wait(signal);
       // `close` must still work after an unmount.
       if (signal.aborted && name !== 'close') throw errnoError('EIO', name, String(args[0]));
-      const result: unknown = await method.apply(target, args);
-      if (name !== 'open') return result;
-      const { durableWrites } = args[1] as OpenOptions;
-      return this.#guard(result as FileHandle, durableWrites ? DURABLE_SYNCS : SYNCS, signal);
+      if (this.#skipsSyncs && SYNCS.has(name)) return undefined;
+      if (name !== 'open') return method.apply(target, args);
+      const [path, options] = args as [string, OpenOptions];
+      const file = await this.#fs.open(
+        path,
+        this.#skipsSyncs ? { ...options, durableWrites: false } : options,
+      );
+      return this.#guard(file, options.durableWrites ? DURABLE_SYNCS : SYNCS, signal);
     };
     return new Proxy(target, {
       get(_target, name) {
@@ -76,6 +95,6 @@ export class TestDisk {
 
   #wait(signal: AbortSignal): Promise<void> | undefined {
     if (this.#syncMillis === 0 || signal.aborted) return undefined;
-    return pause(this.#syncMillis, { clock: this.#clock, signal });
+    return pause(this.#syncMillis, { clock: this.#clock, signal: this.#delays.signal });
   }
 }

@@ -31,6 +31,10 @@ export class TestNetwork {
     for (const socket of this.#sockets.get(link) ?? []) socket.destroy();
   }
 
+  isCut(one: string, other: string): boolean {
+    return this.#cut.has(linkOf(one, other));
+  }
+
   heal(): void {
     this.#cut.clear();
   }

@@ -1,10 +1,18 @@
 import type { Logger } from '../base/logger.js';
 import { ranTypically } from '../base/platform/process/typical-run.js';
-import type { ServerPlatform } from '../server/platform.js';
+import type { Clock } from '../base/platform/time/clock.js';
+import { tokenLifetimeMillis } from '../member/auth/token-options.js';
+import type { LocalMember } from '../member/local-member.js';
+import type { ServerConfig } from '../server/config/server-config.js';
+import { memoryPlatform, nodePlatform, type ServerPlatform } from '../server/platform.js';
 import type { EtcdServer } from '../server/server.js';
+import type { RowBatch } from '../storage/backend/backend.js';
+import { MemoryDisk } from '../storage/backend/memory.js';
 import { ActionQueue } from './action-queue.js';
-import type { ConsoleLogger } from './console-logger.js';
-import { clientUrl, clientUrlFlags, startMember } from './start-member.js';
+import { ClientConnections } from './client-connections.js';
+import type { DroppedReply } from './dropped-reply.js';
+import { reachableAddress, withBoundPorts } from './settings.js';
+import { startConfigured } from './start-member.js';
 import { TestDisk } from './test-disk.js';
 
 /** What a test can do to a running server. */
@@ -13,7 +21,7 @@ export interface ServerFaults {
   readonly endpoint: string;
   /**
    * `http://127.0.0.1:PORT`, for `/health`, `/metrics` and clients that want a URL. The scheme is
-   * `https` for a cluster member that was started with `--cert-file` or `--auto-tls`.
+   * `https` for a server that was started with `tls`, `--cert-file` or `--auto-tls`.
    */
   readonly url: string;
   /** The data directory; undefined if the data is in memory. */
@@ -42,33 +50,74 @@ export interface TestMember extends ServerFaults {
   start(): Promise<void>;
 }
 
-export interface TestServerOptions {
-  readonly name: string;
-  /** The server's clock and file system. They are kept when the server stops. */
-  readonly platform: ServerPlatform;
-  /** The data directory; undefined if the files are in memory. */
-  readonly dataDirectory: string | undefined;
-  readonly flags: readonly string[];
-  readonly logger: Logger | ConsoleLogger | undefined;
+export interface TestServerOptions extends Pick<ServerPlatform, 'connectPeer'> {
+  readonly config: ServerConfig;
+  readonly clock: Clock;
+  readonly isOnDisk: boolean;
+  /** Like `--unsafe-no-fsync`, except that a slow disk still delays the writes to the log. */
+  readonly skipsSyncs: boolean;
+  readonly logger: Logger;
+  readonly droppedReply: DroppedReply;
 }
 
 /** A server that can be stopped, killed and started again on the same data and address. */
 export class TestServer implements TestMember {
-  readonly #options: TestServerOptions;
+  readonly clients: ClientConnections = new ClientConnections();
+  readonly #logger: Logger;
+  /** Holds the server's files, also while it is stopped. */
+  readonly #platform: ServerPlatform;
+  /** The database, unless it is on disk. */
+  readonly #memory: MemoryDisk | undefined;
   readonly #disk: TestDisk;
   readonly #actions = new ActionQueue();
+  #config: ServerConfig;
   #running: EtcdServer | undefined;
+  #member: LocalMember | undefined;
   #endpoint = '';
+  /** How far the clock of the tokens is ahead of the server's. */
+  #tokensAheadMillis = 0;
   /** Aborted by `stop`, because `start` would otherwise wait forever if no majority is running. */
   #stopping = new AbortController();
+  #pendingStarts = 0;
 
   constructor(options: TestServerOptions) {
-    this.#options = options;
-    this.#disk = new TestDisk(options.platform.fs, options.platform.clock);
+    const { config, clock, connectPeer, isOnDisk, skipsSyncs, logger, droppedReply } = options;
+    this.#config = config;
+    this.#logger = logger;
+    this.#memory = isOnDisk ? undefined : new MemoryDisk();
+    const platform = isOnDisk ? nodePlatform : memoryPlatform(this.#memory);
+    this.#platform = {
+      ...platform,
+      openBackend: (request) =>
+        platform.openBackend(skipsSyncs ? { ...request, unsafeNoFsync: true } : request),
+      clock,
+      connectPeer,
+      interceptors: {
+        connection: (socket, proceed, replaced) => this.clients.add(socket, proceed, replaced),
+        methods: (methods) => droppedReply.intercept(methods, this.clients),
+        tokenClock: {
+          monotonicMillis: () => clock.monotonicMillis() + this.#tokensAheadMillis,
+          wallMillis: () => clock.wallMillis() + this.#tokensAheadMillis,
+        },
+        onMember: (member) => {
+          this.#member = member;
+        },
+      },
+    };
+    this.#disk = new TestDisk(platform.fs, clock, skipsSyncs);
+  }
+
+  get config(): ServerConfig {
+    return this.#config;
   }
 
   get name(): string {
-    return this.#options.name;
+    return this.#config.name;
+  }
+
+  /** Undefined before the first start. */
+  get id(): bigint | undefined {
+    return this.#member?.cluster.localMemberId;
   }
 
   get endpoint(): string {
@@ -76,27 +125,48 @@ export class TestServer implements TestMember {
   }
 
   get url(): string {
-    return clientUrl(this.#endpoint, this.#options.flags);
+    return `${this.#config.listenClientUrls[0]?.scheme}://${this.#endpoint}`;
   }
 
   get dataDirectory(): string | undefined {
-    return this.#options.dataDirectory;
+    return this.#memory === undefined ? this.#config.dataDir : undefined;
   }
 
-  /** The running server; undefined if it is not running. */
+  /** The member from the moment that it can vote until it stops or fails. */
+  get member(): LocalMember | undefined {
+    return this.#member?.stopError === undefined ? this.#member : undefined;
+  }
+
+  /** The server while it serves clients. */
   get running(): EtcdServer | undefined {
-    return this.#running;
+    return this.member && this.#running;
   }
 
-  start(): Promise<void> {
+  /** Whether the server runs or is starting. */
+  get isUp(): boolean {
+    return this.#pendingStarts > 0 || this.running !== undefined;
+  }
+
+  get hasSlowDisk(): boolean {
+    return this.#disk.isSlow;
+  }
+
+  async start(): Promise<void> {
     if (this.#stopping.signal.aborted) this.#stopping = new AbortController();
     const { signal } = this.#stopping;
-    return this.#actions.run(async () => {
-      this.#running ??= await this.#start(signal);
-    });
+    this.#pendingStarts++;
+    try {
+      await this.#actions.run(async () => {
+        if (this.running === undefined) this.#running = await this.#start(signal);
+      });
+    } finally {
+      this.#pendingStarts--;
+    }
   }
 
   stop(): Promise<void> {
+    // The server would wait for these connections to finish their calls.
+    this.clients.closeSilent();
     this.#stopping.abort();
     return this.#actions.run(async () => {
       const server = this.#running;
@@ -106,13 +176,17 @@ export class TestServer implements TestMember {
     });
   }
 
+  /** Like `stop`, but waits neither for clients nor for another leader. */
+  async stopAtOnce(): Promise<void> {
+    await Promise.all([this.#running?.kill(), this.stop()]);
+  }
+
   async kill(): Promise<void> {
-    const killed = this.#running?.kill();
+    const stopped = this.stopAtOnce();
     this.#disk.unmount();
     // Stopping the killed server fails, because it cannot write its last changes. These changes are
     // lost, as intended.
-    await killed?.catch(() => {});
-    await this.stop().catch(() => {});
+    await stopped.catch(() => {});
   }
 
   async restart(): Promise<void> {
@@ -124,17 +198,22 @@ export class TestServer implements TestMember {
     this.#disk.slowDown(millis);
   }
 
+  expireTokens(): void {
+    const { authToken, authTokenTtlSeconds } = this.#config;
+    this.#tokensAheadMillis += tokenLifetimeMillis(authToken, authTokenTtlSeconds);
+  }
+
+  /** Replaces the data of the stopped server. */
+  async restore(rows: () => Iterable<RowBatch>): Promise<void> {
+    const { restoreRows } = await import('./restore-snapshot.js');
+    await this.#actions.run(() => restoreRows(rows, this.#config, this.#platform.fs, this.#memory));
+  }
+
   async #start(signal: AbortSignal): Promise<EtcdServer> {
-    const { platform, flags, dataDirectory = '/etcd', logger } = this.#options;
-    const sameUrls = this.#endpoint === '' ? [] : clientUrlFlags(this.#endpoint, []);
-    const server = await startMember({
-      dataDirectory,
-      platform: { ...platform, fs: this.#disk.mount() },
-      flags: [...sameUrls, ...flags],
-      logger,
-      signal,
-    });
-    this.#endpoint = server.clientAddresses[0] ?? '';
+    const platform = { ...this.#platform, fs: this.#disk.mount() };
+    const server = await startConfigured(this.#config, { platform, logger: this.#logger, signal });
+    this.#config = withBoundPorts(this.#config, server.clientAddresses);
+    this.#endpoint = reachableAddress(server.clientAddresses[0] ?? '');
     return server;
   }
 }

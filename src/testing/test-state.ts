@@ -1,21 +1,33 @@
 import { type KeyText, keyBytes, keyText } from '../base/bytes.js';
-import { AuthRows } from '../member/auth/auth-rows.js';
+import { ToolError } from '../base/tool-error.js';
 import type { LocalMember } from '../member/local-member.js';
-import type { Role, User } from '../protocol/proto/gen/authpb/auth.js';
+import { isEtcdError } from '../protocol/proto/errors.js';
 import { AlarmRequest_AlarmAction, AlarmType } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import { keyOf } from '../protocol/proto/hot/key-value.js';
-import type { EtcdServer } from '../server/server.js';
-import type { BackendSnapshot } from '../storage/backend/backend.js';
+import type { BackendSnapshot, RowBatch } from '../storage/backend/backend.js';
+import { snapshotRows } from '../storage/backend/row-source.js';
 import { FROM_KEY } from '../storage/mvcc/key-range.js';
 import { isTombstoneKey } from '../storage/mvcc/revision-key.js';
 import type { MvccStore } from '../storage/mvcc/store.js';
+import {
+  type AuthState,
+  NO_AUTH,
+  readAuthState,
+  restoreAuthState,
+  withRoot,
+} from './auth-state.js';
+import type { Majority } from './majority.js';
 import { propose } from './propose.js';
-import type { TestServer } from './test-server.js';
 
 const FIRST_KEY = Buffer.alloc(0);
 /** Selects all keys when it is used as both key and range end. */
 const ALL_KEYS = Buffer.alloc(1);
+/** The key that `compact` writes and deletes. */
+const SCRATCH_KEY = 'etcdkit-fault-compact';
+const PLAIN_PUT = { prevKv: false, ignoreValue: false, ignoreLease: false };
+/** Requests that are proposed together. A member refuses requests when thousands are waiting. */
+const MAX_PROPOSALS = 500;
 
 /**
  * Methods that change the data between tests. Clients see the changes as if another client had made
@@ -32,16 +44,16 @@ export interface StateControl {
    */
   rollback(): Promise<void>;
   /**
-   * Deletes the history and ends all open watches as if they had missed some events, so that
-   * clients must read the keys again.
+   * Makes two revisions that no open watch gets, and deletes the history. The watches end, and
+   * cannot be resumed, so clients must read the keys again.
    */
   compact(): Promise<void>;
 }
 
 interface Checkpoint {
   readonly revision: number;
-  /** The rows at the checkpoint. They are needed if the history is compacted later. */
-  readonly rows: Pick<BackendSnapshot, 'range' | 'close'>;
+  /** The database at the checkpoint, for a restore or if the history is compacted later. */
+  readonly rows: () => Iterable<RowBatch>;
   /** The time to live of each lease, in seconds. */
   readonly leases: ReadonlyMap<bigint, number>;
   readonly auth: AuthState;
@@ -51,105 +63,127 @@ interface Checkpoint {
  * Changes the data through ordinary requests, so that the revision keeps increasing and watchers
  * receive the changes.
  */
-export class TestState implements StateControl {
-  readonly #servers: readonly Pick<TestServer, 'running' | 'dataDirectory'>[];
+export class TestState {
+  readonly #majority: Majority;
+  readonly #isOnDisk: boolean;
   #checkpoint: Checkpoint | undefined;
+  /** What is left after a reset. */
+  #emptyAuth = NO_AUTH;
   /**
    * The revision after the last reset or rollback. The next reset or rollback removes the history
    * before this revision.
    */
   #endRevision = 0;
 
-  /** @param servers all members of the cluster */
-  constructor(servers: readonly Pick<TestServer, 'running' | 'dataDirectory'>[]) {
-    this.#servers = servers;
+  constructor(majority: Majority, isOnDisk: boolean) {
+    this.#majority = majority;
+    this.#isOnDisk = isOnDisk;
   }
 
-  async reset(): Promise<void> {
-    const member = await this.#leader();
-    const wasFull = await clearAlarms(member);
-    if (member.store.keys > 0) {
-      await propose(member, 'deleteRange', { key: ALL_KEYS, rangeEnd: ALL_KEYS, prevKv: false });
+  /** Turns authentication on, with a user root that outlasts resets. */
+  requireLogin(passwordHash: string): Promise<void> {
+    this.#emptyAuth = withRoot(NO_AUTH, passwordHash);
+    return this.#majority.atLeader((member) =>
+      restoreAuthState(member, withRoot(readAuthState(member), passwordHash)),
+    );
+  }
+
+  reset(): Promise<void> {
+    return this.#majority.atLeader(async (member) => {
+      const wasFull = await clearAlarms(member);
+      if (member.store.keys > 0) {
+        await propose(member, 'deleteRange', { key: ALL_KEYS, rangeEnd: ALL_KEYS, prevKv: false });
+      }
+      await restoreLeases(member, new Map());
+      await restoreAuthState(member, this.#emptyAuth);
+      await this.#removeHistory(member, wasFull);
+    });
+  }
+
+  /** @param maxCopiedBytes no checkpoint is made of a larger database on disk */
+  checkpoint(maxCopiedBytes = Number.POSITIVE_INFINITY): Promise<void> {
+    return this.#majority.atLeader(async (member) => {
+      if (this.#isOnDisk && member.backend.size().inUse > maxCopiedBytes) return;
+      await this.#remember(member);
+    });
+  }
+
+  async rollback(): Promise<void> {
+    const checkpoint = this.#requireCheckpoint();
+    await this.#majority.atLeader(async (member) => {
+      const { store } = member;
+      const earlier = earlierRows(store, checkpoint);
+      const wasFull = await clearAlarms(member);
+      const deletions: Buffer[] = [];
+      const puts: KeyValue[] = [];
+      for (const [key, row] of earlier) {
+        const current = store.keyValueAt(key, store.currentRevision);
+        if (row !== undefined && current?.equals(row)) continue;
+        if (current !== undefined) deletions.push(keyBytes(key));
+        if (row !== undefined) puts.push(KeyValue.decode(row));
+      }
+      await inBatches(deletions, (key) => deleteKey(member, key));
+      await restoreLeases(member, checkpoint.leases);
+      // Locks and elections depend on the order in which keys were created.
+      puts.sort((a, b) => a.createRevision - b.createRevision);
+      await inBatches(puts, ({ key, value, lease }) =>
+        propose(member, 'put', { key, value, lease, ...PLAIN_PUT }),
+      );
+      await restoreAuthState(member, checkpoint.auth);
+      await this.#removeHistory(member, wasFull);
+      await this.#remember(member);
+    });
+  }
+
+  /** Returns the database of the checkpoint, from which the members are about to start again. */
+  rewind(): Checkpoint['rows'] {
+    this.#endRevision = 0;
+    return this.#requireCheckpoint().rows;
+  }
+
+  /**
+   * A client that has seen revision R resumes at R + 1, which etcd refuses only after a compaction
+   * at R + 2 or later.
+   */
+  async compact(): Promise<void> {
+    const suspended: (() => void)[] = [];
+    try {
+      await this.#majority.atLeader(async (member) => {
+        const { store } = member;
+        // Watches still get what was written before this call.
+        await this.#majority.whenApplied(member, 'all');
+        for (const { watches } of this.#majority.around(member)) suspended.push(watches.suspend());
+        await addTwoRevisions(member);
+        await propose(member, 'compaction', { revision: store.currentRevision, physical: false });
+      }, 'all');
+    } finally {
+      for (const resume of suspended) resume();
     }
-    await restoreLeases(member, new Map());
-    await restoreAuthState(member, NO_AUTH);
-    await this.#removeHistory(member, wasFull);
   }
 
-  async checkpoint(): Promise<void> {
-    const member = await this.#leader();
+  /** Revokes all leases, as the leader does when their time is over. Returns whether there were any. */
+  async expireLeases(): Promise<boolean> {
+    let hadLeases = false;
+    await this.#majority.atLeader((member) => {
+      hadLeases ||= member.lessor.size > 0;
+      return restoreLeases(member, new Map());
+    });
+    return hadLeases;
+  }
+
+  #requireCheckpoint(): Checkpoint {
+    if (this.#checkpoint === undefined) throw new ToolError('failed', 'there is no checkpoint');
+    return this.#checkpoint;
+  }
+
+  async #remember(member: LocalMember): Promise<void> {
     const { store, backend, lessor } = member;
     const revision = store.currentRevision;
     const leases = new Map(lessor.list().map(({ id, ttlSeconds }) => [id, ttlSeconds]));
     const auth = readAuthState(member);
-    this.#checkpoint?.rows.close();
-    this.#checkpoint = undefined;
     const snapshot = await backend.snapshot();
-    const isOnDisk = this.#servers.some(({ dataDirectory }) => dataDirectory !== undefined);
-    this.#checkpoint = { revision, leases, auth, rows: isOnDisk ? copyOf(snapshot) : snapshot };
-  }
-
-  async rollback(): Promise<void> {
-    const checkpoint = this.#checkpoint;
-    if (checkpoint === undefined) throw new Error('there is no checkpoint');
-    const member = await this.#leader();
-    const { store } = member;
-    const earlier = earlierRows(store, checkpoint);
-    const wasFull = await clearAlarms(member);
-    const deletions: Promise<unknown>[] = [];
-    const puts: KeyValue[] = [];
-    for (const [key, row] of earlier) {
-      const current = store.keyValueAt(key, store.currentRevision);
-      if (row !== undefined && current?.equals(row)) continue;
-      if (current !== undefined) {
-        const request = { key: keyBytes(key), rangeEnd: FIRST_KEY, prevKv: false };
-        deletions.push(propose(member, 'deleteRange', request));
-      }
-      if (row !== undefined) puts.push(KeyValue.decode(row));
-    }
-    await Promise.all(deletions);
-    await restoreLeases(member, checkpoint.leases);
-    // Locks and elections depend on the order in which keys were created.
-    puts.sort((a, b) => a.createRevision - b.createRevision);
-    const options = { prevKv: false, ignoreValue: false, ignoreLease: false };
-    await Promise.all(
-      puts.map(({ key, value, lease }) =>
-        propose(member, 'put', { key, value, lease, ...options }),
-      ),
-    );
-    await restoreAuthState(member, checkpoint.auth);
-    await this.#removeHistory(member, wasFull);
-    await this.checkpoint();
-  }
-
-  async compact(): Promise<void> {
-    const member = await this.#leader();
-    const { currentRevision: revision, compactRevision } = member.store;
-    if (revision > compactRevision) {
-      await propose(member, 'compaction', { revision, physical: false });
-    }
-    for (const server of this.#running()) {
-      await server.member.linearizableRead();
-      server.watches.cancelAsCompacted();
-    }
-  }
-
-  #running(): EtcdServer[] {
-    return this.#servers.flatMap(({ running }) => running ?? []);
-  }
-
-  /** Returns the leader once it has applied all changes that clients know of. */
-  async #leader(): Promise<LocalMember> {
-    const members = this.#running().map(({ member }) => member);
-    if (members[0] === undefined) throw new Error('the server is not running');
-    // An isolated member either has no leader, or still believes that it is the leader.
-    await Promise.race(members.map((member) => member.whenLeader()));
-    const [leader] = members
-      .filter(({ isLeader }) => isLeader)
-      .sort((one, other) => other.term - one.term);
-    if (leader === undefined) throw new Error('the cluster has no leader');
-    await leader.linearizableRead();
-    return leader;
+    const rows = this.#isOnDisk ? copyOf(snapshot) : () => snapshotRows(snapshot);
+    this.#checkpoint = { revision, leases, auth, rows };
   }
 
   /**
@@ -165,7 +199,8 @@ export class TestState implements StateControl {
       await propose(member, 'compaction', { revision, physical: false });
     }
     if (!wasFull) return;
-    for (const { member: each } of this.#running()) {
+    await this.#majority.whenApplied(member, 'all');
+    for (const { member: each } of this.#majority.around(member)) {
       await each.store.whenCompactionsEnd();
       await each.defragment();
     }
@@ -174,9 +209,47 @@ export class TestState implements StateControl {
 
 /** Copies the rows into memory, because a server closes its database file when it stops. */
 function copyOf(snapshot: BackendSnapshot): Checkpoint['rows'] {
-  const rows = [...snapshot.range('key', FIRST_KEY)];
-  snapshot.close();
-  return { range: () => rows, close: () => {} };
+  try {
+    const batches = [...snapshotRows(snapshot)];
+    return () => batches;
+  } finally {
+    snapshot.close();
+  }
+}
+
+async function inBatches<Item>(
+  items: readonly Item[],
+  request: (item: Item) => Promise<unknown>,
+): Promise<void> {
+  for (let at = 0; at < items.length; at += MAX_PROPOSALS) {
+    await Promise.all(items.slice(at, at + MAX_PROPOSALS).map(request));
+  }
+}
+
+function deleteKey(member: LocalMember, key: Buffer): Promise<unknown> {
+  return propose(member, 'deleteRange', { key, rangeEnd: FIRST_KEY, prevKv: false });
+}
+
+/** Writes and deletes a key that does not exist. Alarms, which would refuse that, are raised again. */
+async function addTwoRevisions(member: LocalMember): Promise<void> {
+  const { store } = member;
+  let name = SCRATCH_KEY;
+  while (store.keyValueAt(name, store.currentRevision) !== undefined) name += '+';
+  const key = keyBytes(name);
+  const alarms = member.alarms.list(AlarmType.NOSPACE);
+  const setAlarms = (action: AlarmRequest_AlarmAction) =>
+    alarms.map((alarm) => propose(member, 'alarm', { action, ...alarm }));
+  await Promise.all([
+    ...setAlarms(AlarmRequest_AlarmAction.DEACTIVATE),
+    propose(member, 'put', { key, value: FIRST_KEY, lease: 0n, ...PLAIN_PUT }).catch(
+      (error: unknown) => {
+        // As in etcd, the write that exceeds the quota is applied all the same.
+        if (!isEtcdError(error, 'NoSpace')) throw error;
+      },
+    ),
+    deleteKey(member, key),
+    ...setAlarms(AlarmRequest_AlarmAction.ACTIVATE),
+  ]);
 }
 
 /** Clears all alarms. Returns whether the NOSPACE alarm was active. */
@@ -199,7 +272,12 @@ async function restoreLeases(
 ): Promise<void> {
   const { lessor } = member;
   const revoked = lessor.list().filter(({ id }) => !leases.has(id));
-  await Promise.all(revoked.map(({ id }) => propose(member, 'leaseRevoke', { ID: id })));
+  await inBatches(revoked, ({ id }) =>
+    propose(member, 'leaseRevoke', { ID: id }).catch((error: unknown) => {
+      // The lease may have ended meanwhile.
+      if (!isEtcdError(error, 'LeaseNotFound')) throw error;
+    }),
+  );
   for (const [ID, TTL] of leases) {
     if (lessor.has(ID)) lessor.renew(ID);
     else await propose(member, 'leaseGrant', { ID, TTL });
@@ -227,58 +305,13 @@ function earlierRows(
   for (const { key } of store.reader.select('', FROM_KEY, store.currentRevision, 0)) {
     earlier.set(key, undefined);
   }
-  for (const [rowKey, row] of rows.range('key', FIRST_KEY)) {
-    earlier.set(keyText(keyOf(row)), isTombstoneKey(rowKey) ? undefined : row);
-  }
-  return earlier;
-}
-
-/** The users and roles of a cluster, and whether it requires a login. */
-interface AuthState {
-  readonly isEnabled: boolean;
-  readonly users: readonly User[];
-  readonly roles: readonly Role[];
-  /** The revision of the auth store at which the users and roles were read. */
-  readonly revision: number;
-}
-
-const NO_AUTH: AuthState = { isEnabled: false, users: [], roles: [], revision: 1 };
-
-function readAuthState({ auth, backend }: LocalMember): AuthState {
-  const rows = new AuthRows(backend);
-  const { enabled: isEnabled, revision } = auth;
-  return { isEnabled, revision, users: rows.users(), roles: rows.roles() };
-}
-
-/** Restores all users and roles if they have changed since `state` was read. */
-async function restoreAuthState(member: LocalMember, state: AuthState): Promise<void> {
-  const { auth } = member;
-  if (auth.revision === state.revision && auth.enabled === state.isEnabled) return;
-  const now = readAuthState(member);
-  if (now.isEnabled) await propose(member, 'authDisable', {});
-  for (const { name } of now.users) {
-    await propose(member, 'authUserDelete', { name: name.toString() });
-  }
-  for (const { name } of now.roles) {
-    await propose(member, 'authRoleDelete', { role: name.toString() });
-  }
-  for (const role of state.roles) {
-    const name = role.name.toString();
-    await propose(member, 'authRoleAdd', { name });
-    for (const perm of role.keyPermission) {
-      await propose(member, 'authRoleGrantPermission', { name, perm });
+  for (const batch of rows()) {
+    if (batch.bucket !== 'key') continue;
+    for (const [rowKey, row] of batch.rows) {
+      // An empty row only marks a raised revision.
+      if (row.length > 0)
+        earlier.set(keyText(keyOf(row)), isTombstoneKey(rowKey) ? undefined : row);
     }
   }
-  for (const user of state.users) {
-    const name = user.name.toString();
-    const hashedPassword = user.password.toString('base64');
-    await propose(member, 'authUserAdd', {
-      name,
-      password: '',
-      hashedPassword,
-      options: user.options,
-    });
-    for (const role of user.roles) await propose(member, 'authUserGrantRole', { user: name, role });
-  }
-  if (state.isEnabled) await propose(member, 'authEnable', {});
+  return earlier;
 }

@@ -2,6 +2,9 @@ import { type StartEtcdOptions, startEtcd, type TestEtcd } from './start-etcd.js
 
 type AddHook = (hook: () => Promise<void>) => unknown;
 
+/** `this` in a hook. Only node:test gives it `after`. */
+type TestContext = { readonly after?: AddHook } | undefined;
+
 /** The functions of a test runner that {@link useEtcd} calls. */
 export type TestHooks = { readonly beforeEach: AddHook; readonly afterEach: AddHook } & (
   | { readonly beforeAll: AddHook; readonly afterAll: AddHook }
@@ -9,8 +12,8 @@ export type TestHooks = { readonly beforeEach: AddHook; readonly afterEach: AddH
 );
 
 /**
- * Starts a server before the tests of a file and stops it after them. Each test starts with the
- * data that existed before the first test.
+ * Starts a server before the tests of a file and stops it after them. After each test, its faults
+ * end and its changes are undone. What `before` and `beforeAll` hooks write is kept.
  *
  *     import * as vitest from 'vitest';   // or 'node:test' or '@jest/globals'
  *     const etcd = useEtcd(vitest);
@@ -20,18 +23,28 @@ export type TestHooks = { readonly beforeEach: AddHook; readonly afterEach: AddH
  */
 export function useEtcd(runner: TestHooks, options: StartEtcdOptions = {}): TestEtcd {
   let etcd: TestEtcd | undefined;
-  let hasCheckpoint = false;
+  /** The tests under way: several with subtests or concurrent tests. */
+  const running: TestContext[] = [];
+  const cleanUp = async (test: TestContext): Promise<void> => {
+    running.splice(running.indexOf(test), 1);
+    await etcd?.fault('recover');
+    await etcd?.rollback();
+  };
   const [before, after] =
     'beforeAll' in runner ? [runner.beforeAll, runner.afterAll] : [runner.before, runner.after];
   before(async () => {
     etcd = await startEtcd(options);
   });
-  runner.beforeEach(async () => {
-    if (!hasCheckpoint) await etcd?.checkpoint();
-    hasCheckpoint = true;
+  runner.beforeEach(async function (this: TestContext) {
+    const isAlone = running.push(this) === 1;
+    // Some releases of node:test omit `afterEach` for a test that skips itself.
+    this?.after?.(async () => {
+      if (running.includes(this)) await cleanUp(this);
+    });
+    if (isAlone) await etcd?.checkpoint();
   });
-  runner.afterEach(async () => {
-    await etcd?.rollback();
+  runner.afterEach(function (this: TestContext) {
+    return cleanUp(this);
   });
   after(async () => {
     await etcd?.stop();

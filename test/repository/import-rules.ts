@@ -10,7 +10,7 @@ export const FOLDER_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   server: ['base', 'protocol', 'storage', 'raft', 'member', 'client', 'tools'],
   testing: ['base', 'protocol', 'storage', 'member', 'tools', 'server'],
   cli: ['base', 'protocol', 'member', 'client', 'tools', 'server'],
-  commands: ['base', 'protocol', 'member', 'client', 'tools', 'server', 'cli'],
+  commands: ['base', 'protocol', 'member', 'client', 'tools', 'server', 'testing', 'cli'],
 };
 
 /**
@@ -90,7 +90,17 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage',
     'member',
   ],
-  testing: ['base/platform', 'protocol/proto', 'storage', 'member', 'tools', 'server'],
+  testing: [
+    'base/platform',
+    'protocol/grpc',
+    'protocol/net',
+    'protocol/tls',
+    'protocol/proto',
+    'storage',
+    'member',
+    'tools',
+    'server',
+  ],
   cli: [
     'base/platform',
     'protocol/net',
@@ -107,6 +117,7 @@ export const PART_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   // Runs in a browser.
   'cli/ui/page': [],
   commands: [
+    'testing',
     'base/platform',
     'protocol/net',
     'protocol/proto',

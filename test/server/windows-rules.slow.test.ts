@@ -4,9 +4,9 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { nodePlatform, type ServerPlatform } from '../../src/server/platform.js';
-import { startMember } from '../../src/testing/start-member.js';
 import { fixturePath } from '../support/fixtures.js';
 import { stablePort } from '../support/stable-port.js';
+import { startMember } from '../support/start-member.js';
 import { tempDir } from '../support/temp-dir.js';
 import { windowsRules } from '../support/windows-rules.js';
 

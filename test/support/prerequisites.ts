@@ -28,6 +28,7 @@ const OPTIONAL_PROGRAMS = [
   'pytest-3',
   'ssh-keygen',
   'systemd-analyze',
+  'strace',
   'tmux',
   'zip',
   'zsh',

@@ -114,10 +114,13 @@ export class CatchUp {
     for (const lane of this.#lanes) this.#wake(lane);
   }
 
-  /** Cancels all watchers as if they needed compacted revisions. */
-  cancelAll(): void {
-    for (const watcher of this.#lanes.toReversed().flatMap((lane) => [...lane.watchers]))
-      this.#cancel(watcher);
+  /** Sends nothing to the present watchers until the returned function is called. */
+  suspend(): () => void {
+    const watchers = this.#lanes.flatMap((lane) => [...lane.watchers]);
+    for (const watcher of watchers) this.remove(watcher);
+    return () => {
+      for (const watcher of watchers) if (watcher.state === 'unsynced') this.add(watcher);
+    };
   }
 
   close(): void {

@@ -164,10 +164,13 @@ export class WatchHub implements StreamRegistry {
     this.#catchUp.schedule();
   }
 
-  /** Cancels all watchers as if they had missed compacted events. Used for testing clients. */
-  cancelAsCompacted(): void {
+  /**
+   * Lets the present watchers fall behind, as those of a slow client do. Used for testing clients.
+   * @returns a function after which they catch up, or find that their revision is compacted
+   */
+  suspend(): () => void {
     this.resyncAll();
-    this.#catchUp.cancelAll();
+    return this.#catchUp.suspend();
   }
 
   scheduleCatchUp(): void {

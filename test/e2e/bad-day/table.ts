@@ -248,6 +248,8 @@ export const TABLE: readonly Row[] = [
   bucket('top', 'BUCKET --prefix=/app/'),
   bucket('data du', 'BUCKET -w=json'),
   bucket('db verify', 'BUCKET', { result: nothing }),
+  // It talks only to its `exec`; test/commands/exec-suites.test.ts takes that away.
+  cluster('fault', 'reset', { peer: 'none' }),
   bucket('exec', '--seed=BUCKET true'),
 
   cluster('put', '/new/a 1 --endpoints=LINK', { peer: 'none', changes: '/new/' }),
@@ -350,6 +352,7 @@ export const TABLE: readonly Row[] = [
   files('diff', 'IN/snapshot.db IN/data'),
   files('doctor', 'IN/data'),
   files('exec', '--seed=IN/snapshot.db true'),
+  files('exec', '--keep-failed=IN/backups true'),
   files('export', 'IN/data OUT/etcd'),
   files('history', '/app/10 IN/data'),
   files('import', 'IN/gone.jsonl'),

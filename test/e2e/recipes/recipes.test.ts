@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { execa } from 'execa';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { binaryPath } from '../../support/binary.js';
 import { hasKubernetes, kubernetesProgram } from '../../support/kubernetes-programs.js';
@@ -14,6 +14,8 @@ const isRequired = process.env.ETCDKIT_REQUIRE_ETCD === '1';
 const hasGo =
   isRequired || / go1\.(2[6-9]|[3-9]\d)/.test(String(spawnSync('go', ['version']).stdout));
 const hasPytest = isRequired || spawnSync('pytest-3', ['--version']).error === undefined;
+const hasPythonClient =
+  isRequired || spawnSync('/usr/bin/python3', ['-c', 'import etcd3gw, pytest']).status === 0;
 
 /** Returns the block of the manual that follows the comment `recipe: NAME`. */
 function recipe(name: string): string {
@@ -46,9 +48,10 @@ async function project(files: Record<string, string>, copied?: string) {
   return async (script: string) => (await execa('sh', ['-ec', script], { cwd, env })).stdout;
 }
 
-it.skipIf(!hasGo)("a Go test with etcd's client passes", COMPILING, async () => {
-  const imports = '("os"; "strings"; "testing"; clientv3 "go.etcd.io/etcd/client/v3")';
-  const source = `package client\nimport ${imports}\n${recipe('go')}`;
+it.skipIf(!hasGo)("Go tests with etcd's client and a fault pass", COMPILING, async () => {
+  const imports =
+    '("io"; "net/http"; "os"; "strings"; "testing"; clientv3 "go.etcd.io/etcd/client/v3")';
+  const source = `package client\nimport ${imports}\n${recipe('go')}${recipe('go-fault')}`;
   const shell = await project({ 'client/recipe_test.go': source }, 'client');
   expect(await shell('etcdkit exec -- go test ./...')).toMatch(/^ok\s+recipes\/client/);
 });
@@ -77,4 +80,18 @@ it("the workflow's last step runs the project's tests with a server", async () =
   const scripts = { test: 'etcdkit put key value' };
   const shell = await project({ 'package.json': JSON.stringify({ scripts }) });
   expect(await shell(parse(recipe('workflow')).jobs.test.steps.at(-1).run)).toMatch(/^OK$/m);
+});
+
+it.skipIf(!hasPythonClient)('a Python test with a fault passes', async () => {
+  const shell = await project({ 'test_lock.py': recipe('python-fault') });
+  expect(await shell("etcdkit exec --env 'ETCD_PORT={port}' -- pytest-3")).toContain('1 passed');
+});
+
+it('a server lasts through several steps of a job', async () => {
+  const shell = await project({ 'package.json': '{}' });
+  await shell(`export GITHUB_ENV=variables\n${recipe('service')}`);
+  onTestFinished(async () => void (await shell('kill $(cat etcd.pid)')));
+  const step = (script: string) => shell(`set -a; . ./variables; ${script}`);
+  await step('etcdkit put key value; etcdkit fault restart');
+  expect(await step('etcdkit get key')).toBe('key\nvalue');
 });

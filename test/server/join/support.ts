@@ -3,8 +3,8 @@ import type { LogFields, Logger } from '../../../src/base/logger.js';
 import { Client, type ClientOptions } from '../../../src/client/client.js';
 import { memoryPlatform, type ServerPlatform } from '../../../src/server/platform.js';
 import type { EtcdServer } from '../../../src/server/server.js';
-import { startMember } from '../../../src/testing/start-member.js';
 import { stablePort } from '../../support/stable-port.js';
+import { startMember } from '../../support/start-member.js';
 import { until } from '../../support/until.js';
 
 /** A place where a member can run in this process: its addresses and its disk. */

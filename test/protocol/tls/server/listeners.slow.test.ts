@@ -158,7 +158,7 @@ describe('the protocol on a TLS port', () => {
   it('cannot be plaintext if only TLS is configured', async () => {
     const etcd = await startTls(pairFlags(server));
     try {
-      await expect(fetch(`${etcd.url}/health`)).rejects.toThrow();
+      await expect(fetch(`http://${etcd.endpoint}/health`)).rejects.toThrow();
       expect(etcd.rejections('client')[0]).toBe(
         'tls: first record does not look like a TLS handshake',
       );

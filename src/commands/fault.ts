@@ -1,0 +1,53 @@
+import { badArguments } from '../cli/exit.js';
+import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
+import { BaseCommand } from '../cli/frame/bases/base-command.js';
+import { CONNECTION_FLAGS } from '../cli/frame/catalog/global-flags.js';
+import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { faultRows, requireFault } from '../testing/faults.js';
+
+const FLAGS = {};
+const USAGE_WIDTH = Math.max(...faultRows().map(([usage]) => usage.length));
+
+/** `fault`, which only etcdkit has: makes a fault in the cluster of the surrounding `exec`. */
+export default class Fault extends BaseCommand<typeof FLAGS> {
+  static override summary = 'Makes a fault in the temporary etcd of "exec"';
+  static override description =
+    `Makes a fault in the etcd that "exec" has started for this program, and returns when it
+has taken effect. It finds that etcd only through ETCDKIT_FAULT_URL, never through
+endpoints, so it cannot hit a real cluster.
+
+${faultRows()
+  .map(([usage, effect]) => `  ${usage.padEnd(USAGE_WIDTH)}  ${effect}`)
+  .join('\n')}
+
+MEMBER is m1, m2 and so on, or "leader" or "follower", whose name is then printed.
+Without it, the fault hits all members.`;
+  static override usage = 'fault <name> [arguments]';
+  static override examples = [
+    '<%= config.bin %> exec -- <%= config.bin %> fault compact',
+    '# Kill the leader of three members\n<%= config.bin %> exec --members 3 -- <%= config.bin %> fault kill leader',
+  ];
+  static override section: Section = 'Utility commands';
+  static override programs: readonly ProgramName[] = ['etcdkit'];
+  static override flags = FLAGS;
+
+  protected override async execute({
+    given,
+    positionals,
+  }: ParsedArguments<typeof FLAGS>): Promise<void> {
+    const [name, ...args] = positionals;
+    if (name === undefined)
+      throw badArguments('fault requires a name; "etcdkit fault --help" lists them');
+    const flag = [...CONNECTION_FLAGS, 'context'].find((each) => given.has(each));
+    if (flag !== undefined) {
+      throw badArguments(`fault acts only on the etcd of "etcdkit exec", so it takes no --${flag}`);
+    }
+    requireFault(name, args);
+    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const { requestFault } = await import('../testing/fault-client.js');
+    const result = await requestFault(this.terminal.environment, positionals);
+    if (result.warning !== undefined) this.terminal.error(`Warning: ${result.warning}\n`);
+    for (const line of isJson ? [JSON.stringify(result)] : result.members)
+      this.terminal.out(`${line}\n`);
+  }
+}

@@ -1,0 +1,160 @@
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { execa } from 'execa';
+import type { CleanupStack } from '../../../src/base/cleanup-stack.js';
+import type { FaultName } from '../../../src/testing.js';
+import { freePort } from '../../support/loopback.js';
+import { type RealEtcd, type RealEtcdOptions, startRealEtcd } from '../../support/real-etcd.js';
+import { REAL_ETCD, REAL_ETCDCTL, REAL_FILES_PROGRAM } from '../../support/real-programs.js';
+import { makeTempDir } from '../../support/temp-dir.js';
+import { Wire } from './wire.js';
+
+const TOKEN_SECONDS = 5;
+/** etcd looks for expired tokens once a second. */
+const TOKEN_GONE_MILLIS = (TOKEN_SECONDS + 3) * 1000;
+const SLOW_SYNCS = [
+  '-Df',
+  '--seccomp-bpf',
+  '-o/dev/null',
+  '-efdatasync',
+  '-einject=fdatasync:delay_enter=300ms',
+];
+
+/** A real etcd, and the real things that the faults stand for. */
+export interface RealScene {
+  readonly variables: Readonly<Record<string, string>>;
+  readonly faults: { readonly [Name in FaultName]?: (...args: string[]) => unknown };
+}
+
+const ctlOf =
+  ({ endpoint }: RealEtcd) =>
+  async (...argv: string[]) =>
+    (
+      await execa(REAL_ETCDCTL, [
+        `--endpoints=${endpoint}`,
+        '--dial-timeout=60s',
+        '--command-timeout=60s',
+        ...argv,
+      ])
+    ).stdout;
+
+export async function oneMember(scenario: string, cleanups: CleanupStack): Promise<RealScene> {
+  const directory = await makeTempDir();
+  cleanups.add(() => directory.remove());
+  const snapshot = join(directory.path, 'snapshot.db');
+  let dataDir = join(directory.path, 'data');
+  const log = join(dataDir, 'member/wal/0000000000000000-0000000000000000.wal');
+  const options: RealEtcdOptions = {
+    flags: [`--auth-token-ttl=${TOKEN_SECONDS}`, '--bcrypt-cost=4'],
+    program: scenario.startsWith('slow-disk')
+      ? ['strace', ...SLOW_SYNCS, `-P${log}`, REAL_ETCD]
+      : [REAL_ETCD],
+  };
+  let etcd = await startRealEtcd({ ...options, dataDir });
+  cleanups.add(() => etcd.stop());
+  const ctl = ctlOf(etcd);
+  const start = async () => {
+    etcd = await startRealEtcd({ ...options, dataDir, ports: etcd.ports });
+  };
+  const wire = new Wire(etcd.ports.client);
+  const wired = await wire.listen();
+  cleanups.add(() => wire.close());
+  const hasLogin = scenario === 'expire-tokens';
+  if (hasLogin) {
+    await ctl('user', 'add', 'root:secret');
+    await ctl('auth', 'enable');
+  }
+  // The client waits for the deletion while real time passes; the disk is slow from the start.
+  const byItself = () => {};
+  return {
+    variables: {
+      ETCDCTL_ENDPOINTS: /^(kill|stop|restart|restore)$/.test(scenario) ? etcd.endpoint : wired,
+      ...(hasLogin && { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD: 'secret' }),
+    },
+    faults: {
+      async compact() {
+        wire.isDown = true;
+        wire.cut();
+        await ctl('put', 'other', '');
+        const { header } = JSON.parse(await ctl('del', 'other', '-w=json'));
+        await ctl('compact', String(header.revision));
+        wire.heal();
+      },
+      'expire-leases': byItself,
+      clock: byItself,
+      'slow-disk': byItself,
+      'expire-tokens': () => sleep(TOKEN_GONE_MILLIS),
+      disconnect: () => wire.cut(),
+      'half-open': () => wire.silence(),
+      blackhole() {
+        wire.isDown = true;
+        wire.silence();
+      },
+      'drop-reply'() {
+        wire.dropsReply = true;
+      },
+      heal: () => wire.heal(),
+      kill: () => etcd.kill(),
+      stop: () => etcd.terminate(),
+      restart: () => etcd.terminate().then(start),
+      recover: start,
+      reset: () => ctl('del', '--prefix', ''),
+      rollback: () => ctl('put', 'k', '1'),
+      checkpoint: () => ctl('snapshot', 'save', snapshot),
+      async restore() {
+        await etcd.kill();
+        dataDir = join(directory.path, 'restored');
+        const peer = `http://127.0.0.1:${etcd.ports.peer}`;
+        const member = [
+          '--name=real',
+          `--initial-cluster=real=${peer}`,
+          `--initial-advertise-peer-urls=${peer}`,
+        ];
+        await execa(REAL_FILES_PROGRAM, [
+          'snapshot',
+          'restore',
+          snapshot,
+          `--data-dir=${dataDir}`,
+          ...member,
+        ]);
+        await start();
+      },
+    },
+  };
+}
+
+export async function threeMembers(
+  flags: readonly string[],
+  cleanups: CleanupStack,
+): Promise<RealScene> {
+  const plans = await Promise.all(
+    ['m1', 'm2', 'm3'].map(async (name) => {
+      const ports = { client: await freePort(), peer: await freePort() };
+      const wire = new Wire(ports.peer);
+      cleanups.add(() => wire.close());
+      return { name, ports, wire, url: `http://${await wire.listen()}` };
+    }),
+  );
+  const cluster = `--initial-cluster=${plans.map(({ name, url }) => `${name}=${url}`)}`;
+  const members = await Promise.all(
+    plans.map(async ({ name, ports, wire, url }) => {
+      const own = [`--name=${name}`, `--initial-advertise-peer-urls=${url}`, '--unsafe-no-fsync'];
+      const etcd = await startRealEtcd({ ports, flags: [...own, cluster, ...flags] });
+      cleanups.add(() => etcd.stop());
+      const [, id = ''] = (await ctlOf(etcd)('endpoint', 'status')).split(', ');
+      return { name, wire, id, endpoint: etcd.endpoint };
+    }),
+  );
+  const partition = (...names: string[]) => {
+    const both = members.filter(({ name }) => names.includes(name));
+    for (const { wire } of both) for (const { id } of both) wire.refuse(id);
+  };
+  return {
+    variables: { ETCDCTL_ENDPOINTS: members.map(({ endpoint }) => endpoint).join() },
+    faults: {
+      partition,
+      isolate: (lonely = '') => members.map(({ name }) => partition(lonely, name)),
+      heal: () => members.map(({ wire }) => wire.heal()),
+    },
+  };
+}
