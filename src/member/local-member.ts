@@ -1,6 +1,7 @@
 import type { Timer } from '../base/platform/time/clock.js';
 import { type EtcdError, etcdError } from '../protocol/proto/errors.js';
 import { AlarmRequest } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { BOOTSTRAP_TERM } from '../raft/bootstrap.js';
 import type { ConfChange } from '../raft/confchange/conf-change.js';
 import { type ConfState, NONE } from '../raft/types.js';
 import { SpaceGuard } from './alarm/space-guard.js';
@@ -20,6 +21,7 @@ import { MembershipChanges } from './membership-changes.js';
 import type { PeerTransport } from './ports/peer-transport.js';
 import { Proposals } from './proposals/proposals.js';
 import { RaftLoop } from './raft-loop/raft-loop.js';
+import { FirstContact } from './repair/first-contact.js';
 import { StorageVersion } from './storage-version.js';
 
 export { MemberRemovedError };
@@ -48,6 +50,7 @@ export class LocalMember extends MemberState {
   #catchingUp: CatchingUp | undefined;
   /** The change of the recovery record that is in progress. Never rejects. */
   #recording: Promise<void> | undefined;
+  #hasLostEntries = false;
   #stopping: Promise<void> | undefined;
   #stopError: EtcdError | undefined;
   #applyListener: ApplyListener | undefined;
@@ -106,6 +109,12 @@ export class LocalMember extends MemberState {
   /** Whether the member had lost entries, and does not have them again yet. */
   get isCatchingUp(): boolean {
     return this.#catchingUp !== undefined;
+  }
+
+  /** Whether the log on disk has no entry from a leader yet. */
+  get isNew(): boolean {
+    const { storage } = this.#parts;
+    return (storage.term(storage.lastIndex()) ?? 0) <= BOOTSTRAP_TERM;
   }
 
   get transport(): PeerTransport {
@@ -340,14 +349,21 @@ export class LocalMember extends MemberState {
         readTimeoutMillis: this.requestTimeoutMillis,
         readMetrics: metrics,
         onSoftState: (state) => this.#leadership.note(state, node.raft.core.term),
-        onLostEntries: (evidence) => {
-          const fail = (error: unknown): void => this.#fail(error);
-          this.#recording = this.#parts.recordLoss(evidence).then(fail, fail);
-        },
+        onResigning: () => this.leases.handOver(),
+        onLostEntries: (evidence) => this.#noteLostEntries(evidence),
         onFatal: (error) => this.#fail(error),
       },
       snapshotIndex,
     );
+  }
+
+  /** Stops the member, whose next start recovers the log. */
+  #noteLostEntries(evidence: Error): void {
+    if (this.#hasLostEntries || this.#stopError !== undefined) return;
+    this.#hasLostEntries = true;
+    this.#parts.node.abstain();
+    const fail = (error: unknown): void => this.#fail(error);
+    this.#recording = this.#parts.recordLoss(evidence).then(fail, fail);
   }
 
   #newProposals(settings: MemberSettings): Proposals {
@@ -396,6 +412,12 @@ export class LocalMember extends MemberState {
   #newPeers(settings: MemberSettings): MemberPeers {
     const { cluster, clock, logger, backend, createTransport, snapshotFiles, metrics } =
       this.#parts;
+    const firstContact = new FirstContact({
+      ...this.#parts,
+      isNew: () => this.isNew && !this.isCatchingUp,
+      deliver: (message) => this.#loop.receive(message),
+      onLostLog: (evidence) => this.#noteLostEntries(new Error(evidence)),
+    });
     return new MemberPeers({
       ...settings,
       cluster,
@@ -407,6 +429,7 @@ export class LocalMember extends MemberState {
       saveSnapshotCopy: snapshotFiles.saveCopy,
       applied: () => this.#snapshots.appliedPoint(),
       whenWhole: (look) => this.#loop.whenWhole(look),
+      intercept: (message) => this.leases.receive(message) || firstContact.holds(message),
       onRemoved: () => this.#fail(new MemberRemovedError()),
       lateHeartbeats: metrics?.lateHeartbeats,
     });

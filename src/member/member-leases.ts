@@ -4,12 +4,21 @@ import {
   LeaseCheckpointRequest,
   LeaseRevokeRequest,
 } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { Message } from '../raft/types.js';
+import { PendingRevocations } from './apply/pending-revocations.js';
 import type { RequestOf, ResultOf } from './apply/requests.js';
 import type { Caller } from './auth/caller.js';
 import type { Leadership } from './leadership/leadership.js';
+import {
+  handoverIn,
+  handoverMessages,
+  type LeaseHandover,
+  MAX_HANDED_LEASES,
+} from './lease/lease-handover.js';
 import { LeaseKeeper } from './lease/lease-keeper.js';
 import { type LeaseTime, RemoteLeases } from './lease/remote-leases.js';
 import type { MemberParts } from './member-parts.js';
+import type { PeerTransport } from './ports/peer-transport.js';
 import { type DiskWaits, StallWatch } from './raft-loop/stall-watch.js';
 import type { Ticker } from './raft-loop/ticker.js';
 
@@ -17,6 +26,8 @@ import type { Ticker } from './raft-loop/ticker.js';
 interface LeaseHolder {
   readonly isLeader: boolean;
   readonly term: number;
+  readonly appliedIndex: number;
+  readonly transport: Pick<PeerTransport, 'send'>;
   readonly electionMillis: number;
   readonly requestTimeoutMillis: number;
   propose<Kind extends 'leaseRevoke' | 'leaseCheckpoint'>(
@@ -26,12 +37,14 @@ interface LeaseHolder {
     caller?: Caller,
   ): Promise<ResultOf<Kind>>;
   linearizableRead(): Promise<void>;
+  whenApplied(timeoutMillis: number): Promise<void>;
 }
 
 export interface MemberLeasesOptions {
   readonly parts: Pick<
     MemberParts,
     | 'lessor'
+    | 'node'
     | 'following'
     | 'clock'
     | 'logger'
@@ -64,11 +77,17 @@ export class MemberLeases {
   #isStopped = false;
   /** The last term in which this member's leadership was confirmed. */
   #ledTerm = 0;
+  readonly #revocations: PendingRevocations;
+  /** From the last leader that resigned. */
+  #handover: LeaseHandover | undefined;
+  /** Renewals that wait on this member. Each holds up the later ones of its stream. */
+  #waitingRenewals = 0;
 
   constructor(options: MemberLeasesOptions) {
     this.#options = options;
     this.#keeper = this.#newKeeper();
     const { parts, member, leadership } = options;
+    this.#revocations = new PendingRevocations(parts.node.raft.core);
     this.#remote = new RemoteLeases({
       cluster: parts.cluster,
       leadership,
@@ -99,7 +118,48 @@ export class MemberLeases {
   takeOver(): void {
     const { parts, member } = this.#options;
     this.#ledTerm = member.term;
-    if (!parts.following.isActive) parts.lessor.promote(member.electionMillis);
+    const handed = this.#takeHandedMillis();
+    if (!parts.following.isActive) parts.lessor.promote(member.electionMillis, handed);
+  }
+
+  /** Called when this member resigns. The next leader then does not start the leases again. */
+  handOver(): void {
+    const { parts, member } = this.#options;
+    const { lessor, cluster } = parts;
+    if (!lessor.isPrimary || this.#isStopped) return;
+    const remainingMillis = new Map<bigint, number>();
+    for (const lease of lessor.all()) {
+      if (remainingMillis.size === MAX_HANDED_LEASES) break;
+      // A later entry may grant another lease under the id of a revoked one.
+      if (this.#revocations.has(lease.id, member.appliedIndex)) continue;
+      remainingMillis.set(lease.id, lessor.remainingMillis(lease));
+    }
+    lessor.demote();
+    this.#handover = { term: member.term, remainingMillis };
+    const from = cluster.localMemberId;
+    const others = cluster.members().flatMap(({ id }) => (id === from ? [] : [id]));
+    member.transport.send(handoverMessages(this.#handover, from, others));
+  }
+
+  /** Keeps what another member's {@link handOver} has sent. Returns false for other messages. */
+  receive(message: Message): boolean {
+    const handover = handoverIn(message);
+    if (handover === undefined) return false;
+    if (handover.term > (this.#handover?.term ?? 0)) this.#handover = handover;
+    return true;
+  }
+
+  /**
+   * The times are outdated if a leader in between has renewed leases. It has then committed an
+   * entry, which is in this leader's log.
+   */
+  #takeHandedMillis(): LeaseHandover['remainingMillis'] | undefined {
+    const handover = this.#handover;
+    this.#handover = undefined;
+    if (handover === undefined) return undefined;
+    const { log, term } = this.#options.parts.node.raft.core;
+    const previous = log.findConflictByTerm(log.committed, term - 1);
+    return previous.term === handover.term ? handover.remainingMillis : undefined;
   }
 
   stop(): void {
@@ -151,8 +211,32 @@ export class MemberLeases {
    */
   async renewHere(id: bigint, signal: AbortSignal): Promise<number> {
     this.#options.parts.lessor.prolong(id);
-    await this.#ensureLeadership();
-    return this.#keeper.renew(id, signal);
+    return this.#whileRenewalWaits(async () => {
+      await this.#ensureLeadership();
+      return this.#keeper.renew(id, signal);
+    });
+  }
+
+  /**
+   * Resolves when this member has applied the committed entries that grant or revoke a lease, so
+   * that it can answer a forwarded renewal. Other entries may still wait for the disk.
+   * @throws EtcdError TimeoutWaitAppliedIndex, Stopped
+   */
+  async whenCurrent(id: bigint, timeoutMillis: number): Promise<void> {
+    const { parts, member } = this.#options;
+    const { lessor } = parts;
+    const exists = lessor.isPrimary && lessor.has(id);
+    if (exists && !this.#revocations.has(id, member.appliedIndex)) return;
+    await this.#whileRenewalWaits(() => member.whenApplied(timeoutMillis));
+  }
+
+  async #whileRenewalWaits<Result>(wait: () => Promise<Result>): Promise<Result> {
+    this.#waitingRenewals++;
+    try {
+      return await wait();
+    } finally {
+      this.#waitingRenewals--;
+    }
   }
 
   /**
@@ -198,7 +282,7 @@ export class MemberLeases {
       checkpoint: (request) =>
         member.propose('leaseCheckpoint', request, LeaseCheckpointRequest.encode(request).finish()),
       catchUp: () => member.linearizableRead(),
-      isStalled: () => stalls.look(diskWaits()) > 0,
+      isStalled: () => stalls.look(diskWaits()) > 0 && this.#waitingRenewals > 0,
       expired: metrics?.leaseExpired,
     });
   }

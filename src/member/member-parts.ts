@@ -14,6 +14,7 @@ import type { CreatePeerTransport } from './ports/peer-transport.js';
 import type { ProposalMetrics, ProposalSettings } from './proposals/proposals.js';
 import type { RaftLoopSettings } from './raft-loop/raft-loop.js';
 import type { ReadMetrics } from './raft-loop/read-rounds.js';
+import type { KnownPeers } from './repair/first-contact.js';
 import type { SnapshotPoint, SnapshotSettings } from './snapshots/disk-snapshots.js';
 
 /**
@@ -86,10 +87,11 @@ export interface MemberParts extends ReplicatedState {
   readonly snapshotFiles: SnapshotFiles;
   readonly createTransport: CreatePeerTransport;
   readonly calls: PeerCalls;
+  readonly knownPeers: KnownPeers;
   readonly metrics?: MemberMetrics | undefined;
   readonly catchingUp?: CatchingUp | undefined;
   /**
-   * Records the leader's evidence that the log has lost entries, for the next start. Returns the
+   * Records a peer's evidence that the log has lost entries, for the next start. Returns the
    * error with which the member stops.
    */
   readonly recordLoss: (evidence: Error) => Promise<Error>;

@@ -46,6 +46,8 @@ export interface MemberPeersOptions extends PeerSettings {
   readonly applied: () => AppliedPoint;
   /** Calls `look` as soon as no entry is partly applied, and returns its result. */
   readonly whenWhole: <Result>(look: () => Result) => Promise<Result>;
+  /** Sees each message before Raft. Returns true if it has taken the message. */
+  readonly intercept: (message: Message) => boolean;
   /** Called when a peer reports that this member was removed from the cluster. */
   readonly onRemoved: () => void;
   readonly lateHeartbeats?: Counter | undefined;
@@ -157,7 +159,10 @@ export class MemberPeers implements PeerReceiver {
 
   receive(message: Message): boolean {
     const kind = stateMessageKind(message);
-    if (kind === undefined) return this.#sink?.receive(message) ?? false;
+    if (kind === undefined) {
+      if (this.#sink === undefined) return false;
+      return this.#options.intercept(message) || this.#sink.receive(message);
+    }
     this.#helpRepair(kind, message);
     return true;
   }

@@ -20,6 +20,7 @@ export interface MemberSnapshotsOptions {
     | 'storage'
     | 'logger'
     | 'cluster'
+    | 'consistentIndex'
     | 'following'
     | 'snapshotFiles'
     | 'snapshotIndex'
@@ -68,7 +69,9 @@ export class MemberSnapshots {
   /** Returns the applied log position and the current membership, for use in a snapshot. */
   appliedPoint(): AppliedPoint {
     const { parts, log, changes } = this.#options;
-    const index = log.appliedIndex;
+    // After a restart the database may be ahead of what Raft knows to be committed. A receiver whose
+    // log ended before its new database would take that for lost entries.
+    const index = Math.max(log.appliedIndex, parts.consistentIndex.index);
     const term = parts.storage.term(index);
     if (term === undefined) throw new Error(`the applied entry ${index} is not in the log`);
     const data = parts.snapshotFiles.encodeMembership();

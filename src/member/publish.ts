@@ -86,12 +86,15 @@ async function publishAttributes(
  * this member does not know its peers, so it cannot choose an entry format that all of them can
  * read: a 3.4 member panics on entries of later releases. A member that recovers its log knows them
  * only when it has caught up.
+ *
+ * Published URLs also tell that the member's log was no longer new (`repair/first-contact.ts`).
  */
 async function untilMember(member: LocalMember): Promise<void> {
   const { clock, cluster } = member;
   for (;;) {
     await member.whenLeader();
-    if (cluster.member(cluster.localMemberId) !== undefined && !member.isCatchingUp) return;
+    const isBehind = member.isCatchingUp || (member.isNew && cluster.members().length > 1);
+    if (cluster.member(cluster.localMemberId) !== undefined && !isBehind) return;
     await new Promise<void>((resolve) => clock.setTimer(MEMBER_POLL_MILLIS, resolve));
   }
 }

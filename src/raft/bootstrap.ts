@@ -5,6 +5,9 @@ import { RaftInvariantError } from './errors.js';
 import { applyConfChange } from './membership.js';
 import { NONE } from './types.js';
 
+/** The term of the entries that add the first members. It never has a leader. */
+export const BOOTSTRAP_TERM = 1;
+
 /** An initial member of a cluster. The application defines the contents of `context`. */
 export interface BootstrapPeer {
   readonly id: bigint;
@@ -21,7 +24,7 @@ export function bootstrap(core: RaftCore, peers: readonly BootstrapPeer[]): void
   if (core.log.lastIndex() !== 0) {
     throw new RaftInvariantError("can't bootstrap a nonempty Storage");
   }
-  core.becomeFollower(1, NONE);
+  core.becomeFollower(BOOTSTRAP_TERM, NONE);
   const changes = peers.map(({ id, context }) => ({
     id: 0n,
     type: ConfChangeType.AddNode,
@@ -31,7 +34,7 @@ export function bootstrap(core: RaftCore, peers: readonly BootstrapPeer[]): void
   core.log.append(
     changes.map((change, position) => {
       const { type, data } = encodeConfChange(change);
-      return { type, term: 1, index: position + 1, data };
+      return { type, term: BOOTSTRAP_TERM, index: position + 1, data };
     }),
   );
   core.log.committed = peers.length;

@@ -324,14 +324,13 @@ function handleTransferLeader(core: RaftCore, message: Message, progress: Progre
 
 /**
  * Steps down, and asks the voter with the most entries to start an election at once. Unlike a
- * transfer, this waits for nothing. Does nothing if there is no other voter.
+ * transfer, this waits for nothing. There must be another voter.
  */
 export function resign(core: RaftCore): void {
   let successor = { id: NONE, match: -1 };
   for (const [id, { match, isLearner }] of core.tracker.ordered) {
     if (id !== core.id && !isLearner && match > successor.match) successor = { id, match };
   }
-  if (successor.id === NONE) return;
   core.logger.warn(
     `${idText(core.id)} stepped down to follower since it cannot write or apply entries`,
   );

@@ -222,10 +222,20 @@ export class RawNode {
     this.#local(MessageType.TransferLeader, transferee);
   }
 
-  /** Reports whether the member's disk hangs. While it does, the member does not lead. */
+  /** Reports whether the member's disk hangs. While it does, the member does not campaign. */
   reportStall(isStalled: boolean): void {
     this.#core.isStalled = isStalled;
-    if (isStalled && this.#core.role === Role.Leader) resign(this.#core);
+  }
+
+  /** Whether this member leads, and another voter could. */
+  get hasSuccessor(): boolean {
+    const { id, role, tracker } = this.#core;
+    return role === Role.Leader && tracker.config.voters.ids.some((voter) => voter !== id);
+  }
+
+  /** Gives up the leadership at once, if there is a successor. */
+  resign(): void {
+    if (this.hasSuccessor) resign(this.#core);
   }
 
   /** Stops voting and campaigning for good. */

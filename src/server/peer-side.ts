@@ -164,7 +164,10 @@ function endpointSource({
       await callers.adminWithToken(authorization, signal);
       return membership.promote(id, authorization, signal);
     },
-    waitApplied: (timeoutMillis) => member.whenApplied(timeoutMillis),
+    waitApplied: (timeoutMillis, renewed) =>
+      renewed === undefined
+        ? member.whenApplied(timeoutMillis)
+        : member.leases.whenCurrent(renewed, timeoutMillis),
     prolongLease: (id) => member.lessor.prolong(id),
     renewLease: (id, signal) => member.leases.renewHere(id, signal),
     leaseTimeToLive(id, wantsKeys) {

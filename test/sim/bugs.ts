@@ -1,3 +1,4 @@
+import { PendingRevocations } from '../../src/member/apply/pending-revocations.js';
 import { LeaseClock } from '../../src/member/lease/lease-clock.js';
 import { Lessor } from '../../src/member/lease/lessor.js';
 import { LocalMember } from '../../src/member/local-member.js';
@@ -277,6 +278,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     plant: () =>
       both(
         replace(StallWatch.prototype, 'look', () => () => 0),
+        replace(PendingRevocations.prototype, 'has', () => () => true),
         replace(Lessor.prototype, 'prolong', () => () => {}),
       ),
   },

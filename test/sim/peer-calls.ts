@@ -50,7 +50,7 @@ export class SimulatedPeerCalls implements PeerCalls {
   renewLease: PeerCalls['renewLease'] = (urls, id, timeout) =>
     this.#ask(urls, timeout, async (local) => {
       local.lessor.prolong(id);
-      await local.whenApplied(1000);
+      await local.leases.whenCurrent(id, 1000);
       return local.leases.renewHere(id, new AbortController().signal);
     });
 

@@ -12,6 +12,7 @@ import { finishRecovery, recordLoss } from '../repair/recovery-record.js';
 import { WatchHub } from '../watch/watch-hub.js';
 import type { LogSource } from './log-source.js';
 import type { OpenMemberOptions } from './open-member-options.js';
+import { otherUrls } from './remote-members.js';
 import type { RestoredState } from './restore-state.js';
 import { snapshotFiles } from './snapshot-files.js';
 
@@ -74,6 +75,10 @@ export function createMember(
     ),
     createTransport: options.createTransport,
     calls: options.calls,
+    knownPeers: {
+      members: [...source.remotes, ...source.firstMembers],
+      urls: otherUrls(options.initialCluster.peerUrls, options.initialCluster.name),
+    },
     catchingUp: source.rejoining && {
       term: source.rejoining.term,
       finish: () => finishRecovery(options),

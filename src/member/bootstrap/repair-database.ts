@@ -12,6 +12,8 @@ import { MemberRemovedError } from '../member-removed-error.js';
 import { decodeMember, type Member } from '../membership/member.js';
 import {
   DAMAGED_DATABASE,
+  finishRepair,
+  forgetInterruptedRepair,
   listDamage,
   MAX_REPAIRS,
   REPAIRS,
@@ -41,8 +43,8 @@ export function needsRepair(error: unknown): boolean {
  * Replaces the database of a member with the state of another member. The term and the vote
  * stay. So does the log, unless the state is from beyond its end.
  *
- * Nothing marks a repair as unfinished: after a crash, the next start finds either the damaged
- * database or one that is behind the log.
+ * After a crash, the next start finds either the damaged database or one that is behind the log,
+ * and begins again.
  *
  * @param cause an error for which {@link needsRepair} is true
  * @throws DataDirectoryError if there is no other member, or if there were too many repairs
@@ -60,6 +62,7 @@ export async function repairDatabase(
   const peers = options.forceNewCluster === true ? [] : await peersOf(options, log, cause);
   if (peers.length === 0) throw await unrepairable(options, cause);
   const error = errorMessage(cause);
+  await forgetInterruptedRepair(fs, snap);
   if ((await recentRepairs(fs, snap, clock.wallMillis())).length >= MAX_REPAIRS) {
     throw new DataDirectoryError(
       `${error}; the database was repaired ${MAX_REPAIRS} times in 24 hours, so the disk or the memory is probably failing. Replace the member, or remove ${join(snap, REPAIRS)} to allow another repair`,
@@ -87,6 +90,7 @@ export async function repairDatabase(
   } finally {
     await cleanups.unwind();
   }
+  await finishRepair(fs, snap);
   await removeSnapshotDatabasesBefore(fs, snap, Number.MAX_SAFE_INTEGER);
   logger.warn('repaired the database', { 'damaged-file': join(snap, DAMAGED_DATABASE) });
 }

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/platform/time/clock.js';
 
 /**
  * The time by which leases expire, in ms. It stands still while the member cannot accept renewals:
- * during a pause of the process, and while its disk hangs. It never goes back.
+ * during a pause of the process, and while renewals wait for its disk. It never goes back.
  */
 export class LeaseClock {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;

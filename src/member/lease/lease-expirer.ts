@@ -24,7 +24,7 @@ export interface LeaseExpirerOptions {
   readonly revoke: (id: bigint) => Promise<void>;
   /** Writes the remaining time of leases to the log, for the other members. */
   readonly checkpoint: (checkpoints: readonly DueCheckpoint[]) => Promise<void>;
-  /** Called at each search. Returns whether the member has waited for its disk since the last one. */
+  /** Called at each search. Returns whether renewals are waiting for a slow or hung disk. */
   readonly isStalled?: (() => boolean) | undefined;
   /** Called when a revocation or a checkpoint failed. */
   readonly onFailure: (error: unknown) => void;

@@ -89,17 +89,19 @@ export class LeaseExpiry {
    * Called when this member begins to lead. Every lease gets the time that remained at its last
    * checkpoint, or its full TTL if it has no checkpoint. `extendMillis` is added in both cases.
    * Delays some leases if many would expire together.
+   * @param handedMillis the time that leases had left when the previous leader resigned. They get
+   *   just that, but at least `extendMillis`, in which their clients can find this leader.
    */
-  promote(extendMillis: number): void {
+  promote(extendMillis: number, handedMillis?: ReadonlyMap<bigint, number>): void {
     this.#primary = true;
     this.#clearQueues();
-    for (const lease of this.#leases.values()) this.#setExpiry(lease, extendMillis);
-    spreadExpiries(
-      this.#leases.values(),
-      this.#options.clock.monotonicMillis(),
-      this.#options.revokeRate ?? DEFAULT_REVOKE_RATE,
-      extendMillis,
-    );
+    const now = this.#options.clock.monotonicMillis();
+    for (const lease of this.#leases.values()) {
+      const handed = handedMillis?.get(lease.id);
+      if (handed === undefined) this.#setExpiry(lease, extendMillis);
+      else lease.expiryMillis = now + Math.max(handed, extendMillis);
+    }
+    spreadExpiries(this.#leases.values(), now, this.#options.revokeRate ?? DEFAULT_REVOKE_RATE);
     for (const lease of this.#leases.values()) {
       this.#expiries.push(lease, lease.expiryMillis);
       this.scheduleCheckpoint(lease);
@@ -295,14 +297,8 @@ function endWaits(lease: Lease): void {
  * @param leases all leases, already refreshed
  * @param now monotonic ms
  * @param revokeRate revocations per second that the server can carry out
- * @param extendMillis time that each lease gets in addition to its remaining TTL
  */
-function spreadExpiries(
-  leases: Iterable<Lease>,
-  now: number,
-  revokeRate: number,
-  extendMillis: number,
-): void {
+function spreadExpiries(leases: Iterable<Lease>, now: number, revokeRate: number): void {
   const byExpiry = [...leases].sort((a, b) => a.expiryMillis - b.expiryMillis);
   const first = byExpiry[0];
   if (first === undefined || byExpiry.length < revokeRate) return;
@@ -322,6 +318,6 @@ function spreadExpiries(
     if (inWindow <= perSecond) continue;
     const delay = 1000 * (inWindow / perSecond) - (remaining - windowBase);
     windowEnd = windowBase + delay;
-    lease.expiryMillis = now + refreshSeconds(lease) * 1000 + delay + extendMillis;
+    lease.expiryMillis += delay;
   }
 }

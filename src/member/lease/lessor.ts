@@ -196,8 +196,8 @@ export class Lessor implements LeaseAttachments {
   }
 
   /** See {@link LeaseExpiry.promote}. */
-  promote(extendMillis: number): void {
-    this.#expiry.promote(extendMillis);
+  promote(extendMillis: number, handedMillis?: ReadonlyMap<bigint, number>): void {
+    this.#expiry.promote(extendMillis, handedMillis);
   }
 
   /** See {@link LeaseExpiry.demote}. */
@@ -249,6 +249,11 @@ export class Lessor implements LeaseAttachments {
   /** See {@link LeaseExpiry.takeDueCheckpoints}. */
   takeDueCheckpoints(limit: number): DueCheckpoint[] {
     return this.#expiry.takeDueCheckpoints(limit);
+  }
+
+  /** Returns all leases, in no particular order. */
+  all(): Iterable<Lease> {
+    return this.#leases.values();
   }
 
   /** Returns all leases, ordered by expiry time. */

@@ -1,10 +1,14 @@
+import { BOOTSTRAP_TERM } from '../../raft/bootstrap.js';
+import type { MemoryStorage } from '../../raft/memory-storage.js';
 import type { StorageAppend } from '../../raft/ready.js';
-import type { Entry, HardState, Snapshot } from '../../raft/types.js';
+import { type Entry, EntryType, type HardState, type Snapshot } from '../../raft/types.js';
 import type { WalWriter } from '../../storage/wal/writer.js';
 import type { StateMachine } from './state-machine.js';
 
 export interface AppendQueueOptions {
   readonly wal: WalWriter;
+  /** Has the hard state of the last write. */
+  readonly storage: Pick<MemoryStorage, 'initialState'>;
   readonly stateMachine: Pick<StateMachine, 'saveSnapshot'>;
   /** Called with the appends that a write has made durable, in order. */
   readonly onSaved: (appends: readonly StorageAppend[]) => void;
@@ -75,24 +79,54 @@ export class AppendQueue {
       }
       entries = entries.length === 0 ? append.entries : entries.concat(append.entries);
     }
-    if (snapshots.length > 0) return this.#saveAfter(snapshots, hardState, entries);
-    return this.#options.wal.save(hardState, entries);
+    if (snapshots.length === 0 && entries.length === 0)
+      return this.#options.wal.save(hardState, []);
+    const state = hardState ?? this.#options.storage.initialState().hardState;
+    if (state === undefined) throw new Error('a log with entries has no term');
+    if (snapshots.length > 0) return this.#saveAfter(snapshots, state, entries);
+    return this.#saveEntries(state, entries);
+  }
+
+  /**
+   * Ends the write with a hard state that commits only entries of earlier writes. If that record is
+   * found behind damage, it shows what had been synced (`storage/wal/lost-entries.ts`).
+   */
+  #saveEntries(state: HardState, entries: readonly Entry[]): Promise<void> {
+    let commit = state.commit;
+    for (const { index } of entries) commit = Math.min(commit, index - 1);
+    // No leader can be elected unless the first write of a cluster commits its own entries.
+    if (commit === state.commit || state.term === BOOTSTRAP_TERM) {
+      return this.#options.wal.save(state, entries);
+    }
+    return this.#saveCommitted(state, commit, entries);
+  }
+
+  /** Saves entries that the others have committed already. Their commit index needs no sync. */
+  async #saveCommitted(state: HardState, synced: number, entries: readonly Entry[]): Promise<void> {
+    const { wal } = this.#options;
+    await wal.save({ ...state, commit: synced }, entries);
+    await wal.save(state, []);
+    // After a crash, the voters that a member counts may be only one change behind its log.
+    if (entries.some(({ type }) => type !== EntryType.Normal)) await wal.sync();
   }
 
   async #saveAfter(
     snapshots: readonly Snapshot[],
-    hardState: HardState | undefined,
+    state: HardState,
     entries: readonly Entry[],
   ): Promise<void> {
     const { wal } = this.#options;
+    const { index } = snapshots.at(-1) as Snapshot;
     for (const snapshot of snapshots) await this.#saveSnapshot(snapshot);
-    await wal.save(hardState, entries);
-    // `save` syncs only if there are new entries, a new term or a new vote. A snapshot may arrive
-    // without any of these, so sync explicitly.
+    // A snapshot counts only once it is committed. If a torn write kept the entries behind it but
+    // not this record, the log would seem to have a gap.
+    await wal.save({ ...state, commit: index }, []);
+    // `save` syncs only if there are new entries, a new term or a new vote.
     await wal.sync();
     // Release older segments for deletion only after the sync: if the member crashes before the
     // sync, it still needs the old log.
-    wal.releaseTo((snapshots.at(-1) as Snapshot).index);
+    wal.releaseTo(index);
+    if (entries.length > 0) await this.#saveEntries(state, entries);
   }
 
   /**

@@ -16,7 +16,8 @@ import { CommitNotices } from './commit-notices.js';
 import { ForwardedProposals } from './forwarded-proposals.js';
 import { IndexWaits, type WaitLimit } from './index-waits.js';
 import { MAX_WAITING_READS, type ReadMetrics, ReadRounds } from './read-rounds.js';
-import { type DiskWaits, StallWatch } from './stall-watch.js';
+import { StallPolicy } from './stall-policy.js';
+import type { DiskWaits } from './stall-watch.js';
 import type { StateMachine } from './state-machine.js';
 import { Ticker } from './ticker.js';
 
@@ -24,12 +25,6 @@ import { Ticker } from './ticker.js';
  * Maximum number of queued messages from peers. Further messages are dropped, which Raft tolerates.
  */
 export const MAX_RECEIVED_MESSAGES = 16_384;
-
-/**
- * A disk counts as hung after an election timeout, but not before this many ms. With a very short
- * timeout, an ordinary slow sync would otherwise cause an election.
- */
-const MIN_STALL_MILLIS = 1000;
 
 /** Sends Raft's messages to the other members. */
 interface MessageSender {
@@ -60,7 +55,9 @@ export interface RaftLoopOptions extends RaftLoopSettings {
   readonly stateMachine: StateMachine;
   readonly transport: MessageSender;
   readonly onSoftState: (state: SoftState) => void;
-  /** Called once if the leader shows that the log has lost entries. The member must then stop. */
+  /** Called just before this member gives up the leadership because its disk hangs. */
+  readonly onResigning?: (() => void) | undefined;
+  /** Called if the leader shows that the log has lost entries. The member must then stop. */
   readonly onLostEntries: (error: Error) => void;
   /**
    * Called once if the disk fails, or if the log and the state disagree. The member must then stop.
@@ -97,8 +94,7 @@ export class RaftLoop {
   #leader = NONE;
   #isLeader = false;
   #scheduled = false;
-  readonly #stalls = new StallWatch();
-  #hasLostEntries = false;
+  readonly #stalls: StallPolicy;
   readonly ticks: Ticker;
   /** The error with which a stopped loop rejects calls; undefined as long as the loop runs. */
   #stopError: { readonly error: unknown } | undefined;
@@ -106,8 +102,9 @@ export class RaftLoop {
   /** @param applied the initial applied index, which is the index of the latest snapshot */
   constructor(options: RaftLoopOptions, applied: number) {
     this.#options = options;
+    this.#stalls = new StallPolicy(options);
     this.ticks = new Ticker(options.clock, options.heartbeatMillis, () => {
-      this.#guard(() => this.#tick());
+      this.#guard(() => this.#stalls.tick(this.diskWaits, this.appliedIndex));
       if (!options.node.takesProposals) this.#proposals.forgetLate();
       this.#schedule();
     });
@@ -126,6 +123,7 @@ export class RaftLoop {
     );
     this.#appends = new AppendQueue({
       wal: options.wal,
+      storage: options.storage,
       stateMachine: options.stateMachine,
       onSaved: (appends) => this.#guard(() => this.#reportAppends(appends)),
       onFatal: (error) => this.#fail(error),
@@ -171,21 +169,6 @@ export class RaftLoop {
 
   get diskWaits(): DiskWaits {
     return { writing: this.#appends.writing, applyPause: this.#applies.pause };
-  }
-
-  /** A leader whose disk hangs could still send heartbeats, so the others would keep following it. */
-  #tick(): void {
-    const { node, heartbeatMillis, logger } = this.#options;
-    const { config, isStalled: wasStalled } = node.raft.core;
-    const ticks = this.#stalls.look(this.diskWaits);
-    const isStalled = ticks >= config.electionTick && ticks * heartbeatMillis >= MIN_STALL_MILLIS;
-    if (isStalled && !wasStalled) {
-      logger.warn('the member is waiting for its disk, and leaves the leadership to others', {
-        'waiting-to': this.#appends.writing === undefined ? 'apply entries' : 'write the log',
-      });
-    }
-    node.reportStall(isStalled);
-    node.tick();
   }
 
   /** Advances Raft's clock by several ticks, which shortens the time until an election. */
@@ -386,6 +369,7 @@ export class RaftLoop {
     const received = this.#received;
     this.#received = [];
     for (const message of received) {
+      if (message.type === MessageType.Heartbeat && this.#stalls.ignoresHeartbeats) continue;
       if (message.type === MessageType.Prop) this.#sender.noteForwarded(message.from);
       if (message.type === MessageType.Snap && !this.#applies.isIdle) this.#heldSnapshot = message;
       else if (message.type === MessageType.Prop && !node.takesProposals) {
@@ -398,18 +382,11 @@ export class RaftLoop {
     try {
       this.#options.node.step(message);
     } catch (error) {
-      if (error instanceof LogTooShortError) this.#noteLostEntries(error);
+      if (error instanceof LogTooShortError) this.#options.onLostEntries(error);
       // The message came from a removed member, or nobody can accept the proposal. Treat the
       // message as lost.
       else if (!(error instanceof RaftError)) throw error;
     }
-  }
-
-  #noteLostEntries(error: Error): void {
-    if (this.#hasLostEntries) return;
-    this.#hasLostEntries = true;
-    this.#options.node.abstain();
-    this.#options.onLostEntries(error);
   }
 
   /**

@@ -15,6 +15,11 @@ export class StallWatch {
   #writeLooks = 0;
   #applyLooks = 0;
 
+  /** Like the last result of {@link look}, but only for the write of the log. */
+  get writeLooks(): number {
+    return this.#writeLooks;
+  }
+
   /** Returns for how many intervals between looks a single operation has been running. */
   look({ writing, applyPause }: DiskWaits): number {
     const last = this.#last;

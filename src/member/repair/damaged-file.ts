@@ -9,6 +9,8 @@ const DATABASE = 'db.lmdb';
 export const DAMAGED_DATABASE = 'db.lmdb.damaged';
 /** The file with the times of recent repairs, one on each line. */
 export const REPAIRS = 'repairs';
+/** The last line of that file while the last repair is not finished. */
+const UNFINISHED = 'unfinished\n';
 /** A disk that needs more repairs than this within a day is failing. */
 export const MAX_REPAIRS = 3;
 export const REPAIR_PERIOD_MILLIS = 24 * 60 * 60 * 1000;
@@ -19,12 +21,41 @@ const MAX_NAMED_FAULTS = 20;
 
 /** Returns the times of the repairs in the last day, in ms since 1970. */
 export async function recentRepairs(fs: Fs, directory: string, now: number): Promise<number[]> {
+  const lines = (await readRepairs(fs, directory)).split('\n');
+  return lines.map(Date.parse).filter((time) => Math.abs(now - time) < REPAIR_PERIOD_MILLIS);
+}
+
+/** Lets the last repair count towards the limit for good. */
+export async function finishRepair(fs: Fs, directory: string): Promise<void> {
+  await writeRepairs(fs, directory, (await readRepairs(fs, directory)).replace(UNFINISHED, ''));
+}
+
+/** The next attempt takes the place of an interrupted one, which says nothing more about the disk. */
+export async function forgetInterruptedRepair(fs: Fs, directory: string): Promise<void> {
+  const lines = (await readRepairs(fs, directory)).split(/(?<=\n)/);
+  if (lines.at(-1) === UNFINISHED) await writeRepairs(fs, directory, lines.slice(0, -2).join(''));
+}
+
+async function readRepairs(fs: Fs, directory: string): Promise<string> {
   const path = join(directory, REPAIRS);
-  if ((await fs.stat(path)) === undefined) return [];
+  if ((await fs.stat(path)) === undefined) return '';
   const file = await fs.open(path, { read: true });
   try {
-    const lines = (await file.read(0, MAX_REPAIRS_BYTES)).toString().split('\n');
-    return lines.map(Date.parse).filter((time) => Math.abs(now - time) < REPAIR_PERIOD_MILLIS);
+    return (await file.read(0, MAX_REPAIRS_BYTES)).toString();
+  } finally {
+    await file.close();
+  }
+}
+
+async function writeRepairs(fs: Fs, directory: string, text: string): Promise<void> {
+  const file = await fs.open(join(directory, REPAIRS), {
+    write: true,
+    create: true,
+    truncate: true,
+  });
+  try {
+    if (text !== '') await file.write([Buffer.from(text)], 0);
+    await file.sync();
   } finally {
     await file.close();
   }
@@ -42,20 +73,8 @@ export async function setAside(
   replacesKept: boolean,
 ): Promise<void> {
   const times = [...(await recentRepairs(fs, directory, now)), now];
-  const file = await fs.open(join(directory, REPAIRS), {
-    write: true,
-    create: true,
-    truncate: true,
-  });
-  try {
-    await file.write(
-      [Buffer.from(times.map((time) => `${new Date(time).toISOString()}\n`).join(''))],
-      0,
-    );
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  const lines = times.map((time) => `${new Date(time).toISOString()}\n`);
+  await writeRepairs(fs, directory, lines.join('') + UNFINISHED);
   const [path, kept] = [join(directory, DATABASE), join(directory, DAMAGED_DATABASE)];
   const keeps = replacesKept || (await fs.stat(kept)) === undefined;
   if (keeps && (await fs.stat(path)) !== undefined) await fs.rename(path, kept);

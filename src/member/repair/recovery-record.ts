@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Logger } from '../../base/logger.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { readWhole, replaceFile } from '../../base/platform/files/whole-file.js';
+import { LogTooShortError } from '../../raft/errors.js';
 import type { WalIdentity } from '../../storage/wal/record-types.js';
 import { decodeMembers, encodeMembers, formatId, type Member } from '../membership/member.js';
 import { LostEntriesError } from './lost-entries-error.js';
@@ -68,12 +69,18 @@ interface RecordPlace {
   readonly directories: { readonly member: string };
 }
 
-/** Keeps evidence that only the leader could give for the next start, which recovers the log. */
+/**
+ * Keeps evidence that only another member could give for the next start, which recovers the log.
+ * Returns the error with which the member stops.
+ */
 export async function recordLoss(
   { fs, directories }: RecordPlace,
   cause: Error,
 ): Promise<LostEntriesError> {
-  const evidence = `the leader has committed entries that this member acknowledged but lacks: ${cause.message}`;
+  const evidence =
+    cause instanceof LogTooShortError
+      ? `the leader has committed entries that this member acknowledged but lacks: ${cause.message}`
+      : cause.message;
   await writeRecoveryRecord(fs, directories.member, { step: 'noticed', evidence });
   return new LostEntriesError(evidence, { cause });
 }

@@ -32,6 +32,7 @@ export class Voter {
     this.#parts = parts;
     this.#appends = new AppendQueue({
       wal: parts.wal,
+      storage: parts.storage,
       stateMachine: { saveSnapshot: () => Promise.reject(new Error('a voter has no snapshots')) },
       onSaved: (appends) => this.#report(appends),
       onFatal: parts.onFatal,

@@ -23,9 +23,10 @@ const APPLY_TIMEOUT_MILLIS = 1000;
 export interface LeaseSource {
   /**
    * Resolves when this member has applied all entries that were committed at the time of the call.
+   * @param renewed a lease that is to be renewed; only the entries about it are then awaited
    * @throws EtcdError TimeoutWaitAppliedIndex
    */
-  waitApplied(timeoutMillis: number): Promise<void>;
+  waitApplied(timeoutMillis: number, renewed?: bigint): Promise<void>;
   /** Keeps a lease from expiring while its renewal waits. */
   prolongLease(id: bigint): void;
   /**
@@ -61,6 +62,7 @@ export function renewal(source: LeaseSource): LeaseQuestion {
       const { ID } = LeaseKeepAliveRequest.decode(body);
       source.prolongLease(ID);
       return async (signal) => {
+        await source.waitApplied(APPLY_TIMEOUT_MILLIS, ID);
         const TTL = await source.renewLease(ID, signal);
         return LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }).finish();
       };
@@ -76,7 +78,10 @@ export function timeToLive(source: LeaseSource): LeaseQuestion {
       const { LeaseTimeToLiveRequest: question } = LeaseInternalRequest.decode(body);
       // An empty message means lease 0, which never exists.
       const { ID, keys } = question ?? { ID: 0n, keys: false };
-      return async () => LeaseInternalResponse.encode(answerOf(source, ID, keys)).finish();
+      return async () => {
+        await source.waitApplied(APPLY_TIMEOUT_MILLIS);
+        return LeaseInternalResponse.encode(answerOf(source, ID, keys)).finish();
+      };
     },
   };
 }
@@ -98,7 +103,7 @@ function answerOf(source: LeaseSource, ID: bigint, wantsKeys: boolean): LeaseInt
 
 /** Handles a lease request from a peer. */
 export async function serveLease(
-  { source, clock }: { readonly source: LeaseSource; readonly clock: Pick<Clock, 'setTimer'> },
+  { clock }: { readonly clock: Pick<Clock, 'setTimer'> },
   question: LeaseQuestion,
   request: IncomingMessage,
   response: ServerResponse,
@@ -120,7 +125,6 @@ export async function serveLease(
     return;
   }
   try {
-    await source.waitApplied(APPLY_TIMEOUT_MILLIS);
     const bytes = await answer(abort.signal);
     reply(response, 200, Buffer.from(bytes), { 'Content-Type': 'application/protobuf' });
   } catch (error) {

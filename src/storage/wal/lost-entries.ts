@@ -60,18 +60,26 @@ export async function requireNoLostEntries(
 type LoggedRecord =
   | { readonly kind: 'entry'; readonly index: number }
   | { readonly kind: 'state'; readonly state: HardState }
-  | { readonly kind: 'other' };
+  | { readonly kind: 'other' }
+  /** Further damage, which may hide any records. */
+  | { readonly kind: 'gap' };
 
 /**
  * Checks whether the records behind the end of a log can all belong to one write. A write, also one
  * of etcd, has hard states that needed no sync, and then either entries with an optional hard state,
  * or a hard state with a new term or vote, or a snapshot record.
+ *
+ * A hard state that etcdkit writes commits only entries of earlier writes, so it proves that they
+ * were synced. Those of etcd and of earlier releases may commit the entries of their own write. One
+ * that visibly does so proves nothing.
  */
 class LastWrite {
   readonly #lastIndex: number;
   readonly #saved: HardState;
   #hasEntry = false;
-  #hasState = false;
+  /** The lowest index of the entries since the last gap. */
+  #lowestIndex = Number.POSITIVE_INFINITY;
+  #previous: LoggedRecord['kind'] = 'gap';
   #isComplete = false;
 
   constructor(lastIndex: number, saved: HardState) {
@@ -82,16 +90,23 @@ class LastWrite {
   /** Returns the evidence of lost entries that the next record gives, if any. */
   add(record: LoggedRecord): string | undefined {
     const later = 'records of later writes follow';
+    const followsState = this.#previous === 'state';
+    this.#previous = record.kind;
+    if (record.kind === 'gap') {
+      this.#lowestIndex = Number.POSITIVE_INFINITY;
+      return undefined;
+    }
     if (this.#isComplete) return later;
     if (record.kind === 'entry') {
       // The missing entries must have come before the hard state.
-      if (this.#hasState && !this.#hasEntry && record.index > this.#lastIndex + 1) return later;
+      if (followsState && record.index > this.#lastIndex + 1) return later;
       this.#hasEntry = true;
+      this.#lowestIndex = Math.min(this.#lowestIndex, record.index);
     } else if (record.kind === 'state') {
       const { term, vote, commit } = record.state;
-      // The first write of a cluster, in term 1, commits its own entries.
-      if (commit > this.#lastIndex && term > 1) return `entry ${commit} was committed`;
-      this.#hasState = true;
+      // The first write of a cluster, in term 1, always commits its own entries.
+      const commitsOwnWrite = term === 1 || commit >= this.#lowestIndex;
+      if (commit > this.#lastIndex && !commitsOwnWrite) return `entry ${commit} was committed`;
       this.#isComplete = this.#hasEntry || term !== this.#saved.term || vote !== this.#saved.vote;
     } else {
       if (this.#hasEntry) return later;
@@ -118,6 +133,7 @@ async function* recordsBehind(window: SegmentWindow, end: number): AsyncGenerato
     }
     const record = loggedRecord(frame);
     const follows = previous !== undefined && crc32c(frame.data, previous.crc) === frame.crc;
+    if (!follows) yield { kind: 'gap' };
     if (follows && previous?.held !== undefined) yield previous.held;
     if (follows && record !== undefined) yield record;
     previous = { crc: frame.crc, held: follows ? undefined : record };
