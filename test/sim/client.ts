@@ -45,7 +45,11 @@ export class SimulatedClient {
   }
 
   /** Sends one operation and records its outcome. */
-  async send(operation: Operation, member: SimulatedMember): Promise<OperationRecord> {
+  async send(
+    operation: Operation,
+    member: SimulatedMember,
+    timeoutMillis = TIMEOUT_MILLIS,
+  ): Promise<OperationRecord> {
     const { name, network, records } = this.#options;
     const { scheduler } = network;
     const record: OperationRecord = {
@@ -56,7 +60,7 @@ export class SimulatedClient {
       outcome: { kind: 'unknown' },
     };
     records.push(record);
-    record.outcome = await sendOperation(network, member, operation, TIMEOUT_MILLIS);
+    record.outcome = await sendOperation(network, member, operation, timeoutMillis);
     record.end = scheduler.now;
     this.#learn(record);
     return record;
@@ -185,6 +189,6 @@ export class SimulatedClient {
   }
 
   #value(): string {
-    return `${this.#options.name}.${this.#count++}`;
+    return `${this.#options.name}.${this.#count++}`.padEnd(this.#options.profile.valueBytes, '_');
   }
 }

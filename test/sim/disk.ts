@@ -16,6 +16,8 @@ export interface DiskConditions {
   /** Probability that a sync takes up to {@link stallMillis}. */
   stallRate: number;
   stallMillis: number;
+  /** Time that every sync of a file takes in addition, in ms. */
+  syncMillis?: number;
 }
 
 export const GOOD_DISK: Readonly<DiskConditions> = {
@@ -156,7 +158,6 @@ export class SimulatedDisk {
   wasRepaired = false;
   #backend = new MemoryDisk();
   #isDamaged = false;
-  #forgetsRepairs = false;
   /** Makes the open backend report that it has found damage. */
   #reportDamage: (() => void) | undefined;
   #fs: SimulatedFs;
@@ -191,8 +192,6 @@ export class SimulatedDisk {
       this.wasRepaired ||= this.#isDamaged;
       this.#isDamaged = false;
     }
-    if (this.#forgetsRepairs) await this.#fs.remove(`${directory}/repairs`);
-    this.#forgetsRepairs = false;
     const damage = new BackendDamageError('a row does not match its checksum');
     if (this.#isDamaged) throw damage;
     this.#reportDamage = () =>
@@ -230,6 +229,11 @@ export class SimulatedDisk {
     this.#backend.store(backend.tables, backend.liveBytes, backend.allocatedBytes);
   }
 
+  /** Removes all files of a member that is down. */
+  empty(): void {
+    this.#fs = new SimulatedFs({ pace: (operation) => this.#pace(operation) });
+  }
+
   get isDamaged(): boolean {
     return this.#isDamaged;
   }
@@ -238,11 +242,6 @@ export class SimulatedDisk {
   damage(): void {
     this.#isDamaged = true;
     this.#reportDamage?.();
-  }
-
-  /** Does what an operator would do if crashes have used up a member's repairs. */
-  forgetRepairs(): void {
-    this.#forgetsRepairs = true;
   }
 
   /** Makes one of the next operations fail with an I/O error. */
@@ -270,9 +269,9 @@ export class SimulatedDisk {
     const process = this.#process;
     if (process === undefined || !SLOW_OPERATIONS.has(operation)) return;
     while (this.hang === 'all' || this.hang === part) await process.sleep(HUNG_LOOK_MILLIS);
-    const { operationMillis, stallRate, stallMillis } = this.conditions;
+    const { operationMillis, stallRate, stallMillis, syncMillis = 0 } = this.conditions;
     const isStalled = operation === 'sync' && stallRate > 0 && this.#random.float() < stallRate;
     const longest = isStalled ? stallMillis : operationMillis;
-    await process.sleep(this.#random.float() * longest);
+    await process.sleep(this.#random.float() * longest + (operation === 'sync' ? syncMillis : 0));
   }
 }

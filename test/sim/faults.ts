@@ -87,17 +87,24 @@ export class Faults {
     if (member === undefined) return;
     // The member still finishes this turn of the event loop, and perhaps a few more turns.
     const delay = random.float() * this.#pick(TRAP_MILLIS);
-    scheduler.schedule(delay, NO_PROCESS, () => this.#crash(member, this.#crashMode()));
+    scheduler.schedule(delay, NO_PROCESS, () => {
+      if (!this.#isOver) this.#crash(member, this.#crashMode());
+    });
   }
 
-  /** Ends all faults permanently. */
-  heal(): void {
+  /**
+   * Ends the faults of some members, and of the links between them. All other faults stay, and no
+   * new ones begin.
+   */
+  heal(healed = this.#options.members()): void {
     this.#isOver = true;
     const { network, members, trace } = this.#options;
-    trace('all faults end');
-    network.mendAll();
+    trace(`the faults of ${healed.map(({ name }) => name).join()} end`);
+    if (healed.length === members().length) network.mendAll();
     network.conditions = { ...GOOD_NETWORK };
-    for (const member of members()) {
+    for (const member of healed) {
+      for (const other of healed) network.mend(member.id, other.id);
+      member.isOff = false;
       member.process?.resume();
       member.disk.conditions = { ...GOOD_DISK };
       member.disk.hang = undefined;
@@ -153,6 +160,9 @@ export class Faults {
       case 'hung-disk':
         this.#hang(member);
         return;
+      case 'shared-pause':
+        this.#pauseDisks();
+        return;
       case 'log-damage':
         if (!this.#mayLoseLog(member) || member.isLogDamaged || member.isTorn) return;
         member.damageLog().catch((error: unknown) => scheduler.fail(error));
@@ -179,11 +189,7 @@ export class Faults {
   }
 
   #crash(member: SimulatedMember, mode: CrashMode): void {
-    const isAllowed =
-      mode === 'garble'
-        ? this.#mayLoseLog(member)
-        : mode !== 'tear' || !this.#options.members().some(({ isLogDamaged }) => isLogDamaged);
-    member.crash(isAllowed ? mode : 'keep');
+    member.crash(mode !== 'garble' || this.#mayLoseLog(member) ? mode : 'keep');
   }
 
   /** A member whose log is damaged recovers from the others, so a majority must remain intact. */
@@ -213,6 +219,15 @@ export class Faults {
     trace(`the disk of ${name} hangs: ${disk.hang}`);
     this.#later(HANG_MILLIS, () => {
       disk.hang = undefined;
+    });
+  }
+
+  /** Pauses the storage under all members. */
+  #pauseDisks(): void {
+    const disks = this.#options.members().flatMap(({ disk }) => (disk.isHung ? [] : [disk]));
+    for (const disk of disks) disk.hang = 'all';
+    this.#later(LASTING_MILLIS, () => {
+      for (const disk of disks) disk.hang = undefined;
     });
   }
 
@@ -318,6 +333,7 @@ export class Faults {
   }
 }
 
-function isSound({ isDamaged, isLogDamaged, isTorn }: SimulatedMember): boolean {
-  return !isDamaged && !isLogDamaged && !isTorn;
+/** Whether a member has all that it has synced. */
+export function isSound({ isDamaged, isLogDamaged }: SimulatedMember): boolean {
+  return !isDamaged && !isLogDamaged;
 }

@@ -94,6 +94,11 @@ export class Invariants {
     Object.assign(this.#vouchedBy(id), { lastTerm: 0, lastIndex: 0 });
   }
 
+  /** Called when a member has lost all its files. It must still not vote twice in a term. */
+  forgetMember(id: bigint): void {
+    this.#vouched.delete(id);
+  }
+
   get committedIndex(): number {
     return this.#committed.length - 1;
   }

@@ -91,6 +91,8 @@ export class SimulatedMember {
   readonly id: bigint;
   readonly peerUrl: string;
   readonly disk: SimulatedDisk;
+  /** Whether the machine is off, so that nothing starts the member. */
+  isOff = false;
   readonly #context: SimulationContext;
   readonly #initialCluster: () => InitialCluster;
   #life: Life | undefined;
@@ -98,6 +100,8 @@ export class SimulatedMember {
   #isLogDamaged = false;
   #hasOldDamage = false;
   #isTorn = false;
+  /** Whether the disk has ever lost or changed bytes of the log that a power loss would keep. */
+  #wasLogDamaged = false;
   /** Whether the member's disk may fail. If so, errors from the member are expected. */
   #mayFail = false;
   /**
@@ -153,10 +157,7 @@ export class SimulatedMember {
     return this.#isLogDamaged;
   }
 
-  /**
-   * Whether a power loss may have torn the log, and the member has not served since. If the torn
-   * write has entries that it calls committed, the member needs a majority to recover.
-   */
+  /** Whether a power loss may have torn the log, and the member has not served since. */
   get isTorn(): boolean {
     return this.#isTorn;
   }
@@ -166,6 +167,11 @@ export class SimulatedMember {
     return this.#isDamaged;
   }
 
+  /** Whether an injected fault or a stop may still end the process. */
+  get mayEnd(): boolean {
+    return this.#mayFail || this.#life?.isStopping === true;
+  }
+
   /** Whether the member exited because it was removed from the cluster. */
   get isRemoved(): boolean {
     return this.#isRemoved;
@@ -173,7 +179,8 @@ export class SimulatedMember {
 
   /** Starts the process. The member opens its disks and is ready some time later. */
   start(): void {
-    if (this.#process !== undefined || this.#isRemoved) return;
+    if (this.#process !== undefined || this.#isRemoved || this.isOff) return;
+    this.#wasLogDamaged ||= this.#isLogDamaged;
     const { scheduler, random, clockDrift, trace } = this.#context;
     this.#lives++;
     const rate = 1 + (2 * random.float() - 1) * clockDrift;
@@ -250,6 +257,10 @@ export class SimulatedMember {
       calls: callsOf(process),
       resolver: NAMES,
       onFatal: (error) => this.#endByItself(process, error),
+      onRepair: (part) => {
+        if (part !== 'log' || this.#wasLogDamaged || this.#mayFail) return;
+        this.#refuse('recovers its log', process, 'no synced byte was lost');
+      },
     });
   }
 
@@ -302,10 +313,7 @@ export class SimulatedMember {
     this.disk.failSoon();
   }
 
-  /**
-   * Damages the database. Only once, because a repair that a crash interrupts counts towards the
-   * limit of repairs too.
-   */
+  /** Damages the database. Only once, because the number of repairs is limited. */
   damageDatabase(): void {
     if (!this.#hasServed || this.#damages++ > 0) return;
     this.#context.trace(`the database of ${this.name} is damaged`);
@@ -330,6 +338,14 @@ export class SimulatedMember {
     this.#isLogDamaged = true;
     this.disk.restore(image);
     this.#context.trace(`the disks of ${this.name} are rolled back`);
+  }
+
+  /** Ends the process, and empties the data directory. */
+  empty(): void {
+    this.crash('keep');
+    this.#isLogDamaged = true;
+    this.disk.empty();
+    this.#context.trace(`the disks of ${this.name} are emptied`);
   }
 
   /** Limits the free disk space until the process ends. */
@@ -404,7 +420,6 @@ export class SimulatedMember {
     if (this.#process !== process) return;
     this.#context.trace(`${process.name} does not start: ${String(error)}`);
     if (error instanceof Error && error.name === 'MemberRemovedError') this.#isRemoved = true;
-    else if (String(error).includes('to allow another repair')) this.disk.forgetRepairs();
     else if (!this.#mayFail && !this.#isJoining) this.#refuse('does not start', process, error);
     this.#end(process, this.#modeAfterFailure());
   }

@@ -18,7 +18,13 @@ const FAULTS = [
   'transfer',
   'member-change',
 ] as const;
-export type Fault = (typeof FAULTS)[number] | 'damage' | 'hung-disk' | 'log-damage' | 'rollback';
+export type Fault =
+  | (typeof FAULTS)[number]
+  | 'damage'
+  | 'hung-disk'
+  | 'log-damage'
+  | 'rollback'
+  | 'shared-pause';
 
 /** Each of the rare faults occurs in one of this many runs. */
 const DAMAGE_SEEDS = 6;
@@ -43,6 +49,8 @@ export interface Profile {
   /** Maximum pause between two operations of a client, in ms. */
   readonly thinkMillis: number;
   readonly keys: number;
+  /** Minimum length of a value. Only a write of several sectors can be torn. */
+  readonly valueBytes: number;
   /**
    * Number of keys that a large operation writes or deletes, or 0 if there are no large operations.
    */
@@ -79,7 +87,7 @@ export interface Profile {
   readonly readShare: number;
 }
 
-function pick<Item>(random: Random, items: readonly Item[]): Item {
+export function pick<Item>(random: Random, items: readonly Item[]): Item {
   return items[random.integer(items.length)] as Item;
 }
 
@@ -88,7 +96,7 @@ function chance(random: Random, percent: number): boolean {
 }
 
 /** Returns a random, non-empty subset of the items, in their order. */
-function some<Item>(random: Random, items: readonly Item[]): Item[] {
+export function some<Item>(random: Random, items: readonly Item[]): Item[] {
   const share = 1 + random.integer(items.length);
   const chosen = items.filter(() => random.integer(items.length) < share);
   return chosen.length > 0 ? chosen : [pick(random, items)];
@@ -108,6 +116,7 @@ export function profileOf(seed: number, random: Random): Profile {
     durationMillis: (isBusy ? 2 : 1) * (4000 + random.integer(8000)),
     thinkMillis: isBusy ? 10 : pick(random, [20, 60, 150]),
     keys: 1 + random.integer(6),
+    valueBytes: 0,
     heartbeatMillis: pick(random, [50, 100]),
     electionTicks: pick(random, [2, 3, 5, 10]),
     preVote: chance(random, 75),

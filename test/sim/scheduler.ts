@@ -32,6 +32,8 @@ export interface Cancellable {
  */
 export class Scheduler {
   readonly #heap: PendingEvent[] = [];
+  /** Each ends its wait and returns true if its condition holds. */
+  readonly #waits = new Set<() => boolean>();
   #now = 0;
   #order = 0;
   #steps = 0;
@@ -75,6 +77,26 @@ export class Scheduler {
     });
   }
 
+  /** Resolves to true right after the event that makes a condition hold, or else to false. */
+  when(holds: () => boolean, limitMillis: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const end = (result: boolean): true => {
+        timer.cancel();
+        this.#waits.delete(look);
+        resolve(result);
+        return true;
+      };
+      const look = (): boolean => holds() && end(true);
+      const timer = this.schedule(limitMillis, NO_PROCESS, () => end(false));
+      this.#waits.add(look);
+    });
+  }
+
+  #endsWait(): boolean {
+    for (const look of this.#waits) if (look()) return true;
+    return false;
+  }
+
   /** Ends the run with an error. */
   fail(error: unknown): void {
     this.#failure ??= { error };
@@ -106,7 +128,7 @@ export class Scheduler {
             resolve();
             return;
           }
-          last = this.#fireNext();
+          last = this.#endsWait() ? undefined : this.#fireNext();
         } catch (error) {
           reject(error);
           return;

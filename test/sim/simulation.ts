@@ -20,6 +20,7 @@ import type { Operation, OperationRecord } from './operations.js';
 import { SimulatedPeerCalls } from './peer-calls.js';
 import type { SimulatedProcess } from './process.js';
 import { type Profile, profileOf, showProfile } from './profile.js';
+import { Scene } from './scene.js';
 import { NO_PROCESS, type Owner, Scheduler } from './scheduler.js';
 import { Trace } from './trace.js';
 import { Violation } from './violation.js';
@@ -56,21 +57,12 @@ export class SimulationError extends Error {
   override readonly name = 'SimulationError';
   readonly profile: Profile;
 
-  /** @param changes settings that differ from the profile of the seed */
-  constructor(
-    profile: Profile,
-    changes: Partial<Profile>,
-    cause: unknown,
-    trace: readonly string[],
-  ) {
+  /** @param command runs the same simulation again */
+  constructor(profile: Profile, command: string, cause: unknown, trace: readonly string[]) {
     const what = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause);
-    const isChanged = Object.keys(changes).length > 0;
-    const variables =
-      `ETCDKIT_SIM_SEED=${profile.seed}` +
-      (isChanged ? ` ETCDKIT_SIM_PROFILE='${JSON.stringify(changes)}'` : '');
     super(
       `seed ${profile.seed}: ${what}\n${showProfile(profile)}\n${trace.join('\n')}\n` +
-        `reproduce: ${variables} npx vitest run test/sim/simulation.test.ts`,
+        `reproduce: ${command}`,
       { cause },
     );
     this.profile = profile;
@@ -82,6 +74,15 @@ export interface RunOptions {
   readonly isVerbose?: boolean;
   /** Settings that replace those of the seed's profile. */
   readonly profile?: Partial<Profile>;
+  /** Replaces the random load and faults, and starts the members. All checks still apply. */
+  readonly script?: (scene: Scene) => Promise<void>;
+}
+
+function commandOf(seed: number, { profile = {}, script }: RunOptions): string {
+  if (script !== undefined) return `run this test with ETCDKIT_SIM_SEED=${seed}`;
+  const isChanged = Object.keys(profile).length > 0;
+  const changes = isChanged ? ` ETCDKIT_SIM_PROFILE='${JSON.stringify(profile)}'` : '';
+  return `ETCDKIT_SIM_SEED=${seed}${changes} npx vitest run test/sim/simulation.test.ts`;
 }
 
 /**
@@ -109,14 +110,12 @@ class Simulation {
   readonly #operator: MembershipOperator;
   readonly #trace = new Trace(this.#scheduler);
   #snapshots = 0;
-  readonly #isVerbose: boolean;
-  readonly #changes: Partial<Profile>;
+  readonly #options: RunOptions;
 
-  constructor(seed: number, { profile = {}, isVerbose = false }: RunOptions) {
+  constructor(seed: number, options: RunOptions) {
     this.#random = seededRandom(seed);
-    this.#profile = { ...profileOf(seed, this.#random), ...profile };
-    this.#isVerbose = isVerbose;
-    this.#changes = profile;
+    this.#profile = { ...profileOf(seed, this.#random), ...options.profile };
+    this.#options = options;
     this.#network = new SimulatedNetwork(this.#scheduler, this.#random);
     this.#invariants = new Invariants(this.#scheduler, this.#chronicle);
     // Beside etcd, a repair can wait forever once a removal has left two voters.
@@ -156,7 +155,8 @@ class Simulation {
     try {
       await this.#scheduler.run(this.#simulate());
     } catch (error) {
-      throw new SimulationError(this.#profile, this.#changes, error, this.#trace.lastLines());
+      const command = commandOf(this.#profile.seed, this.#options);
+      throw new SimulationError(this.#profile, command, error, this.#trace.lastLines());
     } finally {
       process.off('unhandledRejection', onStray);
     }
@@ -178,6 +178,13 @@ class Simulation {
   }
 
   async #simulate(): Promise<void> {
+    await (this.#options.script?.(this.#newScene()) ?? this.#work());
+    this.#faults.heal();
+    await this.#checkRecovery();
+    await this.#verify();
+  }
+
+  async #work(): Promise<void> {
     const { durationMillis } = this.#profile;
     for (const member of this.#members) member.start();
     for (const watcher of this.#watchers) watcher.start();
@@ -186,9 +193,19 @@ class Simulation {
       this.#holder?.work(durationMillis),
       this.#faults.work(durationMillis),
     ]);
-    this.#faults.heal();
-    await this.#checkRecovery();
-    await this.#verify();
+  }
+
+  #newScene(): Scene {
+    return new Scene({
+      profile: this.#profile,
+      network: this.#network,
+      members: this.#members,
+      clients: this.#clients,
+      faults: this.#faults,
+      invariants: this.#invariants,
+      trace: (text) => this.#trace.note(text),
+      states: () => this.#states(),
+    });
   }
 
   /**
@@ -253,11 +270,11 @@ class Simulation {
 
   #require(what: string, deadline: number): void {
     if (this.#scheduler.now < deadline) return;
-    const states = this.#members.map((member) => `${member.name}: ${stateOf(member)}`);
-    throw new Violation(
-      'progress',
-      `not within ${HEALING_MILLIS} ms: ${what}\n${states.join('\n')}`,
-    );
+    throw new Violation('progress', `not within ${HEALING_MILLIS} ms: ${what}\n${this.#states()}`);
+  }
+
+  #states(): string {
+    return this.#members.map((member) => `${member.name}: ${stateOf(member)}`).join('\n');
   }
 
   #present(): SimulatedMember[] {
@@ -401,7 +418,7 @@ class Simulation {
       turnMillis: this.#profile.keysAtOnce > 0 ? 1 : 0,
       clockDrift,
       trace: (text) => this.#trace.note(text),
-      loggerOf: (name) => (this.#isVerbose ? this.#trace.loggerOf(name) : silentLogger),
+      loggerOf: (name) => (this.#options.isVerbose ? this.#trace.loggerOf(name) : silentLogger),
       onEnded: (member) => this.#faults.startAgain(member),
       callsOf: (process: SimulatedProcess) =>
         new SimulatedPeerCalls(this.#network, () => this.#members, process),

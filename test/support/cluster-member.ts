@@ -27,6 +27,8 @@ export class ClusterMember {
   readonly peerUrl: string;
   /** The release that a real member runs at its next start. */
   release: RealRelease;
+  /** The script that a member of ours runs at its next start. */
+  script = binaryPath('etcd');
   readonly #flags: readonly string[];
   readonly #environment: Readonly<Record<string, string>>;
   #child: ChildProcess | undefined;
@@ -77,7 +79,7 @@ export class ClusterMember {
   start(flags: readonly string[] = [], environment: Readonly<Record<string, string>> = {}): void {
     if (this.isRunning) throw new Error(`${this.name} runs`);
     const [program, ...leading] =
-      this.kind === 'real' ? realProgram(this.release) : [process.execPath, binaryPath('etcd')];
+      this.kind === 'real' ? realProgram(this.release) : [process.execPath, this.script];
     const child = spawn(program ?? '', [...leading, ...this.#flags, ...flags], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...this.#environment, ...environment },

@@ -6,6 +6,7 @@ import type { Tier } from '../projects.js';
 import { hasChromium } from './browser.js';
 import { hasGcsServer } from './cloud-servers.js';
 import { canRunContainers } from './container-tools.js';
+import { EARLIER_COMMIT, hasEarlierCommit } from './earlier-build.js';
 import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
 import { missingMinors } from './real-programs.js';
 import { hasS3Server } from './s3-server.js';
@@ -66,6 +67,7 @@ function missingServers(): string[] {
   if (!canRunContainers()) {
     notes.push('tests of the archive and the image: they need buildah, ip, and root with mounts');
   }
+  if (!hasEarlierCommit()) notes.push(`the rolling upgrade: this clone lacks ${EARLIER_COMMIT}`);
   if (!hasChromium) notes.push('tests of the page in a browser: there is no chromium');
   if (!hasS3Server) notes.push('tests with an S3 server: there is no Go 1.24 or later');
   if (!hasGcsServer) notes.push('tests with fake-gcs-server: there is no Go 1.26 or later');

@@ -96,9 +96,12 @@ export class Follower {
     this.loop.start();
   }
 
-  static async start(overrides: Partial<StateMachine> = {}): Promise<Follower> {
-    const options = { clock: nodeClock, segmentBytes: 4096 };
-    const wal = await WalWriter.create(new SimulatedFs(), '/wal', Buffer.from('m'), options);
+  static async start(
+    overrides: Partial<StateMachine> = {},
+    fs = new SimulatedFs(),
+  ): Promise<Follower> {
+    const options = { clock: nodeClock, segmentBytes: 65_536 };
+    const wal = await WalWriter.create(fs, '/wal', Buffer.from('m'), options);
     return new Follower(wal, overrides);
   }
 
@@ -109,7 +112,8 @@ export class Follower {
   append(entries: readonly Entry[], commit: number): void {
     const message = fromLeader(MessageType.App);
     message.index = (entries[0]?.index ?? 1) - 1;
-    message.logTerm = 1;
+    message.term = entries[0]?.term ?? 1;
+    message.logTerm = this.node.raft.core.log.term(message.index) ?? 1;
     message.entries = entries;
     message.commit = commit;
     this.loop.receive(message);

@@ -1,0 +1,48 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { binaryPath } from '../../support/binary.js';
+import { ClusterProcesses } from '../../support/cluster-processes.js';
+import { finishLoad, testLoad, untilWritten } from '../../support/cluster-test.js';
+import {
+  buildEarlierServer,
+  EARLIER_COMMIT,
+  hasEarlierCommit,
+} from '../../support/earlier-build.js';
+import { tempDir } from '../../support/temp-dir.js';
+
+const KEY = Buffer.from('leased');
+
+it.skipIf(!hasEarlierCommit())(
+  `a cluster is upgraded from ${EARLIER_COMMIT} member by member under writes, and one goes back`,
+  { timeout: 240_000 },
+  async () => {
+    const earlier = await buildEarlierServer(await tempDir());
+    // A member that was down needs a snapshot.
+    const flags = ['--snapshot-count=50', '--snapshot-catchup-entries=10'];
+    const cluster = await ClusterProcesses.plan(await tempDir(), { kinds: 'ooo', flags });
+    onTestFinished(() => cluster.stop());
+    const { members } = cluster;
+    for (const member of members) member.script = earlier;
+    cluster.form();
+    for (const member of members) await member.untilServing();
+    const client = cluster.client();
+    const { ID } = await client.lease.grant({ TTL: 3600 });
+    await client.kv.put({ key: KEY, lease: ID });
+    const load = testLoad(cluster, 1);
+
+    for (const [step, member] of [...members, ...members.slice(0, 1)].entries()) {
+      await member.end(step % 2 === 0 ? 'SIGTERM' : 'SIGKILL');
+      await untilWritten(cluster, load, 120);
+      member.script = step < members.length ? binaryPath('etcd') : earlier;
+      member.start();
+      await member.untilServing();
+      await cluster.moveLeader(member);
+      await untilWritten(cluster, load, 20);
+    }
+
+    await finishLoad(cluster, load);
+    for (const member of members) {
+      expect((await member.client.kv.range({ key: KEY })).kvs[0]?.lease).toBe(ID);
+      expect(member.log).not.toMatch(/lost entries|is damaged/);
+    }
+  },
+);
