@@ -1,5 +1,15 @@
 /** The code that decides what is written, deleted, synced or called sound, and its tests. */
 export const AREAS = {
+  written: {
+    sources: [
+      'src/tools/write/{apply,import,restore,revert}-plan.ts',
+      'src/tools/write/{apply-revert,copy-keys,last-change,touched-keys,undo,write-report}.ts',
+    ],
+    tests: [
+      'test/tools/write/{apply-plan,*.slow}.test.ts',
+      'test/commands/{edit,time/revert,kubernetes-restore/plan}.test.ts',
+    ],
+  },
   synced: {
     sources: [
       'src/base/platform/files/{whole-file,writeback}.ts',

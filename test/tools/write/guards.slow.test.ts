@@ -1,5 +1,8 @@
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { revertWords, Undo } from '../../../src/tools/write/undo.js';
 import { objectAt } from '../../commands/kubernetes-restore/scene.js';
+import { tempDir } from '../../support/temp-dir.js';
 import { interfere, startSite } from './site.js';
 
 const words = (text: string): string[] => text.split(' ').filter(Boolean);
@@ -205,4 +208,92 @@ describe('mv', () => {
     expect(await json('mv a/ b/ --prefix')).toMatchObject({ copied: 520, deleted: 520 });
     expect([await contents(), (await contents('b/')).length]).toEqual([[], 520]);
   });
+});
+
+describe('import', () => {
+  const record = (fields: object) => JSON.stringify({ key: 'a/k', value: 'new value', ...fields });
+  const COPY = { create_revision: 2, mod_revision: 2, version: 1 };
+
+  it.each([
+    ['a/k=1', { mod_revision: 2 }, '', true],
+    ['a/k=1', { mod_revision: 3 }, '', false],
+    ['a/k=1 a/k=1', { mod_revision: 2 }, '', false],
+    ['b=1', { mod_revision: 9 }, '', true],
+    ['a/k=1', {}, '', false],
+    ['a/k=1', COPY, '', false],
+    ['a/k=1', COPY, ' --same-cluster', true],
+    ['a/k=1 a/k=1', COPY, ' --same-cluster', false],
+  ])('after "%s", a record with %j%s is written: %s', async (history, fields, flag, complete) => {
+    const { change, json, contents } = await startSite();
+    await change(...words(history));
+    expect(await json(`import -${flag}`, { stdin: record(fields) })).toMatchObject({ complete });
+    expect(await contents()).toEqual([complete ? 'a/k=new value' : 'a/k=1']);
+  });
+
+  it('keeps a key that is created meanwhile, whatever revision the record names', async () => {
+    const { change, run, contents } = await startSite();
+    interfere('before', 'a/k', () => change('a/k=raced'));
+    await run('import -', { stdin: record({ mod_revision: 9 }) });
+    expect(await contents()).toEqual(['a/k=raced']);
+  });
+
+  it.each([
+    ['a/j=1 a/k=1', 'a/k=2'],
+    ['a/j=x a/k=x', 'a/j=x a/k=x'],
+    ['a/j=1 a/k=1 a/k', ''],
+  ])('applies a difference only to what it names: "%s"', async (history, after) => {
+    const [from, to] = [await startSite(), await startSite()];
+    await from.change('a/j=1', 'a/k=1', 'a/j', 'a/k=2');
+    await to.change(...words(history));
+    await to.run('import -', { stdin: (await from.run('diff 3 -w=jsonl')).stdout });
+    expect(await to.contents()).toEqual(words(after));
+  });
+
+  it('with --overwrite takes the last value, but nothing of a file with a late error', async () => {
+    const { run, contents } = await startSite();
+    const stdin = `${record({ value: 'the first' })}\n${record({})}\n`;
+    expect((await run('import - --overwrite', { stdin: `${stdin}{"key` })).exitCode).toBe(3);
+    expect(await contents()).toEqual([]);
+    await run('import - --overwrite', { stdin });
+    expect(await contents()).toEqual(['a/k=new value']);
+  });
+});
+
+it.each([
+  ['a/k=1 a/k=2', 'a/k=1', '', 'a/k=2', 0],
+  ['a/k=1 a/k=2', 'a/k=x', '', 'a/k=x', 1],
+  ['a/k=1 b=1 a/k=2', 'b=1 a/k=1', '', 'a/k=1', 1],
+  ['a/k=1@7 a/k=2@8', 'a/k=1@7', '', 'a/k=1@7', 1],
+  ['a/k=1', 'a/j=1 a/k=1', '', 'a/j=1 a/k=1', 0],
+  ['a/k=1', 'a/j=1@7 a/k=1', ' --delete-created', 'a/k=1', 0],
+  ['a/k=1@9', '', ' --with-leases', 'a/k=1@9', 0],
+  ['a/k=1@9', '', ' --without-leases', 'a/k=1', 0],
+  ['a/k=1@9', 'a/k=1', ' --without-leases', 'a/k=1', 0],
+  ['a/k=1@9', 'a/k=1', '', 'a/k=1', 1],
+  ['a/k=1@9', 'a/k=x', ' --without-leases', 'a/k=x', 1],
+  ['a/k=1@9', 'a/k=1@7', ' --without-leases', 'a/k=1@7', 1],
+  ['a/k=1@7', 'a/k=1', ' --without-leases', 'a/k=1', 1],
+])('a backup of "%s" into "%s"%s leaves "%s"', async (stored, history, flag, after, exitCode) => {
+  const [from, to, file] = [await startSite(), await startSite(), join(await tempDir(), 'db')];
+  await from.client.lease.grant({ ID: 9n, TTL: 3600 });
+  await from.change(...words(stored));
+  await from.run(`save ${file}`);
+  await to.change(...words(history));
+  const line = `restore ${file} --into=${to.endpoint} --prefix=a/${flag}`;
+  expect(await to.json(`${line} --dry-run`)).toMatchObject({ exitCode: 0, complete: !exitCode });
+  expect((await to.client.lease.list()).leases).toHaveLength(2);
+  const done = await to.json(line);
+  expect([done.exitCode, await to.contents()]).toEqual([exitCode, words(after)]);
+  expect(done.result.granted_leases).toBe(flag === ' --with-leases' ? 1 : undefined);
+});
+
+it('an undo joins revisions, and has a command for each permitted prefix that was written', async () => {
+  expect(revertWords([10, 3, 9, 3, 5]).join(' ')).toBe('etcdkit revert --rev=3,5,9..10');
+  const undo = new Undo(async (prefix) => /^(long\/app\/|-x|unused)/.test(String(prefix)));
+  const keys = words('long/app/1 long/app/2 -x k k2 unused').map((key) => Buffer.from(key));
+  await undo.prepare(keys.map((key) => ({ key })));
+  for (const [at, key] of keys.slice(0, -1).entries()) undo.add(key, at + 2);
+  expect(undo.command()?.replaceAll('etcdkit revert --rev=', '')).toBe(
+    '6 --exact k2 && 5 --exact k && 4 -- -x && 2..3 long/app/',
+  );
 });

@@ -5,6 +5,7 @@ import BackupRestore from '../../../src/commands/backup/restore.js';
 import ContextSet from '../../../src/commands/context/set.js';
 import Cp from '../../../src/commands/cp.js';
 import Del from '../../../src/commands/del.js';
+import Diff from '../../../src/commands/diff.js';
 import Edit from '../../../src/commands/edit.js';
 import Get from '../../../src/commands/get.js';
 import Import from '../../../src/commands/import.js';
@@ -20,6 +21,7 @@ const COMMANDS = {
   context: ContextSet,
   cp: Cp,
   del: Del,
+  diff: Diff,
   edit: Edit,
   get: Get,
   import: Import,
