@@ -1,4 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { silentLogger } from '../../src/base/logger.js';
+import { silentGauge, silentHistogram } from '../../src/base/metrics.js';
 import { errnoError } from '../../src/base/platform/errno.js';
 import type { Fs } from '../../src/base/platform/files/fs.js';
 import { publishFile, replaceFile } from '../../src/base/platform/files/whole-file.js';
@@ -185,6 +187,18 @@ describe('a received database', () => {
   });
 });
 
+it('a log reports the time that each record takes to encode', async () => {
+  const seen: unknown[] = [];
+  const writeSeconds = { observe: (...sample: unknown[]) => void seen.push(sample) };
+  const metrics = { writeSeconds, syncSeconds: silentHistogram, writtenBytes: silentGauge };
+  const slow = new ManualClock();
+  let millis = 0;
+  slow.monotonicMillis = () => (millis += 6000);
+  const writer = await createWriter(new SimulatedFs(), { clock: slow, metrics });
+  await writer.save(state(1, 0), [entry(1), entry(2)]);
+  expect(seen).toEqual([[2, 3]]);
+});
+
 it('a log in an existing directory needs no access to the one above', async () => {
   const fs = new SimulatedFs();
   await fs.makeDirectory(WAL, { recursive: true });
@@ -204,8 +218,14 @@ it('a log is repaired without a copy if the disk fills up during it', async () =
 });
 
 it.each([
-  ['of the oldest files', (fs: Fs) => purgeOldest(fs, '/', { suffix: '.db', max: 1 })],
-  ['of databases', (fs: Fs) => removeSnapshotDatabasesBefore(fs, '/', 3)],
+  [
+    'of the oldest files',
+    (fs: Fs, logger = silentLogger) => purgeOldest(fs, '/', { suffix: '.db', max: 1, logger }),
+  ],
+  [
+    'of databases',
+    (fs: Fs, logger = silentLogger) => removeSnapshotDatabasesBefore(fs, '/', 3, logger),
+  ],
 ])('a purge %s passes over one that is gone, and over no other failure', async (_name, purge) => {
   const fs = new SimulatedFs();
   for (const name of ['1.snap.db', '2.snap.db', '3.snap.db', '1.snap.db.kept', 'x1.snap.lmdb'])
@@ -213,5 +233,7 @@ it.each([
   fs.failNext({ operation: 'remove', code: 'EIO' });
   await expect(purge(fs)).rejects.toThrow('EIO');
   fs.failNext({ operation: 'remove', code: 'ENOENT' });
-  expect(await purge(fs)).toEqual(['2.snap.db']);
+  const info = vi.fn();
+  expect(await purge(fs, { ...silentLogger, info })).toEqual(['2.snap.db']);
+  expect(info.mock.calls).toEqual([[expect.any(String), { path: '/2.snap.db' }]]);
 });

@@ -260,13 +260,13 @@ export class WalWriter {
     try {
       await this.#write();
     } catch (error) {
-      // Later calls must report this error, not `closed`.
+      // A failure to close the files must not hide this one.
       this.#failure ??= writeFailed(error, this.#current().name);
       throw error;
     } finally {
-      this.#failure ??= new WalError('closed', 'wal: closed', { file: this.#directory });
       await this.#next.discard().finally(() => this.#file.close());
     }
+    this.#failure = new WalError('closed', 'wal: closed', { file: this.#directory });
   }
 
   async #save(state: HardState, entries: readonly EntryFields[]): Promise<void> {
