@@ -10,6 +10,7 @@ import { CONFIRM_FLAGS, TO_FLAG } from '../cli/frame/args/grammar.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { agrees } from '../cli/frame/terminal/prompt.js';
+import { OBJECT_WRITE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { contentDiff } from '../cli/output/change-text.js';
 import { Draft } from '../cli/write/draft.js';
 import { requireWritten } from '../cli/write/write-exit.js';
@@ -28,6 +29,7 @@ const FLAGS = {
   ...CONFIRM_FLAGS,
   'dry-run': boolFlag('show the difference, but write nothing'),
   ...DECODE_FLAGS,
+  ...OBJECT_WRITE_FLAGS,
 };
 
 const NOT_WRITTEN = {
@@ -39,11 +41,11 @@ const NOT_WRITTEN = {
 export default class Edit extends ClientCommand<typeof FLAGS> {
   static override summary = 'Changes the value of a key in your editor';
   static override description =
-    'Opens the value in $VISUAL or $EDITOR, shows the difference, and writes it only if nobody has changed the key meanwhile. The key keeps its lease. JSON must stay JSON. If nothing is written, the typed text stays in a private file. A Kubernetes object is edited as YAML, checked against its type, and encrypted again if it was encrypted; one with unknown fields is refused. The API server and its validation are bypassed, so prefer kubectl while that works.';
+    'Opens the value in $VISUAL or $EDITOR, shows the difference, and writes it only if nobody has changed the key meanwhile. The key keeps its lease. JSON must stay JSON. If nothing is written, the typed text stays in a private file. A Kubernetes object is edited as YAML, checked against its type, and encrypted again if it was encrypted; one with unknown fields is refused. Without a kubeconfig, the API server and its validation are bypassed, so prefer kubectl while that works.';
   static override usage = 'edit [options] <key>';
   static override examples = [
     '<%= config.bin %> edit /app/settings',
-    '# A webhook that blocks the API server\n<%= config.bin %> edit /registry/validatingwebhookconfigurations/policy',
+    '# A webhook that blocks the API server\n<%= config.bin %> edit /registry/validatingwebhookconfigurations/policy --kubeconfig none',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

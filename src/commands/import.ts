@@ -4,6 +4,7 @@ import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { OBJECT_WRITE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { withImportPlan } from '../cli/write/import-file.js';
 import { requireWritten } from '../cli/write/write-exit.js';
 import { countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
@@ -14,6 +15,7 @@ const ENCODINGS = ['text', 'base64'] as const;
 
 const FLAGS = {
   ...WRITE_FLAGS,
+  ...OBJECT_WRITE_FLAGS,
   overwrite: boolFlag('also replace keys that exist with another value'),
   'same-cluster': boolFlag(
     'the file comes from this cluster: replace keys that were not changed after the revision in the file',

@@ -30,6 +30,9 @@ const FLAGS = {
   exact: boolFlag('take back only this key, not all keys with this prefix'),
   'all-keys': boolFlag('take back the changes of all keys, in place of a prefix'),
   ...WRITE_FLAGS,
+  merge: boolFlag(
+    'in JSON, YAML and Kubernetes objects that were changed again, take back only the fields of the change',
+  ),
   'take-leased': boolFlag('also take keys from live leases, such as those of locks and leaders'),
   'dry-run': boolFlag('write nothing; show the whole plan'),
   ...OBJECT_RESTORE_FLAGS,
@@ -47,7 +50,7 @@ const FLAGS = {
 export default class Revert extends SourceCommand<typeof FLAGS> {
   static override summary = 'Takes back a revision, or all changes of some keys since a time';
   static override description =
-    'Gives each changed key the value and lease that it had before, and deletes the keys that were created. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last change of the key. Shows the plan and asks first. A key that was changed again afterwards is a conflict and stays as it is, unless --overwrite is set; so does a key that a live lease holds. Prints the command that undoes the revert. Kubernetes objects return as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes, and so is the deletion of an object that needs cleaning up. --release alone takes back the last "helm uninstall" of that release. The exit code is 1 if there is nothing to take back, and 7 if a part was not taken back.';
+    'Gives each changed key the value and lease that it had before, and deletes the keys that were created. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last change of the key. Shows the plan and asks first. A key that was changed again afterwards is a conflict and stays as it is, unless --overwrite is set; so does a key that a live lease holds. With --merge, only a field that was changed again is a conflict. Prints the command that undoes the revert. Kubernetes objects return as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes. With a kubeconfig, existing objects are changed and deleted through the API server; without one, what is not safe is printed as a kubectl or helm command. --release alone takes back the last "helm uninstall" of that release. The exit code is 1 if there is nothing to take back, and 7 if a part was not taken back.';
   static override usage = 'revert [options] [key]';
   static override examples = [
     '# One revision, as "history --since 10m" shows it\n<%= config.bin %> revert --rev 1200',
@@ -55,6 +58,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     '<%= config.bin %> revert /app/ --prefix --since 10m',
     '# Older than the last compaction\n<%= config.bin %> revert --rev 1200 --from backups',
     '# Kubernetes objects\n<%= config.bin %> revert --namespace shop --since 14:05 --dry-run',
+    '# An old change, with later ones on top\n<%= config.bin %> revert --rev 1200 --merge --kubeconfig admin.conf',
     '# A "helm uninstall"\n<%= config.bin %> revert --release web --namespace shop',
   ];
   static override section: Section = 'Key-value commands';
@@ -122,7 +126,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
         ? await lastChange({ source, range, decoding, isBare: bareKey !== undefined })
         : { range, runs: listed.length > 0 ? listed : await runsBetween(source, ends, context) };
       const settings = { takesLeased: flags['take-leased'], asks: !flags.yes, bareKey };
-      await runRevert({ ...chosen, ...settings, source, selection }, target);
+      await runRevert({ ...chosen, ...settings, merges: flags.merge, source, selection }, target);
     });
   }
 

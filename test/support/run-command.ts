@@ -15,7 +15,7 @@ type CommandClass = new (
 export interface CommandOptions {
   /** Default: `etcdctl`. */
   readonly program?: ProgramName;
-  readonly stdin?: string;
+  readonly stdin?: string | Buffer;
   /** In place of `stdin`: is started when the command first reads its input. */
   readonly typed?: AsyncIterable<string>;
   /** Whether stderr is a terminal. Default: no. */

@@ -4,6 +4,16 @@ import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
 import { badArguments } from '../exit.js';
 import { SELECTION_FLAGS, type SelectionValues, selectionOf } from './selection-flags.js';
 
+/** The flags of the commands that change Kubernetes objects. */
+export const OBJECT_WRITE_FLAGS = {
+  kubeconfig: valueFlag(
+    'string',
+    '',
+    "change and delete Kubernetes objects through the API server of this file, with kubectl (default: the context's; none: write to etcd)",
+  ),
+  ...PROVIDER_CONFIG_FLAG,
+};
+
 /** The flags of the commands that restore Kubernetes objects. */
 export const OBJECT_RESTORE_FLAGS = {
   ...SELECTION_FLAGS,
@@ -15,7 +25,7 @@ export const OBJECT_RESTORE_FLAGS = {
     '2s',
     'time that Kubernetes gets after each step of a restore, and before the objects are checked',
   ),
-  ...PROVIDER_CONFIG_FLAG,
+  ...OBJECT_WRITE_FLAGS,
 };
 
 /**

@@ -40,6 +40,8 @@ export function planText(source: string, plan: RestorePlan, listsAll: boolean): 
   }
   const replaced = objects.filter((object) => plan.writes.get(object) !== 0);
   if (replaced.length > 0) lines.push(`Overwritten: ${summaryOf(replaced)}`);
+  const served = servedObjects(plan);
+  if (served.length > 0) lines.push(`Through the API server: ${summaryOf(served)}`);
   const changed = new Set(plan.changed);
   const unchanged = plan.present.filter((object) => !changed.has(object));
   if (unchanged.length > 0) lines.push(`Already there: ${summaryOf(unchanged)}`);
@@ -104,6 +106,7 @@ export function reportObject(report: ObjectReport): PlainObject {
     dry_run: result === undefined,
     restored: result?.restored.length ?? 0,
     steps: plan.steps.map((step) => step.flat().map(objectOf)),
+    through_api_server: servedObjects(plan).map(objectOf),
     present: plan.present.length,
     changed: plan.changed.map(objectOf),
     left_out: findings([...plan.leftOut, ...(result?.replaced ?? [])]),
@@ -116,6 +119,10 @@ export function reportObject(report: ObjectReport): PlainObject {
     impaired: findings(plan.impaired),
     not_restored: findings([...plan.refused, ...(result?.failed ?? [])]),
   };
+}
+
+function servedObjects({ overwrites }: RestorePlan): StoredObject[] {
+  return [...overwrites].flatMap(([object, { apiServer }]) => (apiServer ? [object] : []));
 }
 
 function objectOf({ resource, namespace, name, uid, revision }: StoredObject): PlainObject {

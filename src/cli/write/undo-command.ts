@@ -56,7 +56,7 @@ export function connectionFlags({
 
 /** Like {@link connectionFlags}, with the flags that say how the cluster's objects are read. */
 export function clusterFlags(input: Parameters<typeof connectionFlags>[0]): string[] {
-  const names = ['encryption-provider-config', 'registry-prefix'].filter((name) =>
+  const names = ['encryption-provider-config', 'registry-prefix', 'kubeconfig'].filter((name) =>
     input.given.has(name),
   );
   return [...connectionFlags(input), ...names.map((name) => `--${name}=${input.flags[name]}`)];

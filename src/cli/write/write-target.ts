@@ -2,6 +2,7 @@ import { boolFlag } from '../../base/flags/declaration.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import type { ApiServer } from '../../tools/kubernetes/objects/api-server.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
@@ -28,6 +29,7 @@ export interface WriteTarget {
   /** The flags with which another command reaches the cluster, and decodes its values. */
   readonly connection: readonly string[];
   readonly decoding: DecodeOptions;
+  readonly apiServer: ApiServer | undefined;
   readonly isDryRun: boolean;
   readonly overwrites: boolean;
   readonly addsDependencies: boolean;
@@ -56,6 +58,10 @@ export async function writeTarget(
   if (!isDryRun) session.requireWritable();
   const client = await session.client();
   const callOptions = () => session.deadline();
+  // The kubeconfig of the environment may be that of any cluster, and is never used.
+  const kubeconfig = String(
+    ('kubeconfig' in flags && (flags.kubeconfig || session.context?.kubeconfig)) || 'none',
+  );
   return {
     client,
     cluster: new ClusterSource({
@@ -67,6 +73,10 @@ export async function writeTarget(
     callOptions,
     connection: [...clusterFlags(input), ...(place ? [`--to=${place}`] : [])],
     decoding: await decodeOptions(flags),
+    apiServer:
+      kubeconfig === 'none'
+        ? undefined
+        : await (await import('./kubectl.js')).apiServerOf(kubeconfig, terminal),
     isDryRun,
     overwrites: flags.overwrite === true,
     addsDependencies: flags['with-dependencies'] === true,

@@ -79,13 +79,16 @@ export function encodeObject(object: PlainObject, stored: Buffer, other?: Buffer
 
 /**
  * Encodes the JSON form of a message.
- * @param stored the message before the edit. It must have no unknown fields.
+ * @param stored the message before the edit. Its unknown fields are kept if the object still has them.
  * @throws ToolError that names an invalid field
  */
 export function encodeMessage(type: string, object: PlainValue, stored: Buffer, path = ''): Buffer {
   if (!isPlainObject(object)) throw invalid(path, 'a mapping');
   const known = namesOf(type);
-  const unknown = Object.keys(object).find((name) => !known.includes(name));
+  const others = Object.keys(object).filter((name) => !known.includes(name));
+  const damage = new Damage(stored);
+  const before = others.length === 0 ? {} : typedMessage(type, stored, { damage });
+  const unknown = others.find((name) => !isSameValue(object[name], before[name]));
   if (unknown !== undefined) {
     throw new ToolError('invalid-input', `unknown field ${shownText(pathOf(path, unknown))}`);
   }
@@ -112,15 +115,17 @@ function encodeMembers(type: string, object: PlainObject, stored: Buffer, path: 
   const damage = new Damage(stored);
   const wires = readFields(stored, damage);
   const before = typedMessage(type, stored, { damage });
-  return encodeFields(
-    fieldsOf(type).map(({ name, number, shape }): WireField => {
+  const isKnown = (number: number) => fieldsOf(type).some((field) => field.number === number);
+  return encodeFields([
+    ...[...wires].filter(([number]) => !isKnown(number) && Object.hasOwn(object, number)),
+    ...fieldsOf(type).map(({ name, number, shape }): WireField => {
       const wire = wires.get(number) ?? [];
       if (name === '') return [number, [encodeMembers(shape, object, lastBytes(wire), path)]];
       const old = { value: before[name], wire };
       const values = encodeValue(shape, object[name], old, pathOf(path, name));
       return [number, values, /^[*[]*d$/.test(shape)];
     }),
-  );
+  ]);
 }
 
 function encodeValue(

@@ -190,6 +190,7 @@ export async function applyRestore(
   try {
     await applyPlan(known.plan, {
       client: cluster.client,
+      cluster: cluster.source,
       callOptions: cluster.request.callOptions,
       isDryRun: dryRun,
       signal,

@@ -11,6 +11,10 @@ import { compare, operation } from '../../client/transactions.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { TxnRequest, TxnResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import type { ApiServer } from '../kubernetes/objects/api-server.js';
+import type { KeySource } from '../sources/source.js';
+import type { ObjectWrites } from './object-writes.js';
 import { Undo } from './undo.js';
 import {
   type KeyOutcome,
@@ -55,6 +59,10 @@ export interface ApplyOptions extends OperationOptions {
     readonly kv: Pick<Client['kv'], 'range' | 'txn'>;
     readonly lease: Pick<Client['lease'], 'timeToLive' | 'grant'>;
   };
+  /** The same cluster. Without it, Kubernetes objects among the keys are written as they are. */
+  readonly cluster?: KeySource | undefined;
+  readonly decoding?: DecodeOptions | undefined;
+  readonly apiServer?: ApiServer | undefined;
   /** Whether to find the outcomes without changing anything. Default: false. */
   readonly isDryRun?: boolean | undefined;
   /** Returns the options of a call that starts now. */
@@ -102,6 +110,7 @@ export class Writer {
   readonly #progress: Progress;
   readonly #reads = new Packer();
   readonly #undo = new Undo((prefix) => this.#mayRead(prefix));
+  #objectWrites: ObjectWrites | undefined;
 
   constructor(plan: WritePlan, options: ApplyOptions, progress: Progress, report: WriteReport) {
     this.#plan = plan;
@@ -112,9 +121,10 @@ export class Writer {
   }
 
   async run(): Promise<void> {
-    if (this.report.isDryRun) return this.#plan.write(this);
+    const write = () => this.#plan.write(this).then(() => this.#objectWrites?.finish());
+    if (this.report.isDryRun) return write();
     await this.#plan.requireSound?.();
-    await this.#plan.write(this).finally(() => {
+    await write().finally(() => {
       const commands = [this.report.undo, this.#undo.command(this.#options.connection)];
       this.report.undo = commands.filter(Boolean).join(' && ') || undefined;
     });
@@ -188,16 +198,9 @@ export class Writer {
   async #restore(plan: ObjectPlan['plan']): Promise<ObjectReport['result']> {
     const { ObjectWriter } = await import('../kubernetes/objects/object-writer.js');
     await this.#undo.prepare([...plan.writes.keys()].map(({ keyValue }) => keyValue));
-    const txn = async (request: Partial<TxnRequest>): Promise<TxnResponse> => {
-      const response = await this.#txn(request);
-      for (const { request: put } of (response.succeeded && request.success) || []) {
-        if (put?.$case === 'requestPut')
-          this.#undo.add(put.value.key, response.header?.revision ?? 0);
-      }
-      return response;
-    };
     const writer = new ObjectWriter(plan, {
-      kv: { txn },
+      kv: { txn: (request) => this.#txn(request) },
+      onRevision: (key, revision) => this.#undo.add(key, revision),
       callOptions: () => this.#callOptions(),
       wallMillis: () => nodeClock.wallMillis(),
       pause: () => sleep(this.#options.settleMillis),
@@ -214,7 +217,7 @@ export class Writer {
       await this.#undo.prepare(writes);
       const holders = await this.#holdersOf(writes);
       const [allowed, refused] = [[] as JudgedWrite[], [...leftOut]];
-      for (const each of writes) {
+      for (const each of await this.#withoutObjects(writes)) {
         const write = { ...each, holder: holders.get(keyText(each.key)) };
         if (this.#plan.takesLeased || loserOf(write) === undefined) allowed.push(write);
         else refused.push({ key: write.key, result: 'held' });
@@ -222,6 +225,15 @@ export class Writer {
       await this.tell(refused, reasons);
       yield allowed;
     }
+  }
+
+  async #withoutObjects(writes: readonly PlannedWrite[]): Promise<readonly PlannedWrite[]> {
+    const { cluster, decoding = {}, apiServer } = this.#options;
+    if (!cluster || writes.every(({ notAfter, isChecked }) => notAfter === 0 || isChecked))
+      return writes;
+    const { ObjectWrites } = await import('./object-writes.js');
+    this.#objectWrites ??= new ObjectWrites(this, { cluster, decoding, apiServer });
+    return this.#objectWrites.others(writes);
   }
 
   /** Returns the leases of the keys that the writes may replace. A key ends with its lease. */

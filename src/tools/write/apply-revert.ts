@@ -1,6 +1,7 @@
 import { requireSound } from '../sources/source-damage.js';
 import type { PlanBatch, WritePlan } from './apply-plan.js';
-import { isSameObjectContent, type RevertPlan, type RevertStep } from './revert-plan.js';
+import { deleteObjects } from './object-writes.js';
+import type { RevertPlan, RevertStep } from './revert-plan.js';
 import type { KeyOutcome } from './write-report.js';
 
 /**
@@ -8,8 +9,8 @@ import type { KeyOutcome } from './write-report.js';
  * objects, which the earlier ones no longer name.
  */
 export function revertWrites(plan: RevertPlan): WritePlan {
-  const { source, lostLeases, overwrites, takesLeased, decoding } = plan.options;
-  const { restore, steps } = plan.objects;
+  const { source, lostLeases, overwrites, takesLeased } = plan.options;
+  const { restore, steps, deletion } = plan.objects;
   async function* batches(): AsyncGenerator<PlanBatch> {
     for await (const some of plan.steps()) {
       const writes = some
@@ -19,6 +20,7 @@ export function revertWrites(plan: RevertPlan): WritePlan {
           content: wanted && { value: wanted.value, lease: wanted.lease },
           notAfter: current?.modRevision ?? 0,
           isExact: true,
+          isChecked: true,
           sides: { wanted, current },
         }));
       yield { writes, leftOut: leftOut(some) };
@@ -33,14 +35,7 @@ export function revertWrites(plan: RevertPlan): WritePlan {
       await writer.keys(batches());
       await writer.tell(leftOut(steps));
       if (restore) await writer.objects({ source: source.name, plan: restore });
-      // Kubernetes needs a revision of its own for each object of a resource.
-      for (const { kind, key, wanted, current } of steps) {
-        if (kind !== 'write' || wanted || !current) continue;
-        // The object's status may have changed since the plan was made.
-        const now = await writer.read(key);
-        const { modRevision } = now && isSameObjectContent(current, now, decoding) ? now : current;
-        await writer.keys([{ writes: [{ key, content: undefined, notAfter: modRevision }] }]);
-      }
+      if (deletion) await deleteObjects(deletion.objects, deletion, writer);
       writer.report.mayLackKeys = Boolean(source.missing?.length);
     },
   };

@@ -4,7 +4,6 @@ import { joinKeys, type KeyPair } from '../../base/key-join.js';
 import { runStep } from '../../base/operation.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
-import type { GuardedWrite } from '../../client/bulk-write.js';
 import type { Client } from '../../client/client.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -14,7 +13,7 @@ import { narrowPages } from '../sources/narrow-pages.js';
 import { type KeySource, prefixRange } from '../sources/source.js';
 import { requireSound } from '../sources/source-damage.js';
 import type { ApplyOptions, PlanBatch, WritePlan, Writer } from './apply-plan.js';
-import type { KeyOutcome } from './write-report.js';
+import type { KeyOutcome, PlannedWrite } from './write-report.js';
 
 /*
  * A rename copies all keys, and then deletes each original that still equals its copy. So at every
@@ -101,13 +100,14 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
     key: Buffer.concat([to, key]),
     content: { value: before.value, lease: before.lease },
     notAfter: after?.modRevision ?? 0,
+    isChecked: true,
   });
   const done: CopyPlan['done'] = { copied: 0 };
   const remove = async (writer: Writer): Promise<void> => {
     const removalOf: StepFor = ({ modRevision }, { kind, key: rest }) => {
       const key = Buffer.concat([from, rest]);
       if (kind !== 'equal' && !writer.report.isDryRun) return { key, result: 'kept' };
-      return { key, content: undefined, notAfter: modRevision };
+      return { key, content: undefined, notAfter: modRevision, isChecked: true };
     };
     await writer.keys(batchesOf((await pairsNow(options))(), removalOf), REMOVAL_REASONS);
   };
@@ -159,13 +159,13 @@ async function isOneCluster(one: Cluster, other: Cluster): Promise<boolean> {
   return false;
 }
 
-type StepFor = (original: KeyValue, pair: KeyPair<KeyValue>) => GuardedWrite | KeyOutcome;
+type StepFor = (original: KeyValue, pair: KeyPair<KeyValue>) => PlannedWrite | KeyOutcome;
 
 async function* batchesOf(
   pairs: AsyncIterable<KeyPair<KeyValue>>,
   stepFor: StepFor,
 ): AsyncGenerator<PlanBatch> {
-  let [writes, leftOut, bytes] = [[] as GuardedWrite[], [] as KeyOutcome[], 0];
+  let [writes, leftOut, bytes] = [[] as PlannedWrite[], [] as KeyOutcome[], 0];
   for await (const pair of pairs) {
     if (pair.before === undefined) continue;
     const step = stepFor(pair.before, pair);

@@ -1,21 +1,29 @@
-import { isDeepStrictEqual } from 'node:util';
 import { keyBytes, keyText } from '../../base/bytes.js';
 import { differenceOf } from '../../base/key-join.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
-import { shellWord } from '../../base/shell-word.js';
-import { shownKey } from '../../base/shown-key.js';
+import { shownKey, shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
-import { listAt } from '../decoding/object-fields.js';
-import { userContent } from '../decoding/routine-changes.js';
+import { decodeValue } from '../decoding/decode-value.js';
+import type { ApiServer } from '../kubernetes/objects/api-server.js';
+import { type DeletionOptions, refusedDeletions } from '../kubernetes/objects/deletion-check.js';
 import { addTo, ObjectSet } from '../kubernetes/objects/object-set.js';
 import { pastObjectsOfRange } from '../kubernetes/objects/past-objects.js';
 import { Registry } from '../kubernetes/objects/registry.js';
-import { planRestore, type RestorePlan } from '../kubernetes/objects/restore-plan.js';
-import { isContainer, type StoredObject, VOLUMES } from '../kubernetes/objects/stored-object.js';
+import {
+  type PlanOptions,
+  planRestore,
+  type RestorePlan,
+} from '../kubernetes/objects/restore-plan.js';
+import {
+  isInert,
+  isSameObject,
+  isSameObjectContent,
+  type StoredObject,
+} from '../kubernetes/objects/stored-object.js';
 import { requireStates } from '../sources/gaps.js';
 import { type KeySource, keyAt } from '../sources/source.js';
+import { mergeChanges } from './merge-changes.js';
 import {
   type ChosenChanges,
   findTouchedKeys,
@@ -28,14 +36,18 @@ import {
 const BATCH_KEYS = 64;
 /** So many keys of one revision are first tried as a range. */
 const MIN_RANGE_KEYS = 8;
-/** Deleting such an object needs no work of Kubernetes, so it may be deleted unread. */
-const INERT_DIRECTORIES = new Set(['secrets', 'configmaps']);
+/** A conflict names at most this many fields. */
+const MAX_NAMED_FIELDS = 5;
+const UNVALIDATED = 'no API server has validated the merged object; --kubeconfig does that';
 
 export interface RevertOptions extends ChosenChanges {
   /** The cluster that is changed. Except with `onlyDeletions`, it is also the source. */
   readonly into: KeySource;
   /** Whether keys that have changed again are reset too. Default: false. */
   readonly overwrites?: boolean | undefined;
+  /** Whether only the changed fields of such keys go back. `overwrites` then settles conflicts of fields. */
+  readonly merges?: boolean | undefined;
+  readonly apiServer?: ApiServer | undefined;
   /** Whether keys are taken from live leases, as they are with `overwrites`. Default: false. */
   readonly takesLeased?: boolean | undefined;
   /** The `revision` of a plan that the user has agreed to. A later change is always a conflict. */
@@ -53,17 +65,23 @@ export interface RevertStep {
   /** Undefined if the key did not exist before. */
   readonly wanted: KeyValue | undefined;
   readonly current: KeyValue | undefined;
-  /** `conflict`: it has changed again. `refused`: only Kubernetes can delete the object. */
+  /** `conflict`: it has changed again. `refused`: the object must not be deleted. */
   readonly kind: 'write' | 'unchanged' | 'conflict' | 'refused';
   /** For the last two kinds: the rest of a sentence that begins with the key. */
   readonly reason?: string | undefined;
+  /** Whether `wanted` has later changes in it. */
+  readonly isMerged?: boolean;
 }
+
+type Judgement = Pick<RevertStep, 'kind'> & Partial<RevertStep>;
 
 /** The part of a plan for Kubernetes objects. */
 interface ObjectRevert {
   readonly steps: readonly RevertStep[];
   /** Brings back the earlier objects, and what was deleted with them. */
   readonly restore: RestorePlan | undefined;
+  /** The objects that were created. */
+  readonly deletion?: DeletionOptions & { readonly objects: readonly StoredObject[] };
 }
 
 /**
@@ -119,17 +137,6 @@ export interface RevertPlan {
   steps(): AsyncGenerator<RevertStep[]>;
 }
 
-/** Whether two versions of an object differ at most in what Kubernetes notes by itself. */
-export function isSameObjectContent(a: KeyValue, b: KeyValue, decoding: DecodeOptions): boolean {
-  if (a.value.equals(b.value)) return true;
-  const [left, right] = [a, b].map(({ key, value }) =>
-    decodeValue(key, value, { ...decoding, showSecrets: true }),
-  );
-  if (!left || !right || left.storage === 'encrypted' || right.storage === 'encrypted')
-    return false;
-  return isDeepStrictEqual(userContent(left.object), userContent(right.object));
-}
-
 /** Compares the touched keys as they were with the cluster at one revision. */
 class Comparison {
   readonly revision: number;
@@ -172,46 +179,85 @@ class Comparison {
   }
 
   async planObjects(): Promise<ObjectRevert> {
-    const { source, into, decoding, nowMillis, addsDependencies = false } = this.#options;
-    const { registry, keys } = this.#touched;
+    const { source, into, decoding, apiServer } = this.#options;
+    const { registry } = this.#touched;
     if (registry === undefined) return { steps: [], restore: undefined };
     const past = new Registry(source, registry, decoding);
     const now = new Registry(into, registry, decoding);
     const steps: RevertStep[] = [];
-    const objects = new ObjectSet();
-    const kept = new Set<string>();
-    for await (const batch of this.steps(true)) {
-      for (const step of batch) {
-        const { kind, key, wanted, current } = step;
-        const base = keys.get(keyText(key))?.base ?? 0;
-        const object = kind === 'write' && wanted ? past.objectOf(wanted, base) : undefined;
-        const doomed = kind === 'write' && !wanted && current && now.objectOf(current, 0);
-        const reason = doomed ? refusalToDelete(doomed, decoding) : undefined;
-        if (object === undefined) kept.add(keyText(key));
-        else objects.add(object);
-        steps.push(reason === undefined ? step : { ...step, kind: 'refused', reason });
-      }
+    for await (const batch of this.steps(true)) steps.push(...batch);
+    const doomed = new Map<RevertStep, StoredObject>();
+    for (const step of steps.filter(({ kind, wanted }) => kind === 'write' && !wanted)) {
+      const object = step.current && now.objectOf(step.current, 0);
+      if (object !== undefined) doomed.set(step, object);
     }
-    if (objects.size === 0) return { steps, restore: undefined };
-    const chosen = new Set(objects.all().map(({ path }) => path));
-    const isFree = (key: Buffer): boolean => !kept.has(keyText(key));
-    const found = await pastObjectsOfRange({ past, now }, objects, isFree, true);
-    // What only comes along with a chosen object replaces nothing.
-    const others = found.objects.all().filter(({ path }) => !chosen.has(path));
-    for (const [path, present] of await now.getAll(others.map(({ path }) => path))) {
-      if (!present.isTerminating) found.objects.delete(path);
-    }
-    const settings = {
+    const created = [...doomed.values()];
+    const restore = await this.#planRestore(steps, {
       past,
       now,
+      deleted: new Set(created.map(({ path }) => path)),
+    });
+    const before: DeletionOptions['before'] = ({ keyValue }, path) =>
+      past.get(path, this.#baseOf(keyValue.key));
+    const options = { now, apiServer, before };
+    const refused = await refusedDeletions(created, {
+      ...options,
+      planned: restore?.writes.keys(),
+    });
+    return {
+      steps: steps.map((step) => {
+        const object = doomed.get(step);
+        const reason = object && refused.get(object);
+        return reason ? { ...step, kind: 'refused', reason: `was created, and ${reason}` } : step;
+      }),
+      restore,
+      deletion: { ...options, objects: created.filter((object) => !refused.has(object)) },
+    };
+  }
+
+  async #planRestore(
+    steps: readonly RevertStep[],
+    state: Pick<PlanOptions, 'past' | 'now' | 'deleted'>,
+  ): Promise<RestorePlan | undefined> {
+    const { nowMillis, apiServer, overwrites, merges, addsDependencies = false } = this.#options;
+    const objects = new ObjectSet();
+    const merged: StoredObject[] = [];
+    const kept = new Set<string>();
+    for (const { kind, key, wanted, isMerged } of steps) {
+      const object =
+        kind === 'write' && wanted ? state.past.objectOf(wanted, this.#baseOf(key)) : undefined;
+      if (object === undefined) kept.add(keyText(key));
+      else objects.add(object);
+      if (object && isMerged) merged.push(object);
+    }
+    if (objects.size === 0) return undefined;
+    const chosen = new Set(objects.all().map(({ path }) => path));
+    const found = await pastObjectsOfRange(state, objects, (key) => !kept.has(keyText(key)), true);
+    for (const object of merged) found.objects.add(object);
+    await dropPresentDependents(found.objects, chosen, state.now);
+    const settings = {
       nowMillis,
+      apiServer,
       addsDependencies,
       overwrites: true,
       skipsReplaced: false,
     };
-    const restore = await planRestore(found, settings);
-    if (!this.#options.overwrites) await this.#requireAsJudged(steps, restore);
-    return { steps, restore };
+    const restore = await planRestore(found, { ...state, ...settings });
+    if (!overwrites || merges) await this.#requireAsJudged(steps, restore);
+    const unvalidated = merged.filter(
+      (object) => merges && !apiServer && restore.writes.has(object) && !isInert(object),
+    );
+    return {
+      ...restore,
+      warnings: [
+        ...restore.warnings,
+        ...unvalidated.map((object) => ({ object, reason: UNVALIDATED })),
+      ],
+    };
+  }
+
+  #baseOf(key: Buffer): number {
+    return this.#touched.keys.get(keyText(key))?.base ?? 0;
   }
 
   /**
@@ -241,9 +287,10 @@ class Comparison {
 
   async #judge(
     { key, wanted, current }: Pick<RevertStep, 'key' | 'wanted' | 'current'>,
-    { last, foreign, isForeignNet, lastForeign, isObject }: TouchedKey,
-  ): Promise<Pick<RevertStep, 'kind' | 'reason'>> {
-    const { source, into, overwrites, onlyDeletions, lostLeases, decoding } = this.#options;
+    touched: TouchedKey,
+  ): Promise<Judgement> {
+    const { last, foreign, lastForeign, isObject } = touched;
+    const { source, into, overwrites, merges, onlyDeletions, lostLeases, decoding } = this.#options;
     const isSame = (a: KeyValue | undefined, b: KeyValue | undefined): boolean => {
       if (a === undefined || b === undefined) return a === b;
       return isObject ? isSameObjectContent(a, b, decoding) : !differenceOf(a, b, 'lease');
@@ -255,15 +302,52 @@ class Comparison {
       return { kind: 'unchanged' };
     if (lastForeign > (this.#options.agreedAt ?? Infinity))
       return { kind: 'conflict', reason: `was changed again at revision ${lastForeign}` };
-    if (overwrites) return { kind: 'write' };
+    if (overwrites && !merges) return { kind: 'write' };
     if (onlyDeletions)
       return current ? { kind: 'conflict', reason: 'exists again' } : { kind: 'write' };
-    if (foreign === 0 || (foreign > last && isSame(await keyAt(source, key, last), current)))
-      return { kind: 'write' };
-    return {
-      kind: 'conflict',
-      reason: `was changed again ${isForeignNet ? 'by' : 'at'} revision ${foreign}`,
-    };
+    const isEnding = this.#objectOf(current)?.isTerminating;
+    if (foreign === 0 && (!isObject || !wanted || !current || isEnding)) return { kind: 'write' };
+    if (foreign === 0 || foreign > last) {
+      const after = current?.modRevision === last ? current : await keyAt(source, key, last);
+      if (isSame(after, current)) return { kind: 'write' };
+      // The object that has replaced the wanted one is gone, which is the first half of this revert.
+      const [earlier, successor] = [wanted, after].map((one) => this.#objectOf(one));
+      if (!current && earlier && successor && !isSameObject(earlier, successor))
+        return { kind: 'write' };
+    }
+    const merged = current && wanted && (await mergeChanges(current, touched, this.#options));
+    const again = `was changed again ${touched.isForeignNet ? 'by' : 'at'} revision ${foreign || current?.modRevision}`;
+    // What Kubernetes has set meanwhile, such as the node of a pod, stays in any case.
+    if (!merges && foreign > 0) {
+      const advice = merged?.conflicts.length === 0 ? ', in other fields; --merge keeps those' : '';
+      return { kind: 'conflict', reason: again + advice };
+    }
+    if (merged === undefined)
+      return overwrites
+        ? { kind: 'write' }
+        : { kind: 'conflict', reason: `${again}, and cannot be merged` };
+    if (merged.conflicts.length > 0 && !overwrites) {
+      const fields = merged.conflicts
+        .slice(0, MAX_NAMED_FIELDS)
+        .map((path) => shownText(path || '(all)'));
+      return {
+        kind: 'conflict',
+        reason: `${again} or later, in the same fields: ${fields.join(', ')}`,
+      };
+    }
+    return isSame(merged.value, current)
+      ? { kind: 'unchanged' }
+      : { kind: 'write', wanted: merged.value, isMerged: true };
+  }
+
+  #objectOf(keyValue: KeyValue | undefined): StoredObject | undefined {
+    const { into, decoding } = this.#options;
+    const { registry } = this.#touched;
+    const object =
+      keyValue && registry !== undefined
+        ? new Registry(into, registry, decoding).objectOf(keyValue, 0)
+        : undefined;
+    return object?.fault === undefined ? object : undefined;
   }
 
   /** @throws ToolError if the key belongs to a second API server */
@@ -280,19 +364,27 @@ class Comparison {
   }
 }
 
-/** Says why an object must not just vanish: Kubernetes would have work to do at its deletion. */
-function refusalToDelete(object: StoredObject, decoding: DecodeOptions): string | undefined {
-  const { directory, resource, namespace, name, keyValue, hiddenBy, node } = object;
-  const decoded = decodeValue(keyValue.key, keyValue.value, decoding);
-  const needsKubernetes =
-    listAt(decoded?.object, 'metadata', 'finalizers').length > 0 ||
-    (hiddenBy !== undefined && !INERT_DIRECTORIES.has(directory)) ||
-    isContainer(object) ||
-    [VOLUMES, 'minions'].includes(directory) ||
-    node !== undefined;
-  if (!needsKubernetes) return undefined;
-  const words = ['kubectl', 'delete', resource, name, ...(namespace ? ['-n', namespace] : [])];
-  return `was created, and Kubernetes must clean up after it: ${words.map(shellWord).join(' ')}`;
+/** What only comes along with a chosen object replaces nothing, and so may leave its own dependents behind. */
+async function dropPresentDependents(
+  objects: ObjectSet,
+  chosen: ReadonlySet<string>,
+  now: Registry,
+): Promise<void> {
+  const others = objects.all().filter(({ path }) => !chosen.has(path));
+  const present = await now.getAll(others.map(({ path }) => path));
+  const dependents = new Map<string, StoredObject[]>();
+  const lost = new Set<StoredObject>();
+  for (const object of others) {
+    for (const { uid } of object.owners) addTo(dependents, uid, object);
+    const current = present.get(object.path);
+    if (current === undefined || current.isTerminating) continue;
+    objects.delete(object.path);
+    if (!isSameObject(object, current)) lost.add(object);
+  }
+  for (const { path, uid } of lost) {
+    objects.delete(path);
+    for (const dependent of dependents.get(uid) ?? []) lost.add(dependent);
+  }
 }
 
 /** Reads keys, which are in order, each at its revision. */

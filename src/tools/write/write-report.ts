@@ -24,6 +24,8 @@ export type KeyResult = WriteResult | keyof typeof REASONS;
 export type Reasons = Readonly<Partial<Record<KeyResult, string>>>;
 
 export interface PlannedWrite extends GuardedWrite {
+  /** Whether the rules for Kubernetes objects have been applied, or the user has waived them. */
+  readonly isChecked?: boolean | undefined;
   /** Lets a printer describe the change. */
   readonly sides?: Readonly<Record<'wanted' | 'current', KeyValue | undefined>> | undefined;
 }

@@ -100,7 +100,7 @@ function read(file: string): ReturnType<typeof readConfigFile> {
     if (!(error instanceof CommandFailure) || error.cause === undefined) throw error;
     const hint =
       'static pods are on the nodes of a control plane, and only root may read them; on k3s and RKE2, use --static-pod /var/lib/rancher/k3s or /var/lib/rancher/rke2';
-    throw new CommandFailure(error.exitCode, error.message, { hint });
+    throw new CommandFailure(error.exitCode, error.message, { hint, cause: error });
   });
 }
 

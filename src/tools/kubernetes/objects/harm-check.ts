@@ -8,7 +8,11 @@ import {
   ACCOUNTS,
   CLAIMS,
   containersOf,
+  isContainer,
   isSameObject,
+  kubectlCommand,
+  NODES,
+  PODS,
   type StoredObject,
   shownObject,
   summaryOf,
@@ -19,12 +23,17 @@ import {
 export interface Verdict {
   readonly refusal?: string;
   readonly warning?: string;
+  /** Why the restore is incomplete although the object is written. */
+  readonly impairment?: string;
+  /** Whether Kubernetes must see the deletion of the present object. */
+  readonly deletesFirst?: boolean;
 }
 
 /** What the check must know about a plan. */
 export interface PlannedState {
   readonly past: Registry;
   readonly now: Registry;
+  readonly hasApiServer: boolean;
   /** Returns what the cluster has at a path. */
   readonly currentAt: (path: string) => Promise<StoredObject | undefined>;
   /** Returns the object that the plan writes to a path. */
@@ -62,9 +71,38 @@ export class HarmCheck {
       const claim = await this.#state.currentAt(path);
       if (claim !== undefined) verdicts.push(await this.#judgeRelease(claim));
     }
-    if (orphans.length === 0) return verdicts;
-    const warning = `Kubernetes deletes what the present one owns: ${summaryOf(orphans)}`;
-    return [...verdicts, { warning }];
+    return [...verdicts, this.#judgeSuccession(object, current, orphans)];
+  }
+
+  /** A put that changes a UID starts no finalizer, frees no port, and wakes no garbage collector. */
+  #judgeSuccession(
+    object: StoredObject,
+    current: StoredObject,
+    orphans: readonly Dependent[],
+  ): Verdict {
+    // Their deletion would destroy what the earlier object takes over.
+    if (isContainer(object) || [CLAIMS, VOLUMES, NODES, PODS].includes(object.directory)) {
+      return orphans.length === 0
+        ? {}
+        : {
+            warning: `what the present one owns stays until the controller manager restarts: ${summaryOf(orphans)}`,
+          };
+    }
+    const { hasApiServer } = this.#state;
+    const needsKubernetes =
+      current.hasFinalizers || current.ports.some((port) => !object.ports.includes(port));
+    if (needsKubernetes && !hasApiServer) {
+      const remedy = `add --kubeconfig, or repeat the command ("undelete" with --rev ${object.revision}) after`;
+      return {
+        refusal: `Kubernetes must clean up after the present one; ${remedy}: ${kubectlCommand('delete', current)}`,
+      };
+    }
+    if (orphans.length === 0)
+      return { deletesFirst: needsKubernetes || (hasApiServer && current.addresses.length > 0) };
+    return {
+      deletesFirst: true,
+      warning: `Kubernetes deletes what the present one owns: ${summaryOf(orphans)}`,
+    };
   }
 
   /** A custom resource that its definition does not cover breaks every list of its kind. */

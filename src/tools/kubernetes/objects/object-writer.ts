@@ -3,9 +3,12 @@ import type { KvClient } from '../../../client/kv-client.js';
 import { exceededLimit, Packer, USUAL_LIMITS } from '../../../client/packer.js';
 import { compare, operation } from '../../../client/transactions.js';
 import type { ConditionalPut } from './allocations.js';
-import { type Finding, REPLACED, type RestorePlan } from './restore-plan.js';
+import { WRITTEN_MEANWHILE } from './api-server.js';
+import { directUpdate } from './object-update.js';
+import { type Finding, type Overwrite, REPLACED, type RestorePlan } from './restore-plan.js';
 import {
   isSameObject,
+  isSameObjectContent,
   NAMESPACES,
   SERVICES,
   SLICES,
@@ -28,6 +31,8 @@ type Predecessors = ReadonlyMap<StoredObject, readonly StoredObject[]>;
 const MAX_ATTEMPTS = 20;
 /** How often an object is written again after the control plane has deleted it. */
 const MAX_REWRITES = 2;
+/** For how many pauses the finalizers of an object are awaited before another takes its place. */
+const MAX_DELETION_PAUSES = 15;
 const TOO_LARGE = 'it is too large for the --max-request-bytes of the cluster';
 
 export interface WriterOptions {
@@ -36,6 +41,8 @@ export interface WriterOptions {
   readonly wallMillis: () => number;
   /** Gives the control plane time to see what was written. */
   readonly pause: () => Promise<void>;
+  /** Is told of each write. Taking these revisions back undoes the restore. */
+  readonly onRevision?: (key: Buffer, revision: number) => void;
 }
 
 export interface RestoreResult {
@@ -53,6 +60,7 @@ export class ObjectWriter {
   readonly #options: WriterOptions;
   /** The objects that are still to be written, with the mod_revision that their keys must have. */
   readonly #pending: Map<StoredObject, number>;
+  readonly #overwrites: Map<StoredObject, Overwrite>;
   readonly #packer = new Packer();
   readonly #written = new Set<StoredObject>();
   readonly #replaced: Finding[] = [];
@@ -62,6 +70,7 @@ export class ObjectWriter {
     this.#plan = plan;
     this.#options = options;
     this.#pending = new Map(plan.writes);
+    this.#overwrites = new Map(plan.overwrites);
   }
 
   get writtenCount(): number {
@@ -91,11 +100,14 @@ export class ObjectWriter {
   async #rewriteLost(steps: readonly Step[]): Promise<void> {
     for (let round = 0; round < MAX_REWRITES; round++) {
       const current = await this.#readWritten();
-      const lost = [...this.#written].filter(({ path }) => !current.has(path));
+      // An object that was only updated has been deleted by somebody who meant it.
+      const lost = [...this.#written].filter(
+        (object) => !current.has(object.path) && !this.#isLiving(object),
+      );
       if (lost.length === 0) return;
       for (const object of lost) {
         this.#written.delete(object);
-        this.#pending.set(object, 0);
+        this.#expect(object, undefined);
       }
       for (const step of steps) await this.#writeStep(step);
     }
@@ -130,7 +142,10 @@ export class ObjectWriter {
     if (this.#written.size > before) await this.#options.pause();
   }
 
-  #write(batch: Transaction): Promise<void> {
+  async #write(batch: Transaction): Promise<void> {
+    for (const object of batch) {
+      if (this.#stillWanted([object]).length > 0) await this.#prepare(object);
+    }
     return this.#packer.write(batch, {
       sizeOf: ({ keyValue }) => ({ operations: 1, bytes: keyValue.value.length }),
       send: (objects) => this.#send(objects),
@@ -139,6 +154,48 @@ export class ObjectWriter {
         this.#fail(object, TOO_LARGE);
       },
     });
+  }
+
+  /** Does what is no put: an update through the API server, or the deletion of a successor. */
+  async #prepare(object: StoredObject): Promise<void> {
+    const { now } = this.#plan;
+    const { current, kind, apiServer } = this.#overwrites.get(object) ?? {};
+    if (current === undefined || (kind !== 'delete' && apiServer === undefined)) return;
+    const onRevision = (revision: number) =>
+      this.#options.onRevision?.(object.keyValue.key, revision);
+    const wanted = kind === 'update' ? object : undefined;
+    const refusal = await (apiServer?.write({ now, current, wanted }, onRevision) ??
+      this.#delete(current, onRevision));
+    if (wanted !== undefined)
+      return refusal === undefined ? this.#succeed(object) : this.#fail(object, refusal);
+    for (let pauses = 0; ; pauses++) {
+      const found = await now.get(object.path);
+      if (found === undefined) return this.#expect(object, undefined);
+      if (!found.isTerminating) return this.#fail(object, refusal ?? WRITTEN_MEANWHILE);
+      if (pauses === MAX_DELETION_PAUSES) {
+        return this.#fail(
+          object,
+          `the present one is still being deleted; when it is gone, repeat the command ("undelete" with --rev ${object.revision})`,
+        );
+      }
+      await this.#options.pause();
+    }
+  }
+
+  /** Deletes an object in etcd, unless it has changed in more than its status. */
+  async #delete(judged: StoredObject, onRevision: (revision: number) => void): Promise<undefined> {
+    const { kv, callOptions } = this.#options;
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+      const found = await this.#plan.now.get(judged.path);
+      if (found === undefined || !this.#isAsJudged(found, judged)) return;
+      const { key, modRevision } = found.keyValue;
+      const request = {
+        compare: [compare(key, 'modRevision', '=', modRevision)],
+        success: [operation.deleteRange({ key })],
+      };
+      const { succeeded, header } = await kv.txn(request, callOptions());
+      if (succeeded) return void onRevision(header?.revision ?? 0);
+    }
   }
 
   async #send(batch: Transaction): Promise<void> {
@@ -151,12 +208,16 @@ export class ObjectWriter {
       const reservation = await allocations.reserve(services, wallMillis());
       for (const [service, reason] of reservation.refused) this.#fail(service, reason);
       if (reservation.refused.size > 0) continue;
-      const puts = [...objects.map((object) => this.#putOf(object)), ...reservation.puts];
+      const own = objects.flatMap((object) => this.#putOf(object) ?? []);
+      if (own.length < objects.length) continue;
+      const puts = [...own, ...reservation.puts];
       const request = {
         compare: puts.map(({ key, modRevision }) => compare(key, 'modRevision', '=', modRevision)),
         success: puts.map(({ key, value }) => operation.put({ key, value })),
       };
-      if ((await kv.txn(request, { ...callOptions(), expected: 'any' })).succeeded) {
+      const { succeeded, header } = await kv.txn(request, { ...callOptions(), expected: 'any' });
+      if (succeeded) {
+        for (const { key } of own) this.#options.onRevision?.(key, header?.revision ?? 0);
         allocations.written(services, reservation);
         for (const object of objects) this.#succeed(object);
         return;
@@ -164,7 +225,7 @@ export class ObjectWriter {
       await this.#dropChanged(objects);
     }
     for (const object of this.#stillWanted(batch)) {
-      this.#fail(object, 'the allocations of the cluster kept changing; repeat the command');
+      this.#fail(object, 'it or the allocations of the cluster kept changing; repeat the command');
     }
   }
 
@@ -185,15 +246,46 @@ export class ObjectWriter {
       const found = current.get(object.path);
       const expected = this.#pending.get(object);
       if ((found?.keyValue.modRevision ?? 0) === expected) continue;
+      const judged = this.#overwrites.get(object)?.current;
+      // The garbage collector takes what a deleted successor has owned.
+      const isHarmless =
+        judged &&
+        (found
+          ? this.#isAsJudged(found, judged)
+          : judged.owners.length > 0 && !this.#isLiving(object));
+      if (isHarmless) this.#expect(object, found);
       // A second restore may run at the same time.
-      if (expected === 0 && lossOf(object, found) === undefined) this.#succeed(object);
-      else this.#fail(object, 'another client has written it meanwhile');
+      else if (expected === 0 && lossOf(object, found) === undefined) this.#succeed(object);
+      else this.#fail(object, WRITTEN_MEANWHILE);
     }
   }
 
-  #putOf(object: StoredObject): ConditionalPut {
-    const { key, value } = object.keyValue;
-    return { key, value, modRevision: this.#pending.get(object) ?? 0 };
+  #isAsJudged(found: StoredObject, judged: StoredObject): boolean {
+    return isSameObjectContent(found.keyValue, judged.keyValue, this.#plan.now.options);
+  }
+
+  /** Whether the plan found the object itself in the cluster, and not being deleted. */
+  #isLiving(object: StoredObject): boolean {
+    const overwrite = this.#plan.overwrites.get(object);
+    return overwrite?.kind === 'update' && !overwrite.current.isTerminating;
+  }
+
+  /** Notes what the next put of an object replaces. */
+  #expect(object: StoredObject, current: StoredObject | undefined): void {
+    const overwrite = this.#overwrites.get(object);
+    if (overwrite && current) this.#overwrites.set(object, { ...overwrite, current });
+    else this.#overwrites.delete(object);
+    this.#pending.set(object, current?.keyValue.modRevision ?? 0);
+  }
+
+  #putOf(object: StoredObject): ConditionalPut | undefined {
+    const overwrite = this.#overwrites.get(object);
+    const value =
+      overwrite?.kind === 'update'
+        ? directUpdate(object, overwrite.current, this.#plan.now.options)
+        : object.keyValue.value;
+    if (typeof value === 'string') return void this.#fail(object, value);
+    return { key: object.keyValue.key, value, modRevision: this.#pending.get(object) ?? 0 };
   }
 
   #succeed(object: StoredObject): void {

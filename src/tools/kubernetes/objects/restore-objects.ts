@@ -27,7 +27,7 @@ import {
 const SHORT_LIVED_DIRECTORIES = new Set([PODS, SLICES, 'jobs']);
 
 export interface ObjectRestoreOptions
-  extends Pick<PlanOptions, 'nowMillis' | 'overwrites' | 'addsDependencies'> {
+  extends Pick<PlanOptions, 'nowMillis' | 'overwrites' | 'addsDependencies' | 'apiServer'> {
   /** The cluster that gets the objects. */
   readonly cluster: KeySource;
 }

@@ -1,10 +1,14 @@
 import { shownText } from '../../../base/shown-key.js';
 import { Allocations } from './allocations.js';
+import { type ApiServer, isServable } from './api-server.js';
 import { EncryptionCheck } from './encryption-check.js';
+import { keepJobsFinished } from './finished-jobs.js';
 import { HarmCheck, retainAdvice } from './harm-check.js';
 import { addTo, type ObjectSet } from './object-set.js';
+import { directUpdate, refusalIfImmutable } from './object-update.js';
 import type { PastObjects } from './past-objects.js';
 import type { Registry } from './registry.js';
+import { ReleaseCheck } from './release-check.js';
 import {
   ACCOUNTS,
   ADDRESSES,
@@ -16,6 +20,8 @@ import {
   isContainer,
   isRemade,
   isSameObject,
+  isSameObjectContent,
+  JOBS,
   NAMESPACES,
   type OwnerReference,
   PODS,
@@ -31,6 +37,7 @@ import { type Step, writeOrder } from './write-order.js';
 
 /** Objects that a running controller replaces. */
 const REPLACED_DIRECTORIES = new Set([PODS, SLICES]);
+const CONCURRENT_DRY_RUNS = 8;
 export const REPLACED = 'their owners replace them';
 export const EXISTS_AGAIN = 'it exists again, as another object';
 export const CHANGED = 'it differs from the present one, which is kept; --overwrite resets it';
@@ -47,12 +54,23 @@ interface Dependency {
   readonly neededBy: StoredObject;
 }
 
+/** How an object takes the place of what the cluster has. */
+export interface Overwrite {
+  readonly current: StoredObject;
+  /** `update`: it is the same object. Another one is deleted first, or just replaced. */
+  readonly kind: 'update' | 'delete' | 'replace';
+  /** Makes the update or the deletion. Undefined: they are written to etcd. */
+  readonly apiServer?: ApiServer | undefined;
+}
+
 export interface RestorePlan {
   /** The registry that gets the objects. */
   readonly now: Registry;
   readonly steps: readonly Step[];
   /** The objects to write, each with the mod_revision of the key now; 0 if it does not exist. */
   readonly writes: ReadonlyMap<StoredObject, number>;
+  /** For those of them whose key exists. */
+  readonly overwrites: ReadonlyMap<StoredObject, Overwrite>;
   /** For an object to write, those that must have been written for it to stay. */
   readonly predecessors: ReadonlyMap<StoredObject, readonly StoredObject[]>;
   readonly allocations: Allocations;
@@ -78,6 +96,10 @@ export interface PlanOptions {
   readonly nowMillis: number;
   readonly overwrites: boolean;
   readonly addsDependencies: boolean;
+  /** Changes and deletes the objects that exist. Without it, only what is safe is done to them. */
+  readonly apiServer?: ApiServer | undefined;
+  /** The paths of the objects that are deleted after the restore. */
+  readonly deleted?: ReadonlySet<string>;
   /** Whether to leave out the pods of controllers that were never deleted. */
   readonly skipsReplaced: boolean;
   /** The names that the user has selected. Absent if changed objects are of no interest. */
@@ -107,6 +129,7 @@ class Planner {
   /** What the past has at the paths, outside the selection, that were looked up. */
   readonly #unselected = new Map<string, StoredObject | undefined>();
   readonly #writes = new Map<StoredObject, number>();
+  readonly #overwrites = new Map<StoredObject, Overwrite>();
   readonly #present = new Set<StoredObject>();
   /** The objects to write or keep whose needs are still to be found. */
   readonly #unlinked: StoredObject[] = [];
@@ -136,7 +159,11 @@ class Planner {
     const objects = this.#objects.all();
     const current = await this.#options.now.getAll(objects.map(({ path }) => path));
     for (const { path } of objects) this.#current.set(path, current.get(path));
-    for (const object of objects) await this.#admit(object);
+    const done = await keepJobsFinished(this.#objects, current, this.#options);
+    for (const object of this.#objects.all()) {
+      if (done.has(object)) this.#leaveOut(object, 'their work has been done since');
+      else await this.#admit(object);
+    }
     // This also visits the dependencies that are added on the way.
     for (const object of this.#unlinked) {
       if (this.#writes.has(object)) await this.#link(object);
@@ -164,6 +191,7 @@ class Planner {
       now: this.#options.now,
       steps: order.steps,
       writes,
+      overwrites: new Map([...this.#overwrites].filter(([object]) => writes.has(object))),
       predecessors,
       allocations: this.#allocations,
       present: [...this.#present],
@@ -185,12 +213,16 @@ class Planner {
 
   /** Decides about an object by itself. */
   async #admit(object: StoredObject): Promise<void> {
-    const { overwrites, nowMillis } = this.#options;
+    const { overwrites, nowMillis, now } = this.#options;
     const { directory, keyValue, hiddenBy } = object;
     const current = await this.#currentAt(object.path);
     const isSame = current !== undefined && isSameObject(object, current);
     if (isSame && !current.isTerminating) {
-      if (!overwrites || isRemade(object) || current.keyValue.value.equals(keyValue.value)) {
+      if (
+        !overwrites ||
+        isRemade(object) ||
+        isSameObjectContent(current.keyValue, keyValue, now.options)
+      ) {
         this.#present.add(object);
         return void this.#unlinked.push(object);
       }
@@ -204,7 +236,7 @@ class Planner {
       return this.#refuse(object, 'its deletion began before the oldest revision of the source');
     }
     if (object.isTerminating) return this.#leaveOut(object, 'their deletion had begun earlier');
-    if (object.expiresMillis !== undefined && object.expiresMillis <= nowMillis) {
+    if (!isSame && object.expiresMillis !== undefined && object.expiresMillis <= nowMillis) {
       return this.#leaveOut(object, 'the Job has finished, and its time to live is over');
     }
     // The controller that empties a namespace would not notice that the deletion is taken back.
@@ -222,6 +254,9 @@ class Planner {
       if (isSibling && this.#isReplaceable(object)) return this.#leaveOut(object, REPLACED);
       return this.#refuse(object, EXISTS_AGAIN);
     }
+    const hindrance = current && this.#planOverwrite(object, current);
+    if (hindrance !== undefined) return this.#refuse(object, hindrance);
+    if (this.#overwrites.get(object)?.apiServer !== undefined) return this.#write(object, current);
     const { refusal, warning } = await this.#encryption.judge(object);
     if (refusal !== undefined) return this.#refuse(object, refusal);
     const obstacle = directory === SERVICES ? await this.#allocations.admit(object) : undefined;
@@ -231,8 +266,43 @@ class Planner {
       this.#warnings.push({ object, reason });
     }
     if (warning !== undefined) this.#warnings.push({ object, reason: warning });
+    if (directory === JOBS && !isSame && !object.isFinished) {
+      this.#warnings.push({
+        object,
+        reason: 'the history does not show that it has finished, so it runs again',
+      });
+    }
+    this.#write(object, current);
+  }
+
+  #write(object: StoredObject, current: StoredObject | undefined): void {
     this.#writes.set(object, current?.keyValue.modRevision ?? 0);
     this.#unlinked.push(object);
+  }
+
+  /** Chooses the way of a write to a key that exists, or returns why there is none. */
+  #planOverwrite(object: StoredObject, current: StoredObject): string | undefined {
+    const { apiServer, now } = this.#options;
+    if (!isSameObject(object, current))
+      return void this.#overwrites.set(object, { current, kind: 'replace' });
+    // No API server takes a deletion back, or changes a volume at one revision with its claim.
+    const needsEtcd =
+      current.isTerminating ||
+      (this.#objects.get(object.holder ?? '') !== undefined &&
+        object.holderUid !== current.holderUid);
+    const isServed =
+      apiServer !== undefined && !needsEtcd && isServable({ current, wanted: object });
+    this.#overwrites.set(object, { current, kind: 'update', ...(isServed && { apiServer }) });
+    if (apiServer !== undefined && !isServed) {
+      this.#warnings.push({
+        object,
+        reason: 'the API server cannot be asked for this, so it is written to etcd',
+      });
+    }
+    const value =
+      refusalIfImmutable(object, current, now.options) ??
+      (isServed ? undefined : directUpdate(object, current, now.options));
+    return typeof value === 'string' ? value : undefined;
   }
 
   /** Finds what an object needs. */
@@ -414,13 +484,15 @@ class Planner {
 
   /** Refuses the writes that would damage the cluster. Each refusal may make others harmful. */
   async #dropHarmful(): Promise<void> {
-    const { past, now } = this.#options;
-    const check = new HarmCheck({
+    const { past, now, apiServer, deleted = new Set<string>() } = this.#options;
+    const state = {
       past,
       now,
-      currentAt: (path) => this.#currentAt(path),
-      plannedAt: (path) => this.#plannedAt(path),
-    });
+      hasApiServer: apiServer !== undefined,
+      currentAt: (path: string) => this.#currentAt(path),
+      plannedAt: (path: string) => this.#plannedAt(path),
+    };
+    const [check, releases] = [new HarmCheck(state), new ReleaseCheck(state, deleted)];
     for (;;) {
       this.#dropUnsupported();
       const count = this.#writes.size;
@@ -429,16 +501,43 @@ class Planner {
         const current = await this.#currentAt(object.path);
         if (current !== undefined && !isSameObject(object, current)) displaced.add(current.uid);
       }
-      const warnings: Finding[] = [];
+      const [warnings, impaired]: [Finding[], Finding[]] = [[], []];
       for (const object of this.#writes.keys()) {
-        for (const { refusal, warning } of await check.judge(object, displaced)) {
+        const verdicts = [...(await check.judge(object, displaced)), await releases.judge(object)];
+        const current = await this.#currentAt(object.path);
+        for (const { refusal, warning, impairment, deletesFirst } of verdicts) {
           if (refusal !== undefined) this.#refuse(object, refusal);
           if (warning !== undefined) warnings.push({ object, reason: warning });
+          if (impairment !== undefined) impaired.push({ object, reason: impairment });
+          if (deletesFirst && current)
+            this.#overwrites.set(object, { current, kind: 'delete', apiServer });
         }
       }
+      if (this.#writes.size === count) await this.#dropRefusedByServer();
       if (this.#writes.size < count) continue;
       for (const warning of warnings) this.#warnings.push(warning);
+      for (const finding of impaired) this.#impaired.push(finding);
       return;
+    }
+  }
+
+  async #dropRefusedByServer(): Promise<void> {
+    const { now } = this.#options;
+    const all = [...this.#overwrites].filter(
+      ([object, { apiServer }]) => apiServer && this.#writes.has(object),
+    );
+    for (let at = 0; at < all.length; at += CONCURRENT_DRY_RUNS) {
+      const runs = all
+        .slice(at, at + CONCURRENT_DRY_RUNS)
+        .map(async ([object, { current, kind, apiServer }]) => {
+          const refusal = await apiServer?.refusalOf({
+            now,
+            current,
+            wanted: kind === 'update' ? object : undefined,
+          });
+          if (refusal !== undefined) this.#refuse(object, refusal);
+        });
+      await Promise.all(runs);
     }
   }
 

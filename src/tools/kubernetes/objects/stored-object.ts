@@ -1,5 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import { isPlainList, isPlainObject, type PlainValue } from '../../../base/plain-value.js';
+import {
+  isPlainList,
+  isPlainObject,
+  isSameValue,
+  type PlainObject,
+  type PlainValue,
+} from '../../../base/plain-value.js';
+import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodedValue, type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
@@ -7,9 +14,12 @@ import { DEFINITIONS_DIRECTORY } from '../../decoding/definitions.js';
 import type { Encryption } from '../../decoding/encrypted-value.js';
 import { type ObjectKey, objectText } from '../../decoding/object-key.js';
 import { builtInAt } from '../../decoding/resources.js';
+import { userContent } from '../../decoding/routine-changes.js';
 
 export const NAMESPACES = 'namespaces';
 export const PODS = 'pods';
+export const JOBS = 'jobs';
+export const NODES = 'minions';
 export const SERVICES = 'services/specs';
 export const SLICES = 'endpointslices';
 export const ADDRESSES = 'ipaddresses';
@@ -46,6 +56,11 @@ const POD_REFERENCES: Readonly<Record<string, readonly string[]>> = {
     ...variableSources('secret'),
   ],
 };
+/** The same for an Ingress, which is restored without them. */
+const INGRESS_REFERENCES: Readonly<Record<string, readonly string[]>> = {
+  [SERVICES]: ['spec.defaultBackend.service.name', 'spec.rules.http.paths.backend.service.name'],
+  secrets: ['spec.tls.secretName'],
+};
 const REMADE_DIRECTORIES = new Set(['events', 'leases', 'leasecandidates']);
 
 /** What a CustomResourceDefinition demands of its objects. */
@@ -79,11 +94,16 @@ export interface StoredObject extends ObjectKey {
   /** The version in which it is stored, without the group: `v1`. */
   readonly version: string;
   readonly isTerminating: boolean;
+  readonly hasFinalizers: boolean;
+  /** Whether it is a Job or a pod that has ended. */
+  readonly isFinished: boolean;
   /** Whether its deletion waits until what it owns is deleted. */
   readonly awaitsDependents: boolean;
   readonly owners: readonly OwnerReference[];
   /** The paths of the objects that it names and needs. */
   readonly references: readonly string[];
+  /** These, and the other objects whose deletion it would feel. */
+  readonly uses: readonly string[];
   /**
    * The paths of the ServiceAccounts of a binding, or of the Services of a webhook or APIService.
    * `serviceaccounts/shop/` stands for all accounts of a namespace.
@@ -130,6 +150,8 @@ export function storedObject(
     .filter((address) => address !== 'None');
   const volume = of(VOLUMES);
   const policy = textAt(volume, 'spec.persistentVolumeReclaimPolicy') ?? 'Retain';
+  const references = isScaledDown ? [] : referencesOf(builtIn, namespace);
+  const jobEnd = endOf(of(JOBS));
   return {
     directory,
     resource,
@@ -144,9 +166,20 @@ export function storedObject(
     kind: decoded?.kind ?? '',
     version: decoded?.apiVersion.replace(/^.*\//, '') ?? '',
     isTerminating: textAt(object, 'metadata.deletionTimestamp') !== undefined,
+    hasFinalizers: textsAt(object, 'metadata.finalizers').length > 0,
+    isFinished:
+      jobEnd !== undefined ||
+      ['Succeeded', 'Failed'].includes(textAt(of(PODS), 'status.phase') ?? ''),
     awaitsDependents: textsAt(object, 'metadata.finalizers').includes('foregroundDeletion'),
     owners: valuesAt(object, 'metadata.ownerReferences').map(ownerOf),
-    references: isScaledDown ? [] : referencesOf(builtIn, namespace),
+    references,
+    uses: [
+      ...new Set([
+        ...references,
+        ...pathsIn(of('ingress'), INGRESS_REFERENCES, namespace),
+        ...addresses.map((address) => pathOf(ADDRESSES, '', address)),
+      ]),
+    ],
     subjects: subjectsOf(builtIn, namespace),
     definition: directory === DEFINITIONS_DIRECTORY ? definitionOf(object) : undefined,
     isScaledDown,
@@ -157,7 +190,7 @@ export function storedObject(
       pathAt(volume, 'spec.claimRef', CLAIMS) ?? pathAt(of(ADDRESSES), 'spec.parentRef', SERVICES),
     holderUid: textAt(volume, 'spec.claimRef.uid'),
     isReclaimed: policy !== 'Retain',
-    expiresMillis: expiryOf(of('jobs')),
+    expiresMillis: expiryOf(of(JOBS), jobEnd),
   };
 }
 
@@ -205,13 +238,48 @@ export function isRemade({ directory, keyValue }: StoredObject): boolean {
 export function hasChanged(a: StoredObject, b: StoredObject, options: DecodeOptions): boolean {
   if (a.keyValue.value.equals(b.keyValue.value)) return false;
   if (isRemade(a) || a.directory === ENDPOINTS || a.directory === SLICES) return false;
-  const contentOf = ({ keyValue: { key, value }, hiddenBy }: StoredObject): unknown => {
+  const writtenPart = ({ keyValue: { key, value }, hiddenBy }: StoredObject): unknown => {
     const decoded = decodeValue(key, value, { ...options, showSecrets: true });
     if (decoded === undefined || hiddenBy !== undefined) return value;
     const { status: _, metadata = null, ...content } = decoded.object;
     return [content, valuesAt(metadata, 'labels'), valuesAt(metadata, 'annotations')];
   };
-  return !isDeepStrictEqual(contentOf(a), contentOf(b));
+  return !isDeepStrictEqual(writtenPart(a), writtenPart(b));
+}
+
+/** Whether two versions of an object differ at most in what Kubernetes notes by itself. */
+export function isSameObjectContent(a: KeyValue, b: KeyValue, decoding: DecodeOptions): boolean {
+  if (a.value.equals(b.value)) return true;
+  const [left, right] = [a, b].map(({ key, value }) => {
+    const decoded = decodeValue(key, value, { ...decoding, showSecrets: true });
+    return decoded?.storage === 'encrypted' || decoded?.damage ? undefined : decoded?.object;
+  });
+  return (
+    left !== undefined && right !== undefined && isSameValue(userContent(left), userContent(right))
+  );
+}
+
+/** Returns the whole object, with the contents of a Secret. */
+export function contentOf(
+  { keyValue: { key, value } }: StoredObject,
+  options: DecodeOptions,
+): PlainObject {
+  return decodeValue(key, value, { ...options, showSecrets: true })?.object ?? {};
+}
+
+/** Whether it has no status and no controller of its own, so that it may be written unread. */
+export function isInert({ directory }: ObjectKey): boolean {
+  return directory === 'secrets' || directory === 'configmaps';
+}
+
+export function kubectlCommand(
+  verb: string,
+  { resource, namespace, name }: ObjectKey,
+  ...flags: string[]
+): string {
+  const options = [...(namespace === '' ? [] : ['-n', namespace]), ...flags];
+  const words = name.startsWith('-') ? [...options, '--', name] : [name, ...options];
+  return ['kubectl', verb, resource, ...words].map(shellWord).join(' ');
 }
 
 /** Returns `RESOURCE NAMESPACE/NAME` in a form that is safe on a terminal. */
@@ -245,11 +313,15 @@ function variableSources(kind: string): string[] {
   ]);
 }
 
+function pathsIn(object: PlainValue, table: typeof REFERENCES, namespace: string): string[] {
+  return Object.entries(table).flatMap(([directory, fields]) =>
+    fields.flatMap((field) =>
+      textsAt(object, field).map((name) => pathOf(directory, namespace, name)),
+    ),
+  );
+}
+
 function referencesOf(object: PlainValue, namespace: string): string[] {
-  const pathsIn = (from: PlainValue, table: typeof REFERENCES, where: string): string[] =>
-    Object.entries(table).flatMap(([directory, fields]) =>
-      fields.flatMap((field) => textsAt(from, field).map((name) => pathOf(directory, where, name))),
-    );
   const pods = POD_SPECS.flatMap((spec) => valuesAt(object, spec));
   const paths = [
     ...pathsIn(object, REFERENCES, ''),
@@ -299,13 +371,17 @@ function ownerOf(reference: PlainValue): OwnerReference {
   };
 }
 
-function expiryOf(job: PlainValue): number | undefined {
-  const [seconds] = valuesAt(job, 'spec.ttlSecondsAfterFinished');
-  const end = valuesAt(job, 'status.conditions').find(
+/** Returns the condition with which a Job has ended. */
+function endOf(job: PlainValue): PlainValue | undefined {
+  return valuesAt(job, 'status.conditions').find(
     (condition) =>
       ['Complete', 'Failed'].includes(textAt(condition, 'type') ?? '') &&
       textAt(condition, 'status') === 'True',
   );
+}
+
+function expiryOf(job: PlainValue, end: PlainValue | undefined): number | undefined {
+  const [seconds] = valuesAt(job, 'spec.ttlSecondsAfterFinished');
   if (typeof seconds !== 'number' || end === undefined) return undefined;
   return Date.parse(textAt(end, 'lastTransitionTime') ?? '') + 1000 * seconds;
 }

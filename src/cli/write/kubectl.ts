@@ -1,0 +1,90 @@
+import { execFile } from 'node:child_process';
+import { createReadStream } from 'node:fs';
+import { stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
+import { shownText } from '../../base/shown-key.js';
+import { ApiServer, type Kubectl } from '../../tools/kubernetes/objects/api-server.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { fileFailure } from '../file-failure.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
+
+/** An API server gives up after a minute, and a login may come before. */
+const TIMEOUT_MILLIS = 120_000;
+const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
+const MAX_KUBECONFIG_BYTES = 16 * 1024 * 1024;
+/** With these, kubectl would find a cluster or flags that the user has not named. */
+const AMBIENT_VARIABLES = /^(KUBECONFIG|KUBERNETES_(MASTER|SERVICE_.*))$/i;
+
+/**
+ * Returns the API server of a kubeconfig's current context. kubectl is started only when needed.
+ * @throws CommandFailure if the file cannot be read
+ */
+export async function apiServerOf(path: string, { environment }: Terminal): Promise<ApiServer> {
+  const piped = await contentIfPipe(path);
+  const variables = Object.entries(environment).filter(([name]) => !AMBIENT_VARIABLES.test(name));
+  const env = { ...Object.fromEntries(variables), KUBERC: 'off' };
+  const run: Kubectl = async (args, input) => {
+    const directory = piped && (await temporaryDirectory('etcdkit-kubeconfig-'));
+    try {
+      const file = directory ? join(directory.path, 'config') : path;
+      if (piped) await writeFile(file, piped, { mode: 0o600 });
+      return await kubectl([`--kubeconfig=${file}`, ...args], env, input);
+    } finally {
+      await directory?.remove();
+    }
+  };
+  let checked: Promise<void> | undefined;
+  return new ApiServer(async (args, input) => {
+    checked ??= requireServer(run, path);
+    await checked;
+    return run(args, input);
+  });
+}
+
+function kubectl(
+  args: readonly string[],
+  env: NodeJS.ProcessEnv,
+  input: string | undefined,
+): ReturnType<Kubectl> {
+  return new Promise((resolve) => {
+    const options = { env, timeout: TIMEOUT_MILLIS, maxBuffer: MAX_ANSWER_BYTES };
+    const child = execFile('kubectl', args, options, (error, stdout, stderr) => {
+      const cause =
+        error?.code === 'ENOENT'
+          ? 'kubectl is not on the PATH'
+          : error?.killed
+            ? 'it gave no answer'
+            : error?.message;
+      resolve({ failed: error !== null, stdout, stderr: stderr || cause || '' });
+    });
+    // If it ends before it has read its input, its exit code and its message say why.
+    child.stdin?.on('error', () => {}).end(input);
+  });
+}
+
+/** kubectl reads the file at each start. */
+async function contentIfPipe(path: string): Promise<Buffer | undefined> {
+  try {
+    if ((await stat(path)).isFile()) return undefined;
+    return await buffer(createReadStream(path, { end: MAX_KUBECONFIG_BYTES }));
+  } catch (error) {
+    throw fileFailure('open', path, error);
+  }
+}
+
+/** Without a server in the file, kubectl would turn to a default address. */
+async function requireServer(run: Kubectl, path: string): Promise<void> {
+  const { failed, stdout, stderr } = await run([
+    'config',
+    'view',
+    '--minify',
+    '--output=jsonpath={.clusters[0].cluster.server}',
+  ]);
+  if (!failed && stdout !== '') return;
+  const reason = shownText(stderr.trim() || 'its current context names no server');
+  throw new CommandFailure(ExitCode.Error, `cannot use the kubeconfig ${path}: ${reason}`, {
+    hint: '--kubeconfig=none writes what is safe directly to etcd',
+  });
+}

@@ -1,0 +1,249 @@
+import {
+  isPlainObject,
+  isSameValue,
+  type PlainObject,
+  type PlainValue,
+  plainJson,
+  plainObject,
+} from '../../../base/plain-value.js';
+import { shownText } from '../../../base/shown-key.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
+import { encodeObject } from '../../decoding/encode-message.js';
+import { mergeText } from '../../decoding/merge/merge-text.js';
+import {
+  areAll,
+  type Merged,
+  mapVersions,
+  mergeValues,
+  type Versions,
+} from '../../decoding/merge/merge-values.js';
+import { objectAt, textAt, valueAt } from '../../decoding/object-fields.js';
+import { userContent } from '../../decoding/routine-changes.js';
+import { changedFields } from '../../read/changed-fields.js';
+import { editedAt, withMembers } from '../manifests/edit-object.js';
+import {
+  CLAIMS,
+  contentOf,
+  isInert,
+  JOBS,
+  kubectlCommand,
+  NAMESPACES,
+  NODES,
+  PODS,
+  type StoredObject,
+} from './stored-object.js';
+
+/* What an object that exists becomes when it gets earlier content. */
+
+const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
+/** A DaemonSet replaces no pods unless this number rises. */
+const TEMPLATE_GENERATION = 'deprecated.daemonset.template.generation';
+const COUNTERS = ['deployment.kubernetes.io/revision', TEMPLATE_GENERATION];
+/** The mappings whose members have nothing to do with each other. */
+const OMITTED = new Set(
+  'metadata labels annotations data binaryData nodeSelector matchLabels resources limits requests hard'.split(
+    ' ',
+  ),
+);
+/**
+ * An earlier version of an object was valid, but these kinds have fields that change only one way,
+ * such as the node of a pod. For each, the fields of its spec that can go back.
+ */
+const REVERSIBLE: ReadonlyMap<string, RegExp | undefined> = new Map([
+  [PODS, /^spec\.(containers|initContainers)\[[^\]]*\]\.image$/],
+  [
+    JOBS,
+    /^spec\.(parallelism|suspend|activeDeadlineSeconds|backoffLimit|ttlSecondsAfterFinished)$/,
+  ],
+  [NODES, /^spec\.(unschedulable|taints)/],
+  [CLAIMS, undefined],
+  [NAMESPACES, undefined],
+  ['resourceclaims', undefined],
+]);
+
+/** Returns an object with the status and the counters of another version. */
+export function withPresentState(wanted: PlainObject, present: PlainObject): PlainObject {
+  const counters = COUNTERS.map((name) => [name, textAt(present, 'metadata', 'annotations', name)]);
+  const generation = valueAt(present, 'metadata', 'generation');
+  const annotated = withAnnotations(wanted, Object.fromEntries(counters));
+  return withMembers(withMetadata(annotated, { generation }), { status: present.status });
+}
+
+/**
+ * Takes a change of an object back field by field. JSON and YAML in its strings, such as a file in
+ * a ConfigMap, have fields too. Returns undefined if the versions cannot be compared.
+ */
+export function mergeObjects(
+  versions: Versions<KeyValue>,
+  options: DecodeOptions,
+): Merged<Buffer> | undefined {
+  const objects = mapVersions(versions, ({ key, value }) => {
+    const decoded = decodeValue(key, value, { ...options, showSecrets: true });
+    return decoded?.damage === undefined && decoded?.object.metadata ? decoded.object : undefined;
+  });
+  if (!areAll(objects, isPlainObject)) return undefined;
+  const [before, after, now] = objects;
+  const uidOf = (object: PlainObject) => textAt(object, 'metadata', 'uid');
+  if (
+    uidOf(after) !== uidOf(now) ||
+    objects.some(({ apiVersion }) => apiVersion !== now.apiVersion)
+  )
+    return undefined;
+  const isEnding = (object: PlainObject) =>
+    textAt(object, 'metadata', 'deletionTimestamp') !== undefined;
+  if (isEnding(now) && !isEnding(after)) return undefined;
+  const rules = { omitted: OMITTED, mergeText };
+  const { value, conflicts } = mergeValues(mapVersions(objects, userContent), rules);
+  const applied = mapVersions(objects, (one) =>
+    textAt(one, 'metadata', 'annotations', LAST_APPLIED),
+  );
+  const note = mergeValues(applied, rules);
+  // If the change has replaced the object, the earlier one comes back.
+  const holder = uidOf(before) === uidOf(now) ? now : before;
+  const annotated = withAnnotations(objectAt(value), {
+    [LAST_APPLIED]: note.conflicts.length === 0 ? note.value : applied[2],
+  });
+  const managedFields = valueAt(holder, 'metadata', 'managedFields');
+  const merged = withPresentState(withMetadata(annotated, { managedFields }), holder);
+  const bytes = encodeLike(merged, versions[2], versions[0], options);
+  return typeof bytes === 'string' ? undefined : { value: bytes, conflicts };
+}
+
+/** Returns the value with which etcd gets an earlier version of an object, or why that is not safe. */
+export function directUpdate(
+  wanted: StoredObject,
+  current: StoredObject,
+  options: DecodeOptions,
+): Buffer | string {
+  // No API server can read the present value.
+  if (current.fault !== undefined) return wanted.keyValue.value;
+  if (wanted.hiddenBy ?? current.hiddenBy) {
+    if (isInert(wanted)) return wanted.keyValue.value;
+    return 'it is not decrypted, so its status cannot be kept; add --encryption-provider-config';
+  }
+  const [earlier, present] = [contentOf(wanted, options), contentOf(current, options)];
+  if (earlier.apiVersion !== present.apiVersion && present.status !== undefined) {
+    return 'it is stored in another version now; add --kubeconfig, so that the API server converts it';
+  }
+  const object = withNextGeneration(withPresentState(earlier, present), present);
+  const value =
+    obstacleOf(wanted, current, changedFields(present.spec, earlier.spec, 'spec')) ??
+    (isSameValue(object, earlier)
+      ? wanted.keyValue.value
+      : encodeLike(object, wanted.keyValue, current.keyValue, options));
+  if (typeof value !== 'string') return value;
+  // A command would show the contents.
+  if (wanted.directory === 'secrets') return `${value}; add --kubeconfig`;
+  const patch = objectAt(mergePatch(userContent(present), userContent(earlier)));
+  const guarded = { ...patch, metadata: { ...objectAt(patch, 'metadata'), uid: current.uid } };
+  return `${value}; add --kubeconfig, or run: ${kubectlCommand('patch', current, '--type=merge', '-p', plainJson(guarded))}`;
+}
+
+/** Says what to do if the object is immutable. Kubelets would not notice a change. */
+export function refusalIfImmutable(
+  wanted: StoredObject,
+  current: StoredObject,
+  options: DecodeOptions,
+): string | undefined {
+  if (!isInert(current) || wanted.hiddenBy !== undefined) return undefined;
+  const [earlier, present] = [contentOf(wanted, options), contentOf(current, options)];
+  if (present.immutable !== true || isSameValue(specOf(earlier), specOf(present))) return undefined;
+  return `it is immutable; repeat the command for this object with --overwrite after: ${kubectlCommand('delete', current)}`;
+}
+
+/** Returns a deleted object with the status of a later version, if it can be encoded. */
+export function withStatusOf(
+  object: StoredObject,
+  later: StoredObject,
+  options: DecodeOptions,
+): Buffer | string {
+  const content = withPresentState(contentOf(object, options), contentOf(later, options));
+  return encodeLike(content, object.keyValue, later.keyValue, options);
+}
+
+function obstacleOf(
+  wanted: StoredObject,
+  current: StoredObject,
+  fields: Iterable<{ path: string }>,
+): string | undefined {
+  const kept = [...wanted.ports, ...wanted.addresses];
+  const freed = [...current.ports, ...current.addresses].find((item) => !kept.includes(item));
+  if (freed !== undefined) {
+    return `only the API server can free its ${typeof freed === 'number' ? 'node port' : 'address'} ${shownText(String(freed))}`;
+  }
+  if (!REVERSIBLE.has(wanted.directory)) return undefined;
+  const field = [...fields].find(({ path }) => !REVERSIBLE.get(wanted.directory)?.test(path));
+  return field && `only the API server knows whether ${shownText(field.path)} can go back`;
+}
+
+function withNextGeneration(object: PlainObject, present: PlainObject): PlainObject {
+  const generation = valueAt(present, 'metadata', 'generation');
+  if (typeof generation !== 'number' || isSameValue(specOf(object), specOf(present))) return object;
+  const next = withMetadata(object, { generation: generation + 1 });
+  const count = textAt(present, 'metadata', 'annotations', TEMPLATE_GENERATION);
+  if (
+    count === undefined ||
+    isSameValue(valueAt(object, 'spec', 'template'), valueAt(present, 'spec', 'template'))
+  )
+    return next;
+  return withAnnotations(next, { [TEMPLATE_GENERATION]: String(Number(count) + 1) });
+}
+
+/** Not every kind has a member `spec`. */
+function specOf(object: PlainObject): PlainObject {
+  return withMembers(object, { metadata: undefined, status: undefined });
+}
+
+function withMetadata(
+  object: PlainObject,
+  members: Parameters<typeof withMembers>[1],
+): PlainObject {
+  return editedAt(object, ['metadata'], (metadata) => withMembers(metadata, members));
+}
+
+function withAnnotations(
+  object: PlainObject,
+  members: Parameters<typeof withMembers>[1],
+): PlainObject {
+  const all = withMembers(objectAt(object, 'metadata', 'annotations'), members);
+  return withMetadata(object, { annotations: Object.keys(all).length === 0 ? undefined : all });
+}
+
+/** RFC 7386. */
+function mergePatch(from: PlainValue | undefined, to: PlainValue | undefined): PlainValue {
+  if (!isPlainObject(from) || !isPlainObject(to)) return to ?? null;
+  const names = Object.keys({ ...from, ...to }).filter(
+    (name) => !isSameValue(valueAt(from, name), valueAt(to, name)),
+  );
+  return plainObject(
+    names.map((name) => [name, mergePatch(valueAt(from, name), valueAt(to, name))]),
+  );
+}
+
+/** Encodes and encrypts an object as `stored` is, or returns why that cannot be done. */
+function encodeLike(
+  object: PlainObject,
+  stored: KeyValue,
+  other: KeyValue,
+  { decryption }: DecodeOptions,
+): Buffer | string {
+  const open = ({ key, value }: KeyValue) => {
+    const opened = decryption?.decrypt(
+      key,
+      value,
+      (plain, encrypt) => decodeValue(key, plain) && { plain, encrypt },
+    );
+    return typeof opened === 'object'
+      ? opened
+      : { plain: value, encrypt: (bytes: Buffer) => bytes };
+  };
+  const { plain, encrypt } = open(stored);
+  try {
+    return encrypt(encodeObject(object, plain, open(other).plain));
+  } catch (error) {
+    if (!(error instanceof ToolError)) throw error;
+    return `etcdkit cannot encode it (${error.message})`;
+  }
+}
