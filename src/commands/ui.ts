@@ -9,10 +9,11 @@ import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
+import { momentOf, sinceFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
+import { CONNECTION_FLAGS } from '../cli/frame/catalog/global-flags.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { callFailure, type Session } from '../cli/frame/connection/session.js';
-import { plainEndpoint } from '../cli/frame/connection/target-endpoints.js';
 import { abortedBySignals } from '../cli/frame/terminal/interruption.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import type { Progress } from '../cli/reading.js';
@@ -24,7 +25,7 @@ import type { TakeBackCommands } from '../cli/ui/take-back.js';
 import { connectionFlags } from '../cli/write/undo-command.js';
 import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
-import { isEndpoint } from '../tools/sources/endpoint-text.js';
+import { contextNameIn } from '../tools/sources/endpoint-text.js';
 import { type Source, withSource } from '../tools/sources/open/open-source.js';
 import type { KeySource } from '../tools/sources/source.js';
 
@@ -35,6 +36,7 @@ const FLAGS = {
   port: valueFlag('uint', '0', 'port on 127.0.0.1 to listen on (default: a free one)'),
   prefix: { ...prefixFlag('read only the keys that begin with the key'), mayBeEmpty: false },
   ...FROM_FLAG,
+  since: sinceFlag('begin with the changes after this time'),
   separator: valueFlag('string', '/', 'separator between the parts of a key'),
   ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
@@ -75,7 +77,8 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const names = sourceNames(flags.from, argument);
     if (surplus !== undefined) throw badArguments('ui shows one source at a time');
     if (flags.port > MAX_PORT) throw badArguments(`--port must be at most ${MAX_PORT}`);
-    for (const name of names) if (await isEndpoint(nodeFs, name)) plainEndpoint(name);
+    const since = momentOf(flags.since, '--since');
+    const view = since ? `#/changes?from=${new Date(since.millis).toISOString()}` : '';
     const format = this.requireFormat('simple', 'json');
     const { terminal } = this;
     const state = chosenState(flags);
@@ -96,9 +99,23 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     };
     // From here on the arguments are the sources, a cluster first.
     const positionals = request ? [String(request.location), ...(request.others ?? [])] : [];
-    await this.withSession(async (session) => {
-      await withSource(await connectedRequest(this.readerOf(session), asked), (opened) =>
-        this.#serve({ ...input, positionals }, session, opened, { notices, key }),
+    await this.withSession(async (own) => {
+      const [first = ''] = positionals;
+      const session = contextNameIn(first) === undefined ? own : await own.at(first);
+      // The commands on the page name that context, in place of this command's connection.
+      const named =
+        session === own
+          ? {}
+          : {
+              positionals: positionals.with(0, session.endpoints.join()),
+              given: new Set(
+                [...input.given, 'context'].filter(
+                  (name) => !CONNECTION_FLAGS.some((each) => each === name),
+                ),
+              ),
+            };
+      await withSource(await connectedRequest(this.readerOf(own), asked), (opened) =>
+        this.#serve({ ...input, positionals, ...named }, session, opened, { notices, key, view }),
       );
     });
   }
@@ -107,7 +124,11 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     input: Input,
     session: Session,
     opened: Source,
-    { notices, key }: { readonly notices: readonly string[]; readonly key: string },
+    {
+      notices,
+      key,
+      view,
+    }: { readonly notices: readonly string[]; readonly key: string; readonly view: string },
   ) {
     const { flags, positionals } = input;
     const { servePage } = await import('../cli/ui/page-server.js');
@@ -125,12 +146,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       decoding: await decodeOptions(flags),
     });
     const kind = await kindOf(opened, keys);
-    const endpoints =
-      kind !== 'cluster'
-        ? []
-        : positionals.length > 0
-          ? positionals.slice(0, 1)
-          : session.endpoints;
+    const endpoints = kind === 'cluster' ? (positionals[0]?.split(',') ?? session.endpoints) : [];
     await source
       .revisions()
       .catch((error: unknown) => this.#requireMember(session, endpoints, error));
@@ -148,7 +164,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     const server = await servePage({ port: Number(flags.port), routes, failureOf: describe });
     try {
       const stopped = once(abortedBySignals(), 'abort');
-      const { url } = server;
+      const url = server.url + view;
       await this.write(`${this.format === 'json' ? JSON.stringify({ url }) : url}\n`);
       this.terminal.error(`Open this URL to see ${keys.name}, read-only. Ctrl-C ends it.\n`);
       await stopped;

@@ -8,6 +8,7 @@ import type { ShownSource } from './shown-source.js';
 const MAX_COLUMNS = 120;
 const MIN_COLUMNS = 30;
 const MAX_LANES = 8;
+const MAX_NAMESPACES = 500;
 /** The widths of a column in seconds. Multiples of a day follow. */
 const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200];
 const DAY_SECONDS = 86_400;
@@ -21,17 +22,32 @@ export async function activity(
   const prefix = source.within(query.prefix);
   const span = await source.span(query, signal);
   const [{ changes, ...read }] = await Promise.all([
-    source.index.read(prefix, span, signal),
+    source.index.read(prefix, span, signal, query.namespace),
     source.awaitTimes(signal),
   ]);
   const times = query.axis === 'revision' ? undefined : estimatedTimes(source, changes);
   const places = times ?? changes.map(({ revision }) => revision);
-  const [first = 0, last = 0] = [places[0], places.at(-1)];
+  const gaps = source.gapsOf(read).map((gap) => {
+    const [from, to] = [Math.max(gap.from, read.from), Math.min(gap.to, read.to)];
+    if (times === undefined) return { gap, start: from, end: to };
+    const before = times[changes.findLastIndex(({ revision }) => revision < from)];
+    const after = times[changes.findIndex(({ revision }) => revision > to)];
+    const start = source.timeOf(from).notBefore ?? before ?? times[0] ?? 0;
+    const end = source.timeOf(to).notAfter ?? after ?? times.at(-1) ?? 0;
+    return { gap, start, end: Math.max(start, end) };
+  });
+  const ends = [
+    ...places.slice(0, 1),
+    ...places.slice(-1),
+    ...gaps.flatMap(({ start, end }) => [start, end]),
+  ].sort((a, b) => a - b);
+  const [first = 0, last = 0] = [ends[0], ends.at(-1)];
   const step = times ? 1000 * secondsStep((last - first) / 1000) : roundStep(last - first);
   const lastColumn = Math.floor(last / step);
   // Few changes are drawn as narrow bars too. No column lies before revision 0.
   const firstColumn = Math.max(0, Math.min(Math.floor(first / step), lastColumn + 1 - MIN_COLUMNS));
   const length = lastColumn - firstColumn + 1;
+  const columnOf = (place: number): number => Math.floor(place / step) - firstColumn;
 
   const names = laneNames(changes, prefix, source.separator);
   const lanes = new Map(
@@ -40,19 +56,33 @@ export async function activity(
   const rest = newLane(undefined, length);
   const columns = new Array<{ from: number; to: number } | null>(length).fill(null);
   for (const [at, { revision, isDelete }] of changes.entries()) {
-    const column = Math.floor((places[at] ?? 0) / step) - firstColumn;
+    const column = columnOf(places[at] ?? 0);
     columns[column] = { from: columns[column]?.from ?? revision, to: revision };
     const counts = (lanes.get(names[at] ?? '') ?? rest)[isDelete ? 'deletions' : 'writes'];
     counts[column] = (counts[column] ?? 0) + 1;
   }
+  // A gap can be selected only as a whole, because no state inside it is known.
+  for (const { gap, start, end } of gaps) {
+    for (let at = columnOf(start); at <= columnOf(end); at++) {
+      const { from, to } = columns[at] ?? gap;
+      columns[at] = { from: Math.min(from, gap.from), to: Math.max(to, gap.to) };
+    }
+  }
+  const keys = new Set(changes.map(({ key }) => key));
+  const namespaces = new Set(Array.from(keys, (key) => source.index.namespaceOf(key)));
   const hasRest = [...rest.writes, ...rest.deletions].some((count) => count > 0);
   return {
     ...read,
     axis: { unit: times ? 'time' : 'revision', start: firstColumn * step, step },
     columns,
     lanes: [...lanes.values(), ...(hasRest ? [rest] : [])],
+    gaps: gaps.map(({ gap, start, end }) => ({
+      ...gap,
+      columns: [columnOf(start), columnOf(end)],
+    })),
+    namespaces: [...namespaces].filter(Boolean).sort().slice(0, MAX_NAMESPACES),
     evidence: source.timeline?.evidence ?? (source.timesFailure === undefined ? undefined : []),
-    isEstimate: changes.some(({ revision }) => !source.timeOf(revision).isExact),
+    isEstimate: changes.some(({ revision, time }) => !source.timeOf(revision, time).isExact),
   };
 }
 
@@ -71,8 +101,8 @@ function estimatedTimes(
 ): number[] | undefined {
   const times: number[] = [];
   let bounded = 0;
-  for (const { revision } of changes) {
-    const { notBefore, notAfter } = source.timeOf(revision);
+  for (const { revision, time } of changes) {
+    const { notBefore, notAfter } = source.timeOf(revision, time);
     const [low, high] = [notBefore ?? notAfter, notAfter ?? notBefore];
     if (low === undefined || high === undefined) return undefined;
     if (notBefore !== undefined && notAfter !== undefined) bounded++;

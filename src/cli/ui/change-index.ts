@@ -1,5 +1,7 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { RegistryKeys } from '../../tools/decoding/registry-keys.js';
 import { type KeySource, prefixRange } from '../../tools/sources/source.js';
+import { type TimeBounds } from '../../tools/sources/time/timeline.js';
 import type { Span } from './page/api.js';
 
 /** Of a span with more changes, the newest are kept. Each takes about 150 bytes. */
@@ -13,6 +15,8 @@ export interface IndexedChange {
   readonly revision: number;
   readonly key: KeyText;
   readonly isDelete: boolean;
+  /** Set if the time is stored with the change. */
+  readonly time: TimeBounds | undefined;
 }
 
 interface IndexedSpan extends Span {
@@ -25,6 +29,8 @@ interface IndexedSpan extends Span {
 /** The changes of a prefix in some revisions. */
 interface Window {
   readonly prefix: KeyText;
+  /** What all its keys contain. */
+  readonly part: string;
   readonly from: number;
   to: number;
   /** The last revision of which changes were dropped; 0 if none were. */
@@ -37,13 +43,14 @@ interface Window {
  * reads only what is new, and that opening a prefix reads nothing.
  */
 export class ChangeIndex {
-  readonly #source: Pick<KeySource, 'changes'>;
+  readonly #source: Pick<KeySource, 'changes' | 'parts'>;
+  readonly #registry = new RegistryKeys();
   /** Most recently used first. */
   #windows: Window[] = [];
   /** One read runs at a time, which bounds memory and the load on a cluster. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(source: Pick<KeySource, 'changes'>) {
+  constructor(source: Pick<KeySource, 'changes' | 'parts'>) {
     this.#source = source;
   }
 
@@ -52,23 +59,43 @@ export class ChangeIndex {
     this.#windows = [];
   }
 
-  read(prefix: KeyText, span: Span, signal: AbortSignal): Promise<IndexedSpan> {
-    const result = this.#turn.then(() => this.#read(prefix, span, signal));
+  /** Returns the namespace that an object is in, or is itself; empty for other keys. */
+  namespaceOf(key: KeyText): string {
+    const isNamespace = this.#registry.resourceOf(key) === 'namespaces';
+    return isNamespace ? key.slice(key.lastIndexOf('/') + 1) : this.#registry.namespaceOf(key);
+  }
+
+  storedTime(revision: number): TimeBounds | undefined {
+    return this.#windows[0]?.changes.findLast((change) => change.revision === revision)?.time;
+  }
+
+  /** @param namespace empty for all keys */
+  read(prefix: KeyText, span: Span, signal: AbortSignal, namespace = ''): Promise<IndexedSpan> {
+    const result = this.#turn.then(() => this.#read(prefix, span, signal, namespace));
     this.#turn = Promise.allSettled([result]);
     return result;
   }
 
-  async #read(prefix: KeyText, { from, to }: Span, signal: AbortSignal): Promise<IndexedSpan> {
+  async #read(
+    prefix: KeyText,
+    { from, to }: Span,
+    signal: AbortSignal,
+    namespace: string,
+  ): Promise<IndexedSpan> {
     signal.throwIfAborted();
     if (from > to) return { from, to, changes: [], isCut: false };
+    // Under another prefix than /registry, a namespace is known only after several keys.
+    const part = namespace && `/${namespace}`;
     const serves = (each: Window): boolean =>
       prefix.startsWith(each.prefix) &&
+      part.startsWith(each.part) &&
       each.from <= from &&
       from <= each.to + 1 &&
       // Reading again helps only with fewer keys or with an earlier end.
-      (each.cutAt < from || (each.prefix === prefix && each.to <= to));
+      (each.cutAt < from || (each.prefix === prefix && each.part === part && each.to <= to));
     const window = this.#windows.find(serves) ?? {
       prefix,
+      part,
       from,
       to: from - 1,
       cutAt: 0,
@@ -83,20 +110,33 @@ export class ChangeIndex {
       throw error;
     }
     const changes = window.changes.filter(
-      ({ revision, key }) => revision >= from && revision <= to && key.startsWith(prefix),
+      ({ revision, key }) =>
+        revision >= from &&
+        revision <= to &&
+        key.startsWith(prefix) &&
+        (namespace === '' || (key.includes(part) && this.namespaceOf(key) === namespace)),
     );
     return { from: Math.max(from, window.cutAt), to, changes, isCut: window.cutAt >= from };
   }
 
   async #extend(window: Window, to: number, signal: AbortSignal): Promise<void> {
-    const { prefix, changes } = window;
+    const { prefix, part, changes } = window;
     const range = prefixRange(keyBytes(prefix));
     // A few more revisions are worth finishing for a window that others use.
     const isNew = changes.length === 0;
-    for await (const batch of this.#source.changes({ range, from: window.to + 1, to })) {
+    // Outside of gaps every revision has a change, so older ones would be read only to be dropped.
+    const skipped = to - MAX_CHANGES - DROPPED_CHANGES;
+    const hasGap = this.#source.parts?.(skipped, to).some(({ isGap }) => isGap);
+    if (isNew && prefix + part === '' && skipped > window.to && !hasGap)
+      window.to = window.cutAt = skipped;
+    const request = { range, from: window.to + 1, to, acceptsLoss: true };
+    for await (const batch of this.#source.changes(request)) {
       if (isNew) signal.throwIfAborted();
-      for (const { isDelete, keyValue } of batch) {
-        changes.push({ revision: keyValue.modRevision, key: keyText(keyValue.key), isDelete });
+      for (const { isDelete, keyValue, time } of batch) {
+        const key = keyText(keyValue.key);
+        this.#registry.learn(key);
+        if (key.includes(part))
+          changes.push({ revision: keyValue.modRevision, key, isDelete, time });
         if (changes.length < MAX_CHANGES + DROPPED_CHANGES) continue;
         window.cutAt = changes.splice(0, DROPPED_CHANGES).at(-1)?.revision ?? 0;
       }

@@ -2,6 +2,7 @@ import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.j
 import { ToolError } from '../../base/tool-error.js';
 import { describeChange } from '../../tools/read/describe-change.js';
 import { HistoryReader } from '../../tools/read/history.js';
+import { knownKey } from '../../tools/sources/gaps.js';
 import { type KeyChange, keyHistory } from '../../tools/sources/key-history.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
 import type { IndexedChange } from './change-index.js';
@@ -19,7 +20,10 @@ const SHOWN_FIELDS = 2;
 const FIELD_CHARACTERS = 120;
 
 /** A change without its time, which may become known later. */
-type Description = Omit<Change, 'time'> & { readonly routine: string | undefined };
+type Description = Omit<Change, 'time'> & {
+  readonly routine: string | undefined;
+  readonly stored: KeyChange['time'];
+};
 
 /** Lists changes, and shows single ones. */
 export class Changes {
@@ -39,7 +43,7 @@ export class Changes {
     const prefix = source.within(query.prefix);
     const span = await source.span(query, signal);
     const [{ changes: all }] = await Promise.all([
-      source.index.read(prefix, span, signal),
+      source.index.read(prefix, span, signal, query.namespace),
       source.awaitTimes(signal),
     ]);
     let end = positionOf(all, query.before);
@@ -66,7 +70,11 @@ export class Changes {
       changes: listed.map((description) => this.#withTime(description)),
       folded: [...folded].map(([name, count]) => ({ name, count })),
       next: end === 0 ? undefined : cursorAt(all, end),
-      takeBack: query.whole && listed.length > 0 ? this.#takeBack.ofSpan(prefix, span) : undefined,
+      hasGap: source.gapsOf(span).length > 0,
+      takeBack:
+        query.whole && listed.length > 0
+          ? this.#takeBack.ofSpan(prefix, span, query.namespace)
+          : undefined,
     };
   }
 
@@ -130,11 +138,25 @@ export class Changes {
     const moreFields = summary.moreFields + summary.fields.length - fields.length;
     const key = keyText(summary.key);
     // A text that was cut out of a value, also by a parser, would keep the whole value in memory.
-    return structuredClone({ revision, key, action, user, manager, routine, fields, moreFields });
+    const shown = structuredClone({
+      revision,
+      key,
+      action,
+      user,
+      manager,
+      routine,
+      fields,
+      moreFields,
+    });
+    return { ...shown, gap: change.gap, stored: change.time };
   }
 
-  #withTime({ routine: _, ...description }: Description): Change {
-    return { ...description, time: this.#source.timeOf(description.revision) };
+  #withTime({ routine: _, stored, ...description }: Description): Change {
+    const { revision, gap, action } = description;
+    const time = this.#source.timeOf(revision, stored);
+    if (gap === undefined || action !== 'deleted') return { ...description, time };
+    const { notBefore } = this.#source.timeOf(gap.from);
+    return { ...description, time: { ...time, notBefore, isExact: false } };
   }
 
   /** Returns the change that a revision made to a key. */
@@ -142,11 +164,14 @@ export class Changes {
     const source = this.#source;
     const key = keyBytes(source.within(query.key));
     const revision = revisionOf(query.rev ?? '') ?? 0;
-    const { compacted } = await source.revisions();
+    const { compacted } = await source.reach(revision - 1);
+    const [gap] = source.gapsOf({ from: revision, to: revision });
     // The value that a key had at the last compaction is kept.
-    const after = await keyAt(source.keys, key, Math.max(revision, compacted));
+    const after = await keyAt(source.keys, key, Math.max(gap?.to ?? revision, compacted));
     const isKept = revision > Math.max(1, compacted);
-    const previous = isKept ? await keyAt(source.keys, key, revision - 1) : undefined;
+    const previous = isKept
+      ? await knownKey(source.keys, key, (gap?.from ?? revision) - 1)
+      : undefined;
     const keyValue =
       after ?? (previous && { ...previous, modRevision: revision, value: EMPTY_BYTES });
     if (keyValue?.modRevision !== revision) {
@@ -154,10 +179,11 @@ export class Changes {
       throw new ToolError('invalid-argument', `revision ${revision} did not change this key`);
     }
     await source.awaitTimes(signal);
-    const description = await this.#describe({ isDelete: !after, keyValue, previous });
+    const time = source.index.storedTime(revision);
+    const description = await this.#describe({ isDelete: !after, keyValue, previous, gap, time });
     const hidesBookkeeping = query.routine === undefined;
     const { diff, notes } = shownDiff(previous, after, { ...source.decoding, hidesBookkeeping });
-    const isUnknown = previous === undefined && keyValue.version !== 1;
+    const isUnknown = previous === undefined && description.action !== 'created';
     return {
       change: this.#withTime(description),
       diff,
@@ -180,13 +206,24 @@ export class Changes {
     const range = { key: keyBytes(source.within(query.key)), rangeEnd: EMPTY_BYTES };
     const reader = new HistoryReader({ range, signal });
     let newest: readonly KeyChange[] = [];
-    for await (const batch of reader.changes(source.keys)) {
+    // Weeks of backups are searched only on request.
+    await source.revisions();
+    const from = revisionOf(query.from) ?? source.newestPart() ?? 0;
+    for await (const batch of reader.changes(source.keys, { from })) {
       newest = [...newest, ...batch].slice(-PAGE_CHANGES);
     }
     await source.awaitTimes(signal);
     const described = await Promise.all(newest.toReversed().map((each) => this.#describe(each)));
     const changes = described.map((description) => this.#withTime(description));
-    return { changes, more: reader.count - changes.length, compacted: reader.compacted ?? 0 };
+    const { count, compacted, gaps } = reader;
+    const isAll = from <= 2 || (from <= compacted + 1 && !source.mayHaveOlder);
+    return {
+      changes,
+      more: count - changes.length,
+      compacted,
+      gaps,
+      since: isAll ? undefined : from,
+    };
   }
 }
 

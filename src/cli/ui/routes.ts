@@ -91,6 +91,7 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     separator,
     showsSecrets: decoding.showSecrets === true,
     revisions,
+    mayHaveOlder: source.mayHaveOlder,
     failure,
     // Without waiting for the check of the whole file. The page asks again.
     damage: await damageLines({ damage: keys.damage }),

@@ -4,6 +4,7 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { pause } from '../../base/platform/time/pause.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { GapError, gapAround, gapsIn } from '../../tools/sources/gaps.js';
 import {
   type KeySource,
   prefixRange,
@@ -12,7 +13,12 @@ import {
 } from '../../tools/sources/source.js';
 import { parseMoment } from '../../tools/sources/time/moment.js';
 import { readTimeline } from '../../tools/sources/time/read-timeline.js';
-import { isExact, type Timeline } from '../../tools/sources/time/timeline.js';
+import {
+  isExact,
+  narrowed,
+  type TimeBounds,
+  type Timeline,
+} from '../../tools/sources/time/timeline.js';
 import { ChangeIndex } from './change-index.js';
 import type { Point, Span, Time } from './page/api.js';
 import type { Query } from './page/query.js';
@@ -23,6 +29,8 @@ const REVISIONS_MILLIS = 500;
 const TIMES_MILLIS = 100;
 /** A cluster's times are read during at most this fraction of the time. */
 const TIMES_SHARE = 0.05;
+/** A live view asks for the same time again and again. The backups are read for it this seldom. */
+const MOMENT_MILLIS = 10_000;
 /** What the first view reads of a cluster. The newest revisions tell how large the others are. */
 const FIRST_VIEW = { probed: 10, revisions: 2000, changes: 10_000, bytes: 16 * 1024 * 1024 };
 
@@ -47,6 +55,10 @@ export class ShownSource {
   timesFailure: string | undefined;
   originsFailure: string | undefined;
   #current = 0;
+  #gaps = '[]';
+  /** The history from this revision on has been made readable. */
+  #reached = Number.POSITIVE_INFINITY;
+  #near: { readonly millis: number; readonly timeline: Promise<Timeline> } | undefined;
   /** How far the cluster's clock is ahead of this machine's, in ms. */
   #clockOffset = 0;
   #revisions: { readonly answer: Promise<SourceRevisions>; validUntil: number } | undefined;
@@ -79,10 +91,43 @@ export class ShownSource {
     if (revisions.current < this.#current) {
       // The cluster has been restored.
       this.index.forget();
-      this.timeline = this.#times = this.#firstRevision = undefined;
+      this.timeline = this.#times = this.#near = this.#firstRevision = undefined;
     }
-    this.#current = revisions.current;
+    const gaps = JSON.stringify(revisions.gaps ?? []);
+    if (gaps !== this.#gaps) this.index.forget();
+    [this.#current, this.#gaps] = [revisions.current, gaps];
     return revisions;
+  }
+
+  get mayHaveOlder(): boolean {
+    return this.keys.extend !== undefined && this.#reached > 1;
+  }
+
+  /** Like {@link revisions}, after backups and logs have been opened as far as a state needs. */
+  async reach(revision: number): Promise<SourceRevisions> {
+    const known = await this.revisions();
+    if (this.keys.extend === undefined) return known;
+    this.#reached = Math.min(this.#reached, revision);
+    if (revision >= known.compacted && gapsIn(known, revision, known.current).length === 0)
+      return known;
+    await this.keys.extend(revision);
+    this.#revisions = undefined;
+    const extended = await this.revisions();
+    if (extended.compacted < known.compacted) this.#times = undefined;
+    return extended;
+  }
+
+  /** Returns what nobody has of a span. Call it after reading, which may find a backup unreadable. */
+  gapsOf({ from, to }: Span): Span[] {
+    const parts = this.keys.parts?.(0, this.#current) ?? [];
+    return parts
+      .filter((part) => part.isGap && part.from <= to && part.to >= from)
+      .map((gap) => ({ from: gap.from, to: gap.to }));
+  }
+
+  /** Returns the first revision of the newest place of a joined history, which is cheap to read. */
+  newestPart(): number | undefined {
+    return this.keys.parts && (this.keys.parts(0, this.#current).at(-1)?.from ?? this.#current + 1);
   }
 
   /** Starts to read the times of new revisions. Resolves when the latest reading has ended. */
@@ -113,11 +158,9 @@ export class ShownSource {
     await Promise.race([this.readTimes(), pause(TIMES_MILLIS, { clock: nodeClock, signal })]);
   }
 
-  timeOf(revision: number): Time {
-    const bounds = this.timeline?.boundsOf(revision) ?? {
-      notBefore: undefined,
-      notAfter: undefined,
-    };
+  timeOf(revision: number, stored?: TimeBounds): Time {
+    const unknown = { notBefore: undefined, notAfter: undefined };
+    const bounds = narrowed(this.timeline?.boundsOf(revision) ?? unknown, stored);
     return { ...bounds, isExact: isExact(bounds) };
   }
 
@@ -140,8 +183,12 @@ export class ShownSource {
 
   /** Returns the revision that a number or a time stands for. */
   async point(text: string): Promise<Point> {
-    const { current, compacted } = await this.revisions();
+    await this.revisions();
     const { low, high } = await this.#revisionsAt(text);
+    const revisions = await this.reach(low);
+    const { current, compacted } = revisions;
+    const gap = gapAround(revisions, low);
+    if (gap !== undefined) throw new GapError(low, gap);
     if (low > current) {
       throw new ToolError('invalid-argument', `the last revision is ${current}, not ${low}`);
     }
@@ -152,17 +199,18 @@ export class ShownSource {
 
   /** Returns the revisions of the parameters `from` and `to` that are not compacted. */
   async span(query: Query, signal: AbortSignal): Promise<Span> {
-    const { current, compacted } = await this.revisions();
+    const { current } = await this.revisions();
     const to = Math.min(current, revisionOf(query.to) ?? current);
-    if (to < compacted) throw compactedError(compacted);
     let from = revisionOf(/^\d+$/.test(query.from ?? '') ? query.from : undefined) ?? 0;
-    if (query.from === undefined && this.keys.kind === 'cluster') {
+    if (query.from === undefined && (this.keys.kind === 'cluster' || this.keys.parts)) {
       const first = await this.#firstOfFirstView(signal);
       if (first <= to) from = first;
       else from = to - (current - first);
     } else if (query.from !== undefined && from === 0) {
       from = (await this.#revisionsAt(query.from)).low + 1;
     }
+    const { compacted } = await this.reach(from > 0 ? Math.min(from - 1, to) : to);
+    if (to < compacted) throw compactedError(compacted);
     // Revision 1 is the empty store.
     return { from: Math.max(2, compacted + 1, from), to };
   }
@@ -175,7 +223,8 @@ export class ShownSource {
     await this.readTimes();
     // An age is counted back by the cluster's clock.
     const offset = ageMillis === undefined ? 0 : this.#clockOffset;
-    if (this.timeline?.evidence.length) return this.timeline.revisionsAt(millis + offset);
+    const timeline = await this.#timelineNear(millis + offset);
+    if (timeline?.evidence.length) return timeline.revisionsAt(millis + offset);
     const hint =
       "Choose revisions instead. Backups, members that run etcdkit and Kubernetes' Leases have times.";
     throw new ToolError('invalid-argument', this.timesFailure ?? 'this source has no times', {
@@ -183,7 +232,24 @@ export class ShownSource {
     });
   }
 
-  /** A cluster's history may be long, so the page begins with its end. */
+  /** Weeks of backups have exact times only near those that they are asked for. */
+  async #timelineNear(millis: number): Promise<Timeline | undefined> {
+    const { low = 0, high } = this.timeline?.revisionsAt(millis) ?? {};
+    if (low === high || this.keys.parts === undefined) return this.timeline;
+    if (this.#near === undefined || Math.abs(this.#near.millis - millis) > MOMENT_MILLIS) {
+      await this.reach(low);
+      this.#near = {
+        millis,
+        timeline: readTimeline(this.keys, { decoding: this.decoding, moments: [millis] }),
+      };
+    }
+    return this.#near.timeline.catch((error: unknown) => {
+      this.#near = undefined;
+      throw error;
+    });
+  }
+
+  /** A history may be long, so the page begins with its end. */
   #firstOfFirstView(signal: AbortSignal): Promise<number> {
     signal.throwIfAborted();
     this.#firstRevision ??= this.#probe().catch((error: unknown) => {
@@ -197,7 +263,9 @@ export class ShownSource {
     const { current: to, compacted } = await this.revisions();
     const { probed, revisions, changes, bytes } = FIRST_VIEW;
     const from = to - probed + 1;
-    if (from <= Math.max(2, compacted + 1)) return 0;
+    const oldest = this.newestPart() ?? 0;
+    if (from <= Math.max(2, compacted + 1, oldest) || this.gapsOf({ from, to }).length > 0)
+      return oldest;
     let [count, size] = [0, 0];
     const range = prefixRange(keyBytes(this.prefix));
     for await (const batch of this.keys.changes({ range, from, to })) {
@@ -205,7 +273,7 @@ export class ShownSource {
       for (const { keyValue } of batch) size += keyValue.value.length;
     }
     const fitting = probed * Math.min(changes / count, bytes / size);
-    return to + 1 - Math.max(probed, Math.min(revisions, Math.floor(fitting)));
+    return Math.max(oldest, to + 1 - Math.max(probed, Math.min(revisions, Math.floor(fitting))));
   }
 }
 
@@ -219,6 +287,6 @@ export function revisionOf(text: string | undefined): number | undefined {
 export function compactedError(compacted?: number): ToolError {
   const what = compacted ? `the history before revision ${compacted}` : 'this revision';
   return new ToolError('failed', `${what} is compacted`, {
-    hint: 'A backup or a snapshot from that time may have it: etcdkit ui SOURCE',
+    hint: 'A backup or a snapshot from that time may have it: etcdkit ui --from SOURCE',
   });
 }

@@ -11,9 +11,9 @@ const UNTYPABLE: TakeBack = {
 
 /** The commands that take changes back. */
 export interface TakeBackCommands {
-  ofChange(change: Pick<Change, 'key' | 'revision' | 'action'>): TakeBack;
+  ofChange(change: Pick<Change, 'key' | 'revision' | 'action' | 'gap'>): TakeBack;
   /** Undefined if no single command does it. */
-  ofSpan(prefix: KeyText, span: Span): TakeBack | undefined;
+  ofSpan(prefix: KeyText, span: Span, namespace?: string): TakeBack | undefined;
 }
 
 /** How a command reaches the cluster. */
@@ -37,12 +37,14 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
   const { program } = target;
   const connection = [...target.connection, ...sources];
   return {
-    ofChange({ key, revision }) {
+    ofChange({ key, revision, gap }) {
       const [, ...words] = revertWords([revision], { key: keyBytes(key), connection });
+      if (gap !== undefined) words[1] = `--rev=${gap.from}..${gap.to}`;
       return takeBack(key, 'To take it back:', [...program, ...words]);
     },
-    ofSpan(prefix, { from, to }) {
-      const keys = prefix === '' ? ['--all-keys'] : operand(prefix);
+    ofSpan(prefix, { from, to }, namespace) {
+      const selection = namespace ? [`--namespace=${namespace}`] : prefix ? [] : ['--all-keys'];
+      const keys = [...selection, ...(prefix ? operand(prefix) : [])];
       const flags = [`--start-rev=${from}`, `--end-rev=${to}`, ...connection];
       return takeBack(prefix, 'It shows its plan and asks first:', [
         ...program,
@@ -60,11 +62,11 @@ export function fromFile(
   source: readonly string[],
 ): TakeBackCommands {
   return {
-    ofChange({ key, revision, action }) {
+    ofChange({ key, revision, action, gap }) {
       // Unlike `del`, a revert checks what the key holds now.
       if (action === 'created')
-        return inCluster({ program, connection }, source).ofChange({ key, revision, action });
-      const flags = [...connection, ...source, `--rev=${revision - 1}`, '--exact'];
+        return inCluster({ program, connection }, source).ofChange({ key, revision, action, gap });
+      const flags = [...connection, ...source, `--rev=${(gap?.from ?? revision) - 1}`, '--exact'];
       if (action === 'changed') flags.push('--overwrite');
       const text = 'To write the value from before this change into the running cluster:';
       return takeBack(key, text, [...program, 'undelete', ...flags, ...operand(key)]);

@@ -63,7 +63,7 @@ it('prints the keys of a cluster or a file', async () => {
 it('reports invalid arguments, a missing file and an unreachable cluster', async () => {
   expect(await top('a', 'b')).toMatchObject({ exitCode: 128 });
   expect(await top('--interval', '10ms')).toMatchObject({ exitCode: 128 });
-  expect(await top('missing.db')).toMatchObject({ exitCode: 1, stdout: '' });
+  expect(await top('missing.db')).toMatchObject({ exitCode: 6, stdout: '' });
   const unreachable = await runCommand(Top, [
     `--endpoints=${await refusingEndpoint()}`,
     '--command-timeout=300ms',

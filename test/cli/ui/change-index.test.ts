@@ -41,3 +41,9 @@ it('keeps the newest of too many changes, says so, and reads the older ones on d
   expect((await index.read('/', { from: 1, to: 20 }, signal)).changes).toHaveLength(40_000);
   expect(reads).toEqual(['1-120', '1-120', '1-20']);
 });
+
+it('does not read the revisions whose changes it would drop', async () => {
+  const { index, reads } = indexOf(0);
+  expect(await index.read('', { from: 2, to: 1_000_000 }, signal)).toMatchObject({ isCut: true });
+  expect(reads).toEqual(['780001-1000000']);
+});

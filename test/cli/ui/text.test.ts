@@ -90,6 +90,11 @@ describe('a time', () => {
   it("is typed in the browser's zone", () => {
     expect(withZone('2020-01-31 12:00')).toMatch(/[+-]\d\d:\d\d$/);
     expect(Date.parse(withZone('2020-01-31 12:00'))).toBe(at);
+    const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+    for (const text of ['yesterday', '2020-01-31', 'Jan 31 12:00:00'])
+      expect(withZone(text)).toBe(`${text} ${timeZone}`);
+    for (const text of ['1 day', 'last week', '12:00 +01:00', '2020-01-31T12:00-05:00'])
+      expect(withZone(text)).toBe(text);
     expect(['10m', '123', '2020-01-31T12:00Z'].map(withZone)).toEqual([
       '10m',
       '123',

@@ -70,6 +70,40 @@ describe.skipIf(!hasChromium)('the page in Chromium', () => {
     await textOf(page, '.diff .added').toContain('web:2');
   });
 
+  it('follows the value of an open key, and says that the list is older', async () => {
+    await scene.client.put('/live/color', 'value-green');
+    const page = await open('#/keys?key=/live/color');
+    await textOf(page, '.value').toBe('value-green');
+    await scene.client.put('/live/color', 'value-blue');
+    await scene.client.put('/live/added', '');
+    await textOf(page, '.value').toBe('value-blue');
+    await textOf(page, '.detail .rows').toContain('value-blue');
+    await page.getByRole('button', { name: 'Refresh' }).click();
+    await textOf(page, '.tree').toContain('added');
+    await scene.client.delete('/live/color');
+    await textOf(page, '.detail').toContain('does not exist now');
+  });
+
+  it('filters by a namespace, and fits a narrow window', async () => {
+    const page = await open('');
+    await page.setViewportSize({ width: 360, height: 640 });
+    await page.getByLabel('Namespace').fill('shop');
+    await page.keyboard.press('Enter');
+    await textOf(page, '.rows .key').toBe([DEPLOYMENT, SECRET, SECRET, DEPLOYMENT].join('\n'));
+    await page.locator('.row').first().click();
+    expect((await page.getByRole('button', { name: 'Copy' }).boundingBox())?.y).toBeLessThan(640);
+    for (const [view, part] of Object.entries({
+      Changes: '.plot',
+      Keys: '.tree .row',
+      Space: '.tile',
+      Health: 'table',
+    })) {
+      await page.getByRole('link', { name: view, exact: true }).click();
+      await page.locator(part).first().waitFor();
+      expect(await page.evaluate('document.documentElement.scrollWidth'), view).toBe(360);
+    }
+  });
+
   it('folds heartbeats, and shows new changes by itself', async () => {
     const page = await open('');
     await textOf(page, '.folded').toContain('Folded');

@@ -30,8 +30,8 @@ export const FROM_CLUSTER_FLAG = {
 export const PREFIX_SWITCH = { prefix: boolFlag('take all keys that begin with the key') };
 
 /** Declares `KEY --prefix` for a command that also accepts `--prefix KEY`. */
-export function prefixFlag(description: string, mayBeEmpty = true): Flag<'string'> {
-  return valueFlag('string', '', description, { mayBeEmpty, mayBeSwitch: true });
+export function prefixFlag(description: string): Flag<'string'> {
+  return valueFlag('string', '', description, { mayBeEmpty: true, mayBeSwitch: true });
 }
 
 export interface ChosenKeys {

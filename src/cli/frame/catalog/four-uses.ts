@@ -12,7 +12,7 @@ Debug a cluster
   etcdkit batch                            a prompt that completes commands and keys
 
 Inspect a write-ahead log
-  etcdkit wal grep DATA_DIR --key KEY      who wrote a key
+  etcdkit wal grep KEY --from DATA_DIR     who wrote a key
   etcdkit verify --data-dir DATA_DIR       whether the files of a member are damaged
 
 Test in CI

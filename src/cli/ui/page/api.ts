@@ -34,6 +34,8 @@ export interface Overview {
   readonly showsSecrets: boolean;
   /** Undefined if the keys cannot be read now. */
   readonly revisions: { readonly current: number; readonly compacted: number } | undefined;
+  /** Whether backups or a log that have not been read yet may have compacted revisions. */
+  readonly mayHaveOlder: boolean;
   readonly failure: Failure | undefined;
   readonly damage: readonly string[];
   /** What the source lacks. */
@@ -50,6 +52,8 @@ export interface Time {
   readonly notBefore: number | undefined;
   readonly notAfter: number | undefined;
   readonly isExact: boolean;
+  /** Whether another recorded time contradicts it. */
+  readonly isDoubtful?: boolean | undefined;
 }
 
 /** Revisions. Both ends are included. */
@@ -70,6 +74,10 @@ export interface Activity extends Span {
   /** The revisions in each column; null for a column without changes. */
   readonly columns: readonly (Span | null)[];
   readonly lanes: readonly Lane[];
+  /** Revisions of which only the net difference is known, with their first and last column. */
+  readonly gaps: readonly (Span & { readonly columns: readonly [number, number] })[];
+  /** Some namespaces of Kubernetes that have changes. */
+  readonly namespaces: readonly string[];
   /** Where the times come from. Empty if there are none; undefined while they are read. */
   readonly evidence: readonly string[] | undefined;
   /** Whether the time of some change is not known to a second. */
@@ -89,6 +97,8 @@ export interface Change {
   readonly key: string;
   readonly action: 'created' | 'changed' | 'deleted';
   readonly time: Time;
+  /** Set for the net difference across a gap. */
+  readonly gap?: Span | undefined;
   readonly user: string | undefined;
   /** Kubernetes' field manager. */
   readonly manager: string | undefined;
@@ -107,6 +117,7 @@ export interface ChangeList {
   readonly folded: readonly { readonly name: string; readonly count: number }[];
   /** Where the list continues; undefined after the oldest change. */
   readonly next: string | undefined;
+  readonly hasGap: boolean;
   /** The command that takes back all changes of the span. */
   readonly takeBack?: TakeBack | undefined;
 }
@@ -190,6 +201,9 @@ export interface KeyHistory {
   /** The number of older changes that were left out. */
   readonly more: number;
   readonly compacted: number;
+  /** Set if the revisions before this one were not read. */
+  readonly since: number | undefined;
+  readonly gaps: readonly (Span & { readonly hasDeletion: boolean })[];
 }
 
 /** The bytes of a key or a prefix. */

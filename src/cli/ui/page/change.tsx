@@ -2,7 +2,7 @@ import type { Change } from './api.js';
 import { Diff } from './diff.js';
 import { Loaded, Notes, TakeBackCommand } from './parts.js';
 import type { Query } from './query.js';
-import { printable, shownKey, timeText } from './text.js';
+import { printable, shownKey, spanText, timeText } from './text.js';
 import { useAnswer } from './use-answer.js';
 
 const SHOWN_FIELDS = 2;
@@ -49,7 +49,11 @@ export function ChangeSummary({ change, showsKey, showsFields }: SummaryProps) {
         {showsKey && <span class="key">{shownKey(change.key)}</span>}
         <span class="facts">
           {time && <span>{time}</span>}
-          <span>revision {change.revision}</span>
+          {change.gap ? (
+            <strong>net difference across {spanText(change.gap)}</strong>
+          ) : (
+            <span>revision {change.revision}</span>
+          )}
           <Who change={change} />
         </span>
         {showsFields && <Fields change={change} />}

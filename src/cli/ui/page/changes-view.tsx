@@ -1,9 +1,10 @@
+import { useState } from 'preact/hooks';
 import type { Activity, ChangeList, Overview, Span } from './api.js';
 import { ChangeBody, ChangeSummary } from './change.js';
-import { Check, Crumbs, Loaded, moveFocus, TakeBackCommand } from './parts.js';
+import { Check, CloseLink, Crumbs, Loaded, moveFocus, TakeBackCommand } from './parts.js';
 import type { Query } from './query.js';
 import { linkTo, linkWith, navigate, type ViewProps } from './route.js';
-import { numberText, shownKey, spanText } from './text.js';
+import { numberText, shownKey, spanText, toBytes } from './text.js';
 import { Timeline } from './timeline.js';
 import { useAnswer } from './use-answer.js';
 
@@ -14,8 +15,11 @@ const WINDOWS = [
   ['15m', 'Last 15 minutes'],
   ['1h', 'Last hour'],
   ['24h', 'Last 24 hours'],
+  ['7d', 'Last 7 days'],
   ['1', 'All history'],
 ] as const;
+
+const NAMED_GAPS = 3;
 
 /** The parameters that belong to one timeline. */
 const NO_SELECTION: Query = { span: undefined, before: undefined };
@@ -24,17 +28,27 @@ const windowLink = ({ from, to }: Span): string =>
   linkWith({ ...NO_SELECTION, from: String(from), to: String(to) });
 
 export function ChangesView({ overview, query }: ViewProps) {
-  const { prefix = overview.prefix, from = '', to, axis, before, routine, key, rev } = query;
+  const {
+    prefix = overview.prefix,
+    from = '',
+    to,
+    axis,
+    before,
+    routine,
+    key,
+    rev,
+    namespace,
+  } = query;
   const [, first, last] = /^(\d+)-(\d+)$/.exec(query.span ?? '') ?? [];
   const selected = first && last ? { from: Number(first), to: Number(last) } : undefined;
   const { timesVersion, revisions } = overview;
   const live = `${timesVersion} ${to === undefined && revisions?.current}`;
-  const activity = useAnswer('activity', { prefix, from, to, axis }, live);
+  const activity = useAnswer('activity', { prefix, namespace, from, to, axis }, live);
   const listed = selected ? { from: first, to: last, whole: '1' } : { from, to };
   const isStill = selected !== undefined || before !== undefined;
   const list = useAnswer(
     'changes',
-    { prefix, ...listed, before, routine },
+    { prefix, namespace, ...listed, before, routine },
     isStill ? timesVersion : live,
   );
   const prefixLink = (prefix: string) => linkWith({ prefix, before: undefined });
@@ -44,6 +58,7 @@ export function ChangesView({ overview, query }: ViewProps) {
       <section class="card" aria-label="Timeline">
         <div class="bar">
           <Crumbs overview={overview} prefix={prefix} linkOf={prefixLink} />
+          <NamespaceFilter chosen={namespace} seen={activity.data?.namespaces ?? []} />
           <Check
             isOn={axis === 'revision'}
             onChange={(isOn) => navigate({ axis: isOn ? 'revision' : undefined })}
@@ -57,7 +72,7 @@ export function ChangesView({ overview, query }: ViewProps) {
               navigate({ ...NO_SELECTION, from: currentTarget.value, to: undefined })
             }
           >
-            {isCustom && <option value="custom">Chosen revisions</option>}
+            {isCustom && <option value="custom">Chosen period</option>}
             {WINDOWS.map(([value, label]) => (
               <option key={value} value={value}>
                 {label}
@@ -68,7 +83,7 @@ export function ChangesView({ overview, query }: ViewProps) {
         <Loaded answer={activity} waiting="Reading the history…">
           {(data) => (
             <>
-              {data.lanes.length === 0 ? (
+              {data.lanes.length + data.gaps.length === 0 ? (
                 <p class="empty">
                   No changes {data.from <= data.to ? `in ${spanText(data)}` : 'in this period'}.
                 </p>
@@ -121,7 +136,19 @@ export function ChangesView({ overview, query }: ViewProps) {
             <>
               <div class="bar">
                 <h2 class="key">{shownKey(key)}</h2>
-                <a href={linkTo('keys', { key, at: rev })}>Key and history</a>
+                <a
+                  href={linkTo('keys', {
+                    key,
+                    at: String(
+                      activity.data?.gaps.find(
+                        (gap) => gap.from <= Number(rev) && Number(rev) <= gap.to,
+                      )?.to ?? rev,
+                    ),
+                  })}
+                >
+                  Key and history
+                </a>
+                <CloseLink />
               </div>
               <ChangeBody query={{ key, rev, routine }} showsSummary />
             </>
@@ -129,6 +156,40 @@ export function ChangesView({ overview, query }: ViewProps) {
         </section>
       </div>
     </>
+  );
+}
+
+/** Appears when there are objects of Kubernetes. A namespace without recent changes can be typed. */
+function NamespaceFilter({
+  chosen,
+  seen,
+}: {
+  readonly chosen: string | undefined;
+  readonly seen: readonly string[];
+}) {
+  const [known] = useState(new Set<string>());
+  for (const name of seen) known.add(name);
+  if (known.size === 0 && chosen === undefined) return null;
+  return (
+    <label class="check">
+      Namespace
+      <input
+        key={chosen}
+        type="text"
+        list="namespaces"
+        size={14}
+        placeholder="all"
+        defaultValue={chosen ?? ''}
+        onChange={({ currentTarget }) =>
+          navigate({ namespace: toBytes(currentTarget.value.trim()), before: undefined })
+        }
+      />
+      <datalist id="namespaces">
+        {[...known].sort().map((name) => (
+          <option key={name} value={shownKey(name)} />
+        ))}
+      </datalist>
+    </label>
   );
 }
 
@@ -141,7 +202,7 @@ interface CoverageProps {
 
 /** Says which part of the history is shown, and where its times come from. */
 function Coverage({ activity, overview, hasEnd }: CoverageProps) {
-  const { from, to, isCut, evidence, isEstimate } = activity;
+  const { from, to, isCut, evidence, isEstimate, gaps } = activity;
   const { current = to, compacted = 0 } = overview.revisions ?? {};
   const oldest = Math.max(2, compacted + 1);
   const width = Math.max(100, to - from + 1);
@@ -150,9 +211,21 @@ function Coverage({ activity, overview, hasEnd }: CoverageProps) {
     <p class="note coverage">
       {from <= to && <span>Shows {spanText(activity)}.</span>}
       {isCut && <strong>The period has too many changes to show them all.</strong>}
+      {gaps.length > 0 && (
+        <strong>
+          {gaps.length > NAMED_GAPS
+            ? `${gaps.length} gaps`
+            : `Gap at ${gaps.map(spanText).join(' and ')}`}{' '}
+          (hatched): only the net difference is known.
+        </strong>
+      )}
       {from > oldest ? (
         <a href={windowLink({ from: Math.max(oldest, from - width), to: isCut ? from : from - 1 })}>
           Earlier ({numberText(from - oldest)} more)
+        </a>
+      ) : from > 2 && overview.mayHaveOlder ? (
+        <a href={windowLink({ from: Math.max(1, from - width), to })}>
+          Earlier, from backups and logs
         </a>
       ) : (
         compacted > 0 && <span>Changes up to revision {compacted} are compacted.</span>
@@ -172,7 +245,7 @@ function Coverage({ activity, overview, hasEnd }: CoverageProps) {
 }
 
 function List({ list, query }: { readonly list: ChangeList; readonly query: Query }) {
-  const { changes, folded, next, takeBack } = list;
+  const { changes, folded, next, takeBack, hasGap } = list;
   const counts = folded.map(({ name, count }) => `${name} (${numberText(count)})`);
   return (
     <>
@@ -185,7 +258,11 @@ function List({ list, query }: { readonly list: ChangeList; readonly query: Quer
       {counts.length > 0 && <p class="facts folded">Folded: {counts.join(', ')}</p>}
       {changes.length === 0 && (
         <p class="empty">
-          {counts.length > 0 ? 'Only heartbeats and bookkeeping.' : 'No changes.'}
+          {counts.length > 0
+            ? 'Only heartbeats and bookkeeping.'
+            : hasGap
+              ? 'No difference, but a gap may hide changes.'
+              : 'No changes.'}
         </p>
       )}
       <ol class="rows" onKeyDown={moveFocus}>

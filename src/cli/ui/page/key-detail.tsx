@@ -1,7 +1,8 @@
+import { type Overview } from './api.js';
 import { ChangeBody, ChangeSummary } from './change.js';
-import { Loaded, moveFocus, Notes } from './parts.js';
+import { CloseLink, Loaded, moveFocus, Notes } from './parts.js';
 import { linkWith } from './route.js';
-import { bytesText, countText, shownKey } from './text.js';
+import { bytesText, countText, shownKey, spanText } from './text.js';
 import { useAnswer } from './use-answer.js';
 
 interface KeyDetailProps {
@@ -12,13 +13,17 @@ interface KeyDetailProps {
   readonly opened: string | undefined;
   /** Set to show the bookkeeping of Kubernetes. */
   readonly routine: string | undefined;
-  readonly timesVersion: number;
+  /** From where on the history is read. */
+  readonly since: string | undefined;
+  readonly overview: Overview;
 }
 
 /** A key's value and history. */
-export function KeyDetail({ name: key, at, opened, routine, timesVersion }: KeyDetailProps) {
-  const state = useAnswer('value', { key, rev: at, routine });
-  const history = useAnswer('history', { key }, timesVersion > 0);
+export function KeyDetail({ name: key, at, opened, routine, since, overview }: KeyDetailProps) {
+  const state = useAnswer('value', { key, rev: at, routine }, at ?? overview.revisions?.current);
+  const version = `${overview.timesVersion > 0} ${state.data?.value?.modRevision}`;
+  const isAnswered = state.data ?? state.failure;
+  const history = useAnswer('history', isAnswered && { key, from: since }, version);
   // Of a deleted key, the last value is what people look for.
   const deletion = history.data?.changes.find(({ revision }) => revision <= Number(at ?? Infinity));
   const isGone = state.data && !state.data.value && deletion?.action === 'deleted';
@@ -27,6 +32,7 @@ export function KeyDetail({ name: key, at, opened, routine, timesVersion }: KeyD
     <>
       <div class="bar">
         <h2 class="key">{shownKey(key)}</h2>
+        <CloseLink />
       </div>
       <Loaded answer={state}>
         {({ value }) =>
@@ -57,7 +63,7 @@ export function KeyDetail({ name: key, at, opened, routine, timesVersion }: KeyD
       </Loaded>
       <h3>History</h3>
       <Loaded answer={history}>
-        {({ changes, more, compacted }) => (
+        {({ changes, more, compacted, gaps, since: first }) => (
           <>
             <ol class="rows" onKeyDown={moveFocus}>
               {changes.map((change) => {
@@ -82,11 +88,24 @@ export function KeyDetail({ name: key, at, opened, routine, timesVersion }: KeyD
               })}
             </ol>
             <p class="note coverage">
-              {changes.length === 0 && <span>No changes.</span>}
+              {changes.length + gaps.length === 0 && (
+                <span>No changes{first && ` since revision ${first}`}.</span>
+              )}
+              {gaps.map((gap) => (
+                <span key={gap.from}>
+                  Gap at {spanText(gap)}
+                  {gap.hasDeletion && ', in which the key was deleted'}.
+                </span>
+              ))}
+              {first && (
+                <a href={linkWith({ since: '1' })}>Search the history before revision {first}</a>
+              )}
               {more > 0 && (
                 <span>etcdkit history also shows {countText(more, 'older change')}.</span>
               )}
-              {compacted > 0 && <span>Changes up to revision {compacted} are compacted.</span>}
+              {!first && compacted > 0 && (
+                <span>Changes up to revision {compacted} are compacted.</span>
+              )}
             </p>
           </>
         )}

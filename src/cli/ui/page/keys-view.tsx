@@ -37,11 +37,18 @@ export function KeysView({ overview, query }: ViewProps) {
               rev,
               since,
               selected: key ?? open ?? '',
-              compacted: overview.revisions?.compacted ?? 0,
+              compacted: overview.mayHaveOlder ? 0 : (overview.revisions?.compacted ?? 0),
             }}
           />
         ) : (
           <Matches query={query} rev={rev} />
+        )}
+        {rev === undefined && (
+          <Outdated
+            key={q}
+            current={overview.revisions?.current}
+            onRefresh={() => setReads(reads + 1)}
+          />
         )}
       </section>
       <section class="card detail" aria-label="Selected key">
@@ -53,7 +60,8 @@ export function KeysView({ overview, query }: ViewProps) {
             at={(q && query.version) || rev}
             opened={query.rev}
             routine={query.routine}
-            timesVersion={overview.timesVersion}
+            since={since}
+            overview={overview}
           />
         )}
       </section>
@@ -97,6 +105,26 @@ export function KeysView({ overview, query }: ViewProps) {
         <Loaded answer={point}>{({ revision }) => keys(String(revision))}</Loaded>
       )}
     </>
+  );
+}
+
+/** Listing keys is too costly to repeat at every revision, so the list says when it is older. */
+function Outdated({
+  current,
+  onRefresh,
+}: {
+  readonly current: number | undefined;
+  readonly onRefresh: () => void;
+}) {
+  const [listed] = useState(current);
+  if (listed === undefined || listed === current) return null;
+  return (
+    <p class="note outdated">
+      This list may lack the changes after revision {listed}.{' '}
+      <button type="button" onClick={onRefresh}>
+        Refresh
+      </button>
+    </p>
   );
 }
 

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { Failure, Overview, TakeBack } from './api.js';
+import { linkWith } from './route.js';
 import { printable, shownKey } from './text.js';
 import type { Answer } from './use-answer.js';
 
@@ -132,4 +133,13 @@ export function moveFocus(event: KeyboardEvent & { readonly currentTarget: HTMLE
   if (at < 0 || next === undefined) return;
   event.preventDefault();
   next.focus();
+}
+
+/** Closes the details, which cover the list in a narrow window. */
+export function CloseLink() {
+  return (
+    <a class="close" href={linkWith({ key: undefined, rev: undefined })}>
+      Close
+    </a>
+  );
 }

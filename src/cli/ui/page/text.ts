@@ -64,7 +64,8 @@ export function clockText(millis: number, beside = Date.now()): string {
 }
 
 /** Returns a time, or the bounds of an estimate. Empty if nothing is known. */
-export function timeText({ notBefore, notAfter, isExact }: Time): string {
+export function timeText({ notBefore, notAfter, isExact, isDoubtful }: Time): string {
+  if (isDoubtful) return `${timeText({ notBefore, notAfter, isExact })} (doubtful)`;
   const latest = notAfter === undefined ? undefined : Math.ceil(notAfter / 1000) * 1000;
   if (notBefore === undefined) return latest === undefined ? '' : `before ${clockText(latest)}`;
   if (latest === undefined) return `after ${clockText(notBefore)}`;
@@ -78,7 +79,14 @@ export function withZone(typed: string): string {
     /^(?:(\d{4}-\d\d-\d\d)[T ])?(\d\d?:\d\d(?::\d\d)?)$/.exec(typed) ?? [];
   const local = `${day}T${clock?.replace(/^\d:/, '0$&')}`;
   const minutes = -new Date(local).getTimezoneOffset();
-  if (Number.isNaN(minutes)) return typed;
+  if (Number.isNaN(minutes)) {
+    // A day or a time of the day at the end has no zone.
+    const isLocal =
+      /((yester|to|mon|tues|nes|thurs|fri|tur|sun)day|noon|\d ?[ap]m|[-/.]\d\d?[-/.]\d+|^[a-z]+ +\d\d?|[ T]\d\d?:[\d:.,]+)$/i;
+    return isLocal.test(typed)
+      ? `${typed} ${Intl.DateTimeFormat().resolvedOptions().timeZone}`
+      : typed;
+  }
   const offset = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
   return `${local}${minutes < 0 ? '-' : '+'}${offset}`;
 }

@@ -22,7 +22,7 @@ const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b
 
 /** Writes and deletions by prefix. A span is selected by dragging, or by the arrow keys. */
 export function Timeline({ activity, selected, onSelect, linkOf }: TimelineProps) {
-  const { columns, lanes, axis } = activity;
+  const { columns, lanes, axis, gaps } = activity;
   const [dragged, setDragged] = useState<Columns>();
   const [hovered, setHovered] = useState<number>();
   const [growsLeft, setGrowsLeft] = useState(false);
@@ -58,6 +58,7 @@ export function Timeline({ activity, selected, onSelect, linkOf }: TimelineProps
       span && spanText(span),
       countText(count('writes'), 'write'),
       countText(count('deletions'), 'deletion'),
+      gaps.some(({ columns: [left, right] }) => left < end && right >= start) && 'and a gap',
     ]
       .filter(Boolean)
       .join(', ');
@@ -140,6 +141,13 @@ export function Timeline({ activity, selected, onSelect, linkOf }: TimelineProps
             }}
           />
         )}
+        {gaps.map(({ from, columns: [left, right] }) => (
+          <div
+            key={from}
+            class="gap"
+            style={{ left: percent(left), width: percent(right - left + 1) }}
+          />
+        ))}
         {lanes.map((lane) => (
           <Bars key={lane.prefix} lane={lane} height={height} />
         ))}
