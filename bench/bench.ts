@@ -20,6 +20,7 @@ import { runLoad } from './load-process.js';
 import { OfflineBench } from './offline-bench.js';
 import type { BenchOptions, ServerKind } from './options.js';
 import type { BenchParts } from './parts.js';
+import { pastFigures } from './past-bench.js';
 import { type Figure, plainFigure, rateFigure } from './results.js';
 import { MEBIBYTE } from './rounds.js';
 import { ServerProcess, type ServerProgram } from './server-process.js';
@@ -135,6 +136,7 @@ export class Bench {
     if (only.includes('everyday')) figures.push(...(await everydayFigures(this.#parts)));
     if (only.includes('follow')) figures.push(...(await followFigures(this.#parts)));
     if (only.includes('offline')) figures.push(...(await this.#offline.run()));
+    if (only.includes('past')) figures.push(...(await pastFigures(this.#parts)));
     if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));
     if (only.includes('command')) figures.push(...(await this.#commands.run()));
     if (only.includes('exec')) figures.push(...(await execFigures(this.#parts)));

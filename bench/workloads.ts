@@ -47,6 +47,7 @@ export const WORKLOAD_NAMES = [
   'command',
   'exec',
   'find',
+  'past',
   'large',
   'stalled-snapshot',
   'steady',

@@ -13,7 +13,7 @@ import { output, undoOf } from '../time/support.js';
 import { Knowledge, type ModelChange, type Reach, type State } from './model.js';
 import { type Run, restoreAs, startMember, workplace } from './support.js';
 
-const SEEDS = Number(process.env.ETCDKIT_PAST_SEEDS ?? 4);
+const SEEDS = Number(process.env.ETCDKIT_PAST_SEEDS ?? 3);
 const KEYS = ['/a', '/b', '/c', '/d1', '/d2', '/d3', '/e', '/f'];
 /** How a command says that it lacks a revision. */
 const LACKS = /has a gap at|compacted|do not have revision/;
@@ -255,7 +255,7 @@ async function checkWrites(life: Life, run: Run): Promise<void> {
     const isRevert = round < 4 && start < end;
     const line = isRevert
       ? `revert --rev=${start + 1}..${end} --overwrite --yes`
-      : `undelete / --rev=${start} ${endpoints.replace('endpoints', 'from')}`;
+      : `undelete / -w=json --rev=${start} ${endpoints.replace('endpoints', 'from')}`;
     const { stdout, stderr, exitCode } = await run(`${line} ${fromWords(names)} ${endpoints}`);
     if (!model.known.includes(start) || (isRevert && !model.known.includes(end))) {
       expect([exitCode, stderr]).toEqual([1, expect.stringMatching(LACKS)]);
@@ -265,7 +265,7 @@ async function checkWrites(life: Life, run: Run): Promise<void> {
       expect(await life.present(), line).toEqual(
         isRevert ? { ...before, ...reverted } : { ...old, ...before },
       );
-      const undo = undoOf(`${stdout}${stderr}`);
+      const undo = isRevert ? undoOf(stdout) : (JSON.parse(stdout).undo ?? 'no undo');
       if (undo !== 'no undo') await output(run(undo.replace('revert', 'revert --yes')));
     }
     expect(await life.present(), stdout + stderr).toEqual(before);

@@ -60,7 +60,10 @@ function u32(value: number): Buffer {
 
 /** Starts a server whose keys the test changes and backs up. */
 export async function startBackedUp(options?: Parameters<typeof startEtcd>[0]) {
-  const etcd = await startEtcd(options);
+  return backedUp(await startEtcd(options));
+}
+
+export function backedUp(etcd: { readonly endpoint: string; stop(): Promise<unknown> }) {
   const client = new Client({ endpoints: [etcd.endpoint] });
   const endpoints = `--endpoints=${etcd.endpoint}`;
   const succeeds = async (running: ReturnType<typeof runCommand>) => {

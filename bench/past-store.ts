@@ -1,0 +1,240 @@
+import { createHash } from 'node:crypto';
+import { createReadStream, linkSync, rmSync, statSync } from 'node:fs';
+import { nodeFs } from '../src/base/platform/files/node-fs.js';
+import { KeyValue } from '../src/protocol/proto/gen/mvccpb/kv.js';
+import type { Row } from '../src/storage/backend/backend.js';
+import { type StreamedBucket, streamBboltFile } from '../src/storage/bbolt/stream-file.js';
+import { encodeRevisionKey } from '../src/storage/mvcc/revision-key.js';
+import { appendHash } from '../src/storage/snap/snapshot-checksum.js';
+import { writeManifest } from '../src/tools/backup/catalog.js';
+import { compressed } from '../src/tools/backup/compression.js';
+import { readInventory } from '../src/tools/backup/inventory.js';
+import { backupName, type Manifest, snapshotFile } from '../src/tools/backup/manifest.js';
+import { OpenSegment } from '../src/tools/backup/segments/open-segment.js';
+import { type Position, segmentFile } from '../src/tools/backup/segments/segment.js';
+import { SegmentWriter } from '../src/tools/backup/segments/segment-writer.js';
+import type { BackupStore } from '../src/tools/backup/store.js';
+import { openDatabase } from '../src/tools/files/database/database.js';
+
+const STORED_MILLIS = 2 * 86_400_000;
+/** Leaves room for the revisions of earlier days. */
+const FIRST_REVISION = 1e9;
+const NAMESPACES = 20;
+const NODES = 50;
+/** Of this many changes one is of a ConfigMap, and the others renew Leases. */
+export const CHANGES_PER_OBJECT = 10;
+/** A follower merges its files to this size and beyond. */
+const FILE_MILLIS = 160_000;
+const FIELDS = 40;
+const BATCH_ROWS = 500;
+
+interface SimulatedKey {
+  readonly path: string;
+  readonly createRevision: number;
+  modRevision: number;
+  version: number;
+}
+
+/** Two days of a Kubernetes cluster up to now, with ConfigMaps of 2 kB that change at random. */
+export class SimulatedCluster {
+  revision: number = FIRST_REVISION;
+  readonly #changes: number;
+  readonly #startMillis = Date.now() - STORED_MILLIS;
+  readonly #keys: SimulatedKey[];
+  readonly #template: string;
+
+  /** @param template a snapshot of an empty etcd */
+  constructor(objects: number, changes: number, template: string) {
+    const paths = [
+      ...Array.from({ length: NODES }, (_, at) => `leases/kube-node-lease/node-${at}`),
+      ...Array.from({ length: NAMESPACES }, (_, at) => `namespaces/team-${at}`),
+      ...Array.from({ length: objects }, (_, at) => `configmaps/team-${at % NAMESPACES}/map-${at}`),
+    ];
+    this.#keys = paths.map((path, at) => ({
+      path,
+      createRevision: at + 2,
+      modRevision: at + 2,
+      version: 1,
+    }));
+    this.#changes = changes;
+    this.#template = template;
+  }
+
+  millisOf(revision: number): number {
+    const part = Math.max(0, revision - FIRST_REVISION) / this.#changes;
+    return this.#startMillis + Math.floor(part * STORED_MILLIS);
+  }
+
+  /** Stores all changes as a follower does, with a new backup whenever they outgrow the last. */
+  async follow(store: BackupStore, clusterId: string): Promise<void> {
+    const last = FIRST_REVISION + this.#changes;
+    const onUntidy = (error: Error): never => {
+      throw error;
+    };
+    while (this.revision < last) {
+      const manifest = await this.#backUp(store, clusterId);
+      const writer = new SegmentWriter({ store, manifest, keys: undefined, onUntidy });
+      let end: Position = { revision: this.revision, hash: undefined };
+      for (let bytes = 0; bytes <= manifest.file.bytes && this.revision < last; ) {
+        const open = new OpenSegment(end, this.millisOf(this.revision));
+        const due = open.untilMillis + FILE_MILLIS;
+        while (open.untilMillis < due && this.revision < last) {
+          const rows = [this.#change()];
+          const millis = this.millisOf(this.revision);
+          const part = { revision: this.revision, rows, leases: new Set<bigint>(), isComplete: true };
+          open.add(part, { millis, sinceMillis: millis }, new Map(), false);
+        }
+        bytes += (await writer.publish(open, end.hash)).bytes - (await writer.tidy());
+        end = open.end;
+      }
+    }
+  }
+
+  /** Writes a snapshot of the present state, without any history. */
+  async save(path: string): Promise<void> {
+    const template = await openDatabase(nodeFs, this.#template);
+    const keyRows = this.#rows.bind(this);
+    const marks = ['finishedCompactRev', 'scheduledCompactRev'].map(
+      (name): Row => [Buffer.from(name), encodeRevisionKey(this.revision, 0)],
+    );
+    async function* buckets(): AsyncGenerator<StreamedBucket> {
+      for await (const bucket of template.buckets()) {
+        const rows = bucket.name === 'meta' ? marks : [];
+        for await (const some of bucket.rows()) rows.push(...some);
+        async function* copied(): AsyncGenerator<Row[]> {
+          yield rows.sort(([a], [b]) => a.compare(b));
+        }
+        yield { name: bucket.name, rows: bucket.name === 'key' ? keyRows : copied };
+      }
+    }
+    await streamBboltFile(nodeFs, path, buckets()).finally(() => template.close());
+    await appendHash(nodeFs, path);
+  }
+
+  async *#rows(): AsyncGenerator<Row[]> {
+    const keys = this.#keys.toSorted((a, b) => a.modRevision - b.modRevision);
+    for (let at = 0; at < keys.length; at += BATCH_ROWS)
+      yield keys.slice(at, at + BATCH_ROWS).map((key) => this.#rowOf(key));
+  }
+
+  #change(): Row {
+    const revision = ++this.revision;
+    const others = NODES + NAMESPACES;
+    const at =
+      revision % CHANGES_PER_OBJECT === 0
+        ? others + (noise(`${revision}`, 4).readUInt32LE() % (this.#keys.length - others))
+        : revision % NODES;
+    const key = this.#keys[at] as SimulatedKey;
+    key.modRevision = revision;
+    key.version++;
+    return this.#rowOf(key);
+  }
+
+  #rowOf({ path, ...facts }: SimulatedKey): Row {
+    const [directory, ...names] = path.split('/');
+    const [name, namespace] = names.reverse();
+    const metadata = { name, namespace, uid: `${facts.createRevision}` };
+    const renewTime = new Date(this.millisOf(facts.modRevision)).toISOString();
+    const object =
+      directory === 'leases'
+        ? {
+            apiVersion: 'coordination.k8s.io/v1',
+            kind: 'Lease',
+            metadata,
+            spec: { holderIdentity: name, leaseDurationSeconds: 40, renewTime },
+          }
+        : {
+            apiVersion: 'v1',
+            kind: namespace ? 'ConfigMap' : 'Namespace',
+            metadata,
+            data: { release: `${facts.version}`, settings: settingsOf(path) },
+          };
+    const [key, value] = [Buffer.from(`/registry/${path}`), Buffer.from(JSON.stringify(object))];
+    const encoded = KeyValue.encode({ ...facts, key, value, lease: 0n }).finish();
+    return [encodeRevisionKey(facts.modRevision, 0), Buffer.from(encoded)];
+  }
+
+  async #backUp(store: BackupStore, clusterId: string): Promise<Manifest> {
+    const path = `${this.#template}.next`;
+    await this.save(path);
+    const place = placeOf(this.revision, this.millisOf(this.revision));
+    const name = snapshotFile(place.name, false, 'zstd');
+    const [file, hash] = [await store.create(name), createHash('sha256')];
+    for await (const chunk of compressed(createReadStream(path), 'zstd')) {
+      hash.update(chunk);
+      await file.write(chunk);
+    }
+    await file.publish();
+    const bytes = statSync(store.locate(name)).size;
+    const manifest = {
+      ...place,
+      durationMillis: 1,
+      createdBy: 'bench',
+      clusterId,
+      memberId: '1',
+      serverVersion: '3.7.0',
+      raftTerm: 2,
+      keys: this.#keys.length,
+      snapshotBytes: statSync(path).size,
+      file: { name, bytes, sha256: hash.digest('hex'), encodings: ['zstd'] },
+      verification: {},
+    };
+    await writeManifest(store, manifest);
+    rmSync(path);
+    return manifest;
+  }
+}
+
+function placeOf(revision: number, millis: number) {
+  const startedAt = new Date(millis).toISOString();
+  return {
+    name: backupName(millis),
+    startedAt,
+    revision,
+    compactRevision: revision,
+    raftIndex: revision,
+  };
+}
+
+function noise(seed: string, bytes: number): Buffer {
+  return createHash('shake128', { outputLength: bytes }).update(seed).digest();
+}
+
+/** Returns text that compresses to about a sixth. */
+function settingsOf(seed: string): string {
+  return noise(seed, 6 * FIELDS)
+    .toString('hex')
+    .replace(/.{12}/g, 'service.connection.pool.endpoint=$&;');
+}
+
+/**
+ * Makes a store `factor` times as old, with links to its files under earlier names. They can be
+ * listed, but a command that read them would warn.
+ */
+export async function addEarlierDays(
+  store: BackupStore,
+  changes: number,
+  factor: number,
+): Promise<void> {
+  const { chains } = await readInventory(store);
+  const link = (from: string, to: string) => linkSync(store.locate(from), store.locate(to));
+  for (let round = 1; round < factor; round++) {
+    const [revisions, millis] = [round * changes, round * STORED_MILLIS];
+    for (const { manifest, segments } of chains) {
+      const place = placeOf(manifest.revision - revisions, Date.parse(manifest.startedAt) - millis);
+      const file = { ...manifest.file, name: snapshotFile(place.name, false, 'zstd') };
+      link(manifest.file.name, file.name);
+      await writeManifest(store, { ...manifest, ...place, file });
+      for (const segment of segments) {
+        const { firstRevision, end, untilMillis } = segment;
+        const earlier = {
+          backup: place.name,
+          firstRevision: firstRevision - revisions,
+          end: { ...end, revision: end.revision - revisions },
+          untilMillis: untilMillis - millis,
+        };
+        link(segment.file, segmentFile({ ...segment, ...earlier }));
+      }
+    }
+  }
+}
