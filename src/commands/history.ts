@@ -29,6 +29,7 @@ import { isLatest } from '../tools/backup/recovery-target.js';
 import type { DecodeOptions } from '../tools/decoding/decode-value.js';
 import type { HistoryReader } from '../tools/read/history.js';
 import type { OriginalChange } from '../tools/sources/change-origins.js';
+import { namesCluster } from '../tools/sources/endpoint-text.js';
 
 const FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
@@ -111,7 +112,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
     const isToEnd = isLatest(chosen) && until === undefined;
     const decoding = await decodeOptions(flags);
     const hasLines = flags.summary || (given.has('fields') ? flags.fields : isMany);
-    const namesCluster = connectionFlags(input).length > 0;
+    const hasTarget = connectionFlags(input).length > 0 && !names.some(namesCluster);
     const view =
       showsTimes || until
         ? new (await import('../cli/read/timed-view.js')).TimedView({
@@ -125,7 +126,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
             showsKey: isMany,
             folds: isMany && !flags.all,
             connection:
-              names.length === 0 || namesCluster
+              names.length === 0 || hasTarget
                 ? [...sourceWords(input, names), ...clusterFlags(input)]
                 : undefined,
           })

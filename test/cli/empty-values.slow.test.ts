@@ -37,7 +37,9 @@ describe('an empty value', () => {
         if (await acceptsEmpty(words, name)) accepted.push(`${words} --${name}`);
       }
     }
-    expect(accepted.sort()).toEqual(
+    // There an empty value removes a setting.
+    const others = accepted.filter((each) => !each.startsWith('context set '));
+    expect(others.sort()).toEqual(
       ['backup restore', 'data du', 'diff', 'grep', 'top', 'wal follow', 'wal grep'].map(
         (words) => `${words} --prefix`,
       ),

@@ -40,6 +40,7 @@ export class TimedView {
   readonly #uninstalls = new Set<string>();
   #timeline: Timeline | undefined;
   #hasShown = false;
+  #hasShownNet = false;
 
   constructor(options: TimedViewOptions) {
     this.#options = options;
@@ -100,6 +101,7 @@ export class TimedView {
         return [];
       }
       this.#hasShown = true;
+      this.#hasShownNet ||= change.gap !== undefined;
       for (const name of isExact(time) || time.isDoubtful ? [] : (timeline?.evidence ?? []))
         this.#estimatedBy.add(name);
       this.#noteUninstall(summary);
@@ -120,6 +122,9 @@ export class TimedView {
       ['etcdkit', 'revert', ...words, ...(connection ?? [])].map(shellWord).join(' ');
     const advice = [
       `to take a change back: ${command('--rev', 'REVISION')}`,
+      this.#hasShownNet
+        ? `to take a net change back: ${command('KEY', '--exact', '--rev', 'FIRST..LAST')}`
+        : '',
       ...[...this.#uninstalls].map(
         (flags) => `to take the uninstall back: ${command(...flags.split('/'))}`,
       ),

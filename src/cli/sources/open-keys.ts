@@ -1,3 +1,5 @@
+import { shellWord } from '../../base/shell-word.js';
+import { diagnosesOf } from '../../client/errors.js';
 import type { DecryptionKeys } from '../../tools/backup/encryption-keys.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import {
@@ -57,6 +59,11 @@ export async function withOpenKeys(
       if (missing.length > 0) throw incompleteLog();
     });
   } catch (error) {
+    const [store] = [reader.session.context?.backups ?? []].flat();
+    if (store !== undefined && diagnosesOf(error).length > 0)
+      terminal.error(
+        `to read the backups without the cluster, add --from ${shellWord(String(store))}\n`,
+      );
     throw sources.reduce((told, source) => source.named(told), error);
   } finally {
     for (const source of sources) await source.close();

@@ -148,7 +148,7 @@ it('snapshots of two clusters are not joined, even if their keys would fit', asy
   const { home, run } = await workplace();
   for (const [name, cluster] of Object.entries({
     a: await startMember(),
-    b: await startMember(),
+    b: await startMember(undefined, ['--initial-cluster-token=other']),
   })) {
     await cluster.put('/k', 'same');
     await cluster.save(join(home, `${name}1.db`));

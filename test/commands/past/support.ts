@@ -35,7 +35,7 @@ export async function workplace(): Promise<{ home: string; run: Run }> {
       .replace(/^etcdkit /, '')
       .replace(/^context set/, 'context')
       .split(' ');
-    const limit = name === 'context' ? [] : ['--command-timeout=60s'];
+    const limit = name === 'context' ? [] : ['--command-timeout=60s', '--dial-timeout=60s'];
     const options = { program: 'etcdkit', environment: { XDG_CONFIG_HOME: home } } as const;
     return runCommand(COMMANDS[name as keyof typeof COMMANDS], [...limit, ...argv], options);
   };
@@ -43,8 +43,8 @@ export async function workplace(): Promise<{ home: string; run: Run }> {
 }
 
 /** Starts a member that is stopped at the end of the test. */
-export async function startMember(directory?: string): Promise<BackedUp> {
-  const cluster = await startBackedUp(directory === undefined ? {} : { storage: { directory } });
+export async function startMember(directory?: string, flags: string[] = []): Promise<BackedUp> {
+  const cluster = await startBackedUp({ flags, ...(directory && { storage: { directory } }) });
   onTestFinished(() => cluster.stop());
   return cluster;
 }

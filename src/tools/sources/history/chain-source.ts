@@ -3,7 +3,7 @@ import { boundsOf, isOneKey, isWithin, type RangeBounds } from '../../../base/ra
 import type { TimeBounds, TimeEvidence, TimeSpan } from '../../../base/time-span.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { backupError } from '../../backup/backup-error.js';
-import type { Chain } from '../../backup/segments/chain.js';
+import { type Chain, chainOf } from '../../backup/segments/chain.js';
 import { hashOf } from '../../files/keys/key-row.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
 import { summaryOf } from '../entry-summary.js';
@@ -89,7 +89,7 @@ export class ChainSource implements KeySource {
   /** A damaged backup fails its hash, and is not read at all. */
   readonly damage: readonly SourceDamage[] = [];
   readonly name: string;
-  readonly chain: Chain;
+  chain: Chain;
   readonly #cache: RowCache;
 
   constructor(chain: Chain, cache: RowCache) {
@@ -97,6 +97,14 @@ export class ChainSource implements KeySource {
     this.chain = chain;
     this.#cache = cache;
   }
+
+  readonly cutAt = (revision: number): void => {
+    const { manifest, segments } = this.chain;
+    this.chain = chainOf(
+      manifest,
+      segments.filter(({ firstRevision }) => firstRevision <= revision),
+    );
+  };
 
   async revisions(): Promise<SourceRevisions> {
     const { manifest, end } = this.chain;

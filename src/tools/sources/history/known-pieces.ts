@@ -219,6 +219,7 @@ export class KnownPieces {
     const sound = isOfFile ? cause.segment.firstRevision - 1 : -1;
     owner.pieces = owner.pieces.flatMap((each) => {
       if (each.source !== piece.source) return each;
+      if (isOfFile) each.cutAt?.(sound);
       return each.first > sound ? [] : { ...each, last: Math.min(each.last, sound) };
     });
     if (++owner.losses < MAX_LOSSES) return;

@@ -10,6 +10,8 @@ export interface Piece {
   readonly source: KeySource;
   readonly first: number;
   readonly last: number;
+  /** Tells the source that its files after a revision cannot be read. */
+  readonly cutAt?: (revision: number) => void;
 }
 
 /** What one place has of one history. */

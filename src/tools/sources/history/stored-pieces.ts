@@ -27,7 +27,7 @@ export function storedPieces(
     const [first, last] = [Math.max(0, compactRevision), source.chain.end.revision];
     const full = { kind: 'full backup', source, first, last: revision } as const;
     return last > revision
-      ? [full, { kind: 'stored changes', source, first: revision, last }]
+      ? [full, { kind: 'stored changes', source, first: revision, last, cutAt: source.cutAt }]
       : [full];
   });
   return { pieces, times: (request) => storedTimes(sources, request), close: () => cache.close() };
