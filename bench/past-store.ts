@@ -81,7 +81,12 @@ export class SimulatedCluster {
         while (open.untilMillis < due && this.revision < last) {
           const rows = [this.#change()];
           const millis = this.millisOf(this.revision);
-          const part = { revision: this.revision, rows, leases: new Set<bigint>(), isComplete: true };
+          const part = {
+            revision: this.revision,
+            rows,
+            leases: new Set<bigint>(),
+            isComplete: true,
+          };
           open.add(part, { millis, sinceMillis: millis }, new Map(), false);
         }
         bytes += (await writer.publish(open, end.hash)).bytes - (await writer.tidy());
