@@ -7,7 +7,7 @@ export const AREAS = {
     ],
     tests: [
       'test/tools/write/{apply-plan,*.slow}.test.ts',
-      'test/commands/{edit,time/revert,kubernetes-restore/plan}.test.ts',
+      'test/commands/{edit,time/revert,time/merge,kubernetes-restore/plan}.test.ts',
     ],
   },
   synced: {

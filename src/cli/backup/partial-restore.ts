@@ -61,7 +61,12 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
   const { snapshot, flags, session, source, terminal, sourceOptions } = options;
   const selection = selectionToPutBack(flags, options.given);
   const range = selection ? selectionScope(selection) : prefixRange(argumentBytes(flags.prefix));
-  const target = await writeTarget(await session.at(flags.into), options, terminal, range);
+  const target = await writeTarget(
+    await session.at(flags.into, '--into'),
+    options,
+    terminal,
+    range,
+  );
   const { client, cluster, callOptions, isDryRun, isJson, write } = target;
   const name = snapshot.isChosen ? `the backup ${snapshot.manifest?.name}` : source.name;
   await withProgress(

@@ -86,7 +86,9 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
   };
   const run = { ...target, lineOf };
   let report = await showPlan(planned, { ...run, bareKey: request.bareKey });
-  if (!isDryRun && report.written > 0 && request.asks) {
+  // A value may be too large only for the longer request of a dry run.
+  const mayWrite = report.written + report.count('too-large') > 0;
+  if (!isDryRun && mayWrite && request.asks) {
     if (isJson || !(await agrees(terminal, 'Take these changes back?'))) {
       const hint =
         isJson || !terminal.errorIsTerminal

@@ -147,7 +147,8 @@ export class Session {
     if (place === '') return this;
     const name = contextNameIn(place);
     if (name !== undefined) return this.#ofContext(name);
-    if (!namesCluster(place)) {
+    // `--into` takes whatever `--endpoints` does, such as a host without a port.
+    if (flag !== '--into' && !namesCluster(place)) {
       throw badArguments(`${flag} needs an endpoint (HOST:PORT) or context:NAME, not ${place}`);
     }
     const endpoints = place.split(',');

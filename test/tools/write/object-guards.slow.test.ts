@@ -1,0 +1,134 @@
+import { join } from 'node:path';
+import { expect, it, vi } from 'vitest';
+import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
+import { ALL_KEYS } from '../../../src/tools/sources/source.js';
+import { planRevert } from '../../../src/tools/write/revert-plan.js';
+import { type Fields, objectAt, TERMINATING } from '../../commands/kubernetes-restore/scene.js';
+import { tempDir } from '../../support/temp-dir.js';
+import { startSite } from './site.js';
+
+const OWNER = { apiVersion: 'v1', kind: 'ConfigMap', name: 'o', uid: 'uid:configmaps/shop/o' };
+const MARKS: Readonly<Record<string, Fields>> = {
+  status: { status: { seen: 1 } },
+  ending: TERMINATING,
+  owned: { metadata: { ownerReferences: [{ ...OWNER, controller: true }] } },
+  label: { metadata: { labels: { app: 'web' } } },
+  anew: { metadata: { uid: 'another' } },
+};
+
+/** A history of ConfigMaps from revision 3 on: `NAME=VALUE`, `NAME=VALUE:MARK`, or `NAME` to delete. */
+async function siteAfter(history: string) {
+  const site = await startSite();
+  const put = (path: string, fields = {}, prefix = '/registry/') =>
+    site.client.put(prefix + path, objectAt(path, fields));
+  const play = async (changes: string): Promise<void> => {
+    for (const [name, a, mark = ''] of changes.split(' ').map((each) => each.split(/[=:]/))) {
+      if (a === undefined) await site.change(`/registry/configmaps/shop/${name}`);
+      else await put(`configmaps/shop/${name}`, { data: { a }, ...MARKS[mark] });
+    }
+  };
+  await put('namespaces/shop');
+  await play(history);
+  const maps = async (): Promise<string> =>
+    (await site.client.list('/registry/configmaps/'))
+      .map(({ value }) => JSON.parse(String(value)))
+      .map(
+        ({ metadata, data }) =>
+          `${metadata.name}=${data.a}${metadata.deletionTimestamp ? ':ending' : ''}`,
+      )
+      .join(' ');
+  return { ...site, put, play, maps };
+}
+
+it.each([
+  ['c=1 c=2 c=3', 'revert --rev=4', 7, 'c=3', 0],
+  ['c=1 c=2 c', 'revert --rev=4', 7, '', 0],
+  ['c=1 c=2 c=2:ending', 'revert --rev=4', 7, 'c=2:ending', 0],
+  ['c=1 c=2 c=2:status', 'revert --rev=4', 0, 'c=1', 0],
+  ['c=1 c=2 c=2:status', 'revert --rev=4..5', 0, 'c=1', 1],
+  ['c=1 c=1:status c=2', 'revert --rev=4..5', 0, 'c=1', 1],
+  ['c=1 c=1:status c=2 c=3', 'revert --rev=4,6', 0, 'c=2', 1],
+  ['c=1 c=1:status', 'revert --rev=4', 1, 'c=1', undefined],
+  ['c=1 c=1:ending c=2:ending c', 'revert --rev=4', 0, 'c=1', 0],
+  ['c=1 c=1:ending c=2', 'revert --rev=4', 7, 'c=2', 0],
+  ['c=1 c c=2:anew c', 'revert --rev=4..5', 0, 'c=1', 0],
+  ['c=1 c c=2:anew c=3:anew', 'revert --rev=4..5', 7, 'c=3', 0],
+  ['o=1 o=2 c=1:owned', 'revert --rev=4..5', 0, 'c=1 o=1', 1],
+  ['o=1 c=1:owned c=2:owned', 'revert --rev=5', 0, 'c=1 o=1', 0],
+  ['o=1 c=1:owned o c', 'revert --rev=5', 0, 'c=1 o=1', 0],
+  ['o=1 c=1:owned o c=2:owned', 'revert --rev=5', 0, 'c=2 o=1', 0],
+  ['o=1 c=1:owned o c=2:owned c', 'revert --rev=5..6', 7, 'o=1', 0],
+  ['c=1:label d=1 c=2 d=2', 'revert --rev=5..6 -l=app=web', 0, 'c=1 d=2', 0],
+  ['c=1 d=1 c=2 d=2', 'revert --rev=5..6 --name=d', 0, 'c=2 d=1', 0],
+  ['c=1 d=1', 'revert --rev=3..4 -n=shop /registry/configmaps/shop/c', 0, 'd=1', 0],
+  ['c=1', 'revert --rev=3 --kind=cm,typo', 128, 'c=1', undefined],
+  ['c=1 d=1 c d=2 d=2:status d=2:ending d e=1', 'undelete -n=shop --since=1h', 0, 'c=1 d=2 e=1', 0],
+  ['c=1 c c=2 c', 'undelete -n=shop --since=1h', 0, 'c=2', 0],
+  ['c=1:label d=1 c d', 'undelete -l=app=web --since=1h', 0, 'c=1', 0],
+])(
+  'after "%s", "%s" exits with %i and leaves "%s"',
+  async (history, line, code, after, routine) => {
+    const { json, maps } = await siteAfter(history);
+    const { exitCode, stderr, left_to_kubernetes } = await json(`${line} -y --settle=0`);
+    expect([exitCode, await maps(), left_to_kubernetes], stderr).toEqual([code, after, routine]);
+  },
+);
+
+it('revert counts the chosen heartbeats, and takes back a plain key beside them', async () => {
+  const { json, put, change, contents } = await siteAfter('c=1');
+  await change('/registry/configmaps/shop/plain=1', '/registry/configmaps/shop/plain=2');
+  for (const name of ['a', 'b']) await put(`leases/shop/${name}`);
+  const counts = { exitCode: 0, written: 1, left_to_kubernetes: 1 };
+  expect(await json('revert --rev=5..6 -y --dry-run')).toMatchObject(counts);
+  expect(await json('revert --rev=5..6 -y')).toMatchObject(counts);
+  expect(String(await contents('/registry/configmaps/shop/plain'))).toMatch(/=1$/);
+});
+
+it('revert refuses the objects of a second API server, but not a stored manifest', async () => {
+  const { run, put, contents } = await siteAfter('c=1');
+  await put('namespaces/shop', {}, '/second/');
+  for (const prefix of ['/second/', '/files/']) await put('configmaps/shop/c', {}, prefix);
+  expect((await run('revert --rev=5..6 -y')).stderr).toMatch(
+    /another API server\n.*--registry-prefix/,
+  );
+  expect((await run('revert --rev=6 -y')).exitCode).toBe(0);
+  expect((await run('revert /second/ --rev=4..5 -y --settle=0')).stderr).toContain(
+    'kubectl delete',
+  );
+  expect([(await contents('/second/')).length, await contents('/files/')]).toEqual([1, []]);
+});
+
+it.each([
+  ['c=1 c=2', 'c=2:ending', false, false],
+  ['c=1 c=2', 'c=3', true, true],
+  ['c=1 c', 'c=3', false, false],
+  ['c=1 c=1:ending', 'c', false, true],
+  ['c=1 c=1:ending', 'c=3', false, false],
+])(
+  'after "%s", with "%s" during the plan and overwrites %s, it is made: %s',
+  async (history, meanwhile, overwrites, isMade) => {
+    const { client, play } = await siteAfter(history);
+    const source = new ClusterSource({ client, name: '' });
+    const revisions = await source.revisions();
+    await play(meanwhile);
+    vi.spyOn(source, 'revisions').mockResolvedValueOnce(revisions);
+    const chosen = { source, runs: [{ first: 4, last: 4 }], range: ALL_KEYS, decoding: {} };
+    const writes = await planRevert({ ...chosen, into: source, overwrites, nowMillis: 0 }).then(
+      ({ objects }) => objects.restore?.writes.size ?? 0,
+      () => 0,
+    );
+    expect(writes).toBe(Number(isMade));
+  },
+);
+
+it('revert sees what has changed in a gap after the chosen revisions, and after that gap', async () => {
+  const { run, play, compact, maps } = await siteAfter('c=1 d=1 e=1 f=1 g=1 c=2 d=2 e=2 f=2 g');
+  const file = join(await tempDir(), 'db');
+  await run(`save ${file}`);
+  await play('c=3 d x=1');
+  await compact();
+  await play('e=3');
+  const { stderr } = await run(`revert --rev=8..12 -y --settle=0 --from=${file}`);
+  expect(stderr).toMatch(/c" .* by revision 13\n.*d" .* by revision 15\n.*e" .* at revision 16\n/);
+  expect(await maps()).toBe('c=3 e=3 f=1 g=1 x=1');
+});
