@@ -8,7 +8,8 @@ import type { ShownSource } from './shown-source.js';
 const MAX_COLUMNS = 120;
 const MIN_COLUMNS = 30;
 const MAX_LANES = 8;
-const MAX_NAMESPACES = 500;
+/** The namespaces that the page offers are those of the newest changes. */
+const OFFERED = { namespaces: 500, changes: 20_000 };
 /** The widths of a column in seconds. Multiples of a day follow. */
 const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200];
 const DAY_SECONDS = 86_400;
@@ -68,7 +69,7 @@ export async function activity(
       columns[at] = { from: Math.min(from, gap.from), to: Math.max(to, gap.to) };
     }
   }
-  const keys = new Set(changes.map(({ key }) => key));
+  const keys = new Set(changes.slice(-OFFERED.changes).map(({ key }) => key));
   const namespaces = new Set(Array.from(keys, (key) => source.index.namespaceOf(key)));
   const hasRest = [...rest.writes, ...rest.deletions].some((count) => count > 0);
   return {
@@ -80,7 +81,7 @@ export async function activity(
       ...gap,
       columns: [columnOf(start), columnOf(end)],
     })),
-    namespaces: [...namespaces].filter(Boolean).sort().slice(0, MAX_NAMESPACES),
+    namespaces: [...namespaces].filter(Boolean).sort().slice(0, OFFERED.namespaces),
     evidence: source.timeline?.evidence ?? (source.timesFailure === undefined ? undefined : []),
     isEstimate: changes.some(({ revision, time }) => !source.timeOf(revision, time).isExact),
   };
