@@ -43,13 +43,6 @@ export function assignFlag(
   given.add(name);
 }
 
-/** Whether a flag says what is saved, where, when or for whom, so that no value may be dropped. */
-export function refusesSecondValue(name: string): boolean {
-  return /^(backup-|save-|in)?(to|keep|keep-within|schedule|recipients-file|passphrase-file)$|^(backup|seed)$/.test(
-    name,
-  );
-}
-
 /** The values of declared flags while a command line, variables or a file set them. */
 export class FlagSet<Declared extends Flags> {
   readonly declared: Declared;

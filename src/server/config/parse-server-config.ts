@@ -120,6 +120,11 @@ function readFlags(
   leaveBootstrapToDiscovery(settings, fromFile);
   validate(settings, fromFile, logs);
   warnDeprecated(settings, logs);
+  // A refusal would keep a member from starting that ran with these flags before an update.
+  for (const name of settings.replaced) {
+    const message = `--${name} is given more than once; only the last value counts`;
+    if (settings.find(name)?.flag.since === undefined) logs.push({ level: 'warn', message });
+  }
   return settings;
 }
 

@@ -1,6 +1,5 @@
 import type { Flag, FlagKindValues } from '../../base/flags/declaration.js';
 import type { NamedFlag } from '../../base/flags/flag-set.js';
-import { refusesSecondValue } from '../../base/flags/flag-set.js';
 import { GoFlagSet } from '../../base/flags/go-flag-set.js';
 import type { MemberUrl } from '../../protocol/net/address.js';
 import { parseUrlList } from '../../protocol/net/urls.js';
@@ -40,9 +39,6 @@ export class Settings extends GoFlagSet<ServerFlags> {
   override set(named: NamedFlag, text: string): void {
     if (text === '' && refusesEmpty(named.flag)) throw new Error(EMPTY_REFUSAL);
     super.set(named, text);
-    if (this.replaced.has(named.name) && refusesSecondValue(named.name)) {
-      throw new Error('it is given more than once, but takes one value');
-    }
   }
 
   isSet(name: FlagName): boolean {

@@ -6,7 +6,6 @@ import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { EXIT_CODES } from '../../../scripts/docs/exit-codes.js';
-import { Settings } from '../../../src/server/config/settings.js';
 import { binaryPath } from '../../support/binary.js';
 import { refusingEndpoint } from '../../support/refusing-endpoint.js';
 import { startBinary } from '../../support/run-binary.js';
@@ -85,11 +84,22 @@ describe('a flag that is given twice', () => {
     }
   });
 
-  it("is refused by the server's backups, while etcd's flags take the last value", async () => {
-    expect(() => new Settings().parse(['--backup-to=a', '--backup-to=b'])).toThrow(
-      'more than once',
+  it("is told by the server too, while etcd's flags just take the last value", async () => {
+    const place = await tempDir();
+    const twice = ['name', 'limits-file'].flatMap((name) => [
+      `--${name}=${place}/a`,
+      `--${name}=${place}/b`,
+    ]);
+    const urls = ['listen-client', 'advertise-client', 'listen-peer'].map(
+      (name) => `--${name}-urls=http://127.0.0.1:0`,
     );
-    expect(new Settings().parse(['--name=a', '--name=b'])).toEqual([]);
+    const { stderr } = await startBinary('etcdkit', [
+      'serve',
+      `--data-dir=${place}/data`,
+      ...urls,
+      ...twice,
+    ]).done;
+    expect(stderr.match(/--[\w-]+(?= is given more than once)/g)).toEqual(['--limits-file']);
     const argv = ['k', '--order=ASCEND', '--order=DESCEND', `--endpoints=${cluster.endpoint}`];
     expect(await run('get', [...argv, ...PATIENT])).toMatchObject({ stderr: '', exitCode: 0 });
   });

@@ -2,7 +2,6 @@
 
 import { errorMessage, isError } from '../../../base/errors.js';
 import type { Flags } from '../../../base/flags/declaration.js';
-import { refusesSecondValue } from '../../../base/flags/flag-set.js';
 import { isErrno, isSystemError } from '../../../base/platform/errno.js';
 import { shownText } from '../../../base/shown-key.js';
 import { diagnosesOf } from '../../../client/errors.js';
@@ -15,6 +14,9 @@ import type { Invocation } from './base-command.js';
 
 /** For these commands, missing data or a missing answer is a verdict, and their reference gives it the code 1. */
 const JUDGING = /^((db |wal )?verify|conformance)\b/;
+
+/** The flags that say what is saved, where, when or for whom. */
+const SAVING = /^(to|into|save-to|keep|schedule|recipients-file|passphrase-file|backup|seed)$/;
 
 /** The commands that change a cluster, other than those with `--yes`. */
 const CHANGING =
@@ -66,8 +68,7 @@ export function checkReplaced(
     if (flag === undefined || !(isOwn || flag.mayBeEmpty === false)) continue;
     const selectsWrites = 'yes' in flags && ['prefix', 'selector', 'name'].includes(name);
     const text = `--${name} is given more than once`;
-    if (selectsWrites || refusesSecondValue(name))
-      throw badArguments(`${text}, but takes one value`);
+    if (selectsWrites || SAVING.test(name)) throw badArguments(`${text}, but takes one value`);
     if (flag.defaultText === '') terminal.error(`Warning: ${text}; only the last value counts\n`);
   }
 }
