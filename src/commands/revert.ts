@@ -4,7 +4,7 @@ import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
-import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
+import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import type { Session } from '../cli/frame/connection/session.js';
@@ -21,7 +21,7 @@ import { lastChange } from '../tools/write/last-change.js';
 
 const FLAGS = {
   rev: valueFlag('strings', '', 'take back these revisions: 1200, or 1200..1300,1305'),
-  since: timeFlag('take back the changes after this time'),
+  since: sinceFlag('take back the changes after this time'),
   time: timeFlag('go back to the state at this time, as --since does'),
   until: timeFlag('take back no changes after this time'),
   'start-rev': valueFlag('uint', '0', 'take back the changes from this revision on'),

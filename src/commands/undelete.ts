@@ -4,7 +4,7 @@ import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { EMPTY_HINT } from '../cli/frame/args/empty-values.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
-import { periodOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
+import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
@@ -38,7 +38,7 @@ const FLAGS = {
   ...PREFIX_SWITCH,
   exact: boolFlag('bring back only this key, not all keys with this prefix'),
   'from-key': boolFlag('bring back all keys from this one on'),
-  since: timeFlag('bring back what was deleted after this time, with its last value'),
+  since: sinceFlag('bring back what was deleted after this time, with its last value'),
   until: timeFlag('with --since: bring back nothing that was deleted after this time'),
   ...WRITE_FLAGS,
   'with-leases': boolFlag('grant the leases of --from that the cluster lacks'),

@@ -1,4 +1,4 @@
-import { timeFlag } from '../frame/args/time-flags.js';
+import { sinceFlag, timeFlag } from '../frame/args/time-flags.js';
 import { OBJECT_FLAGS } from '../kubernetes/object-flags.js';
 import { LOG_FLAGS } from '../logs/log-flags.js';
 import { FROM_FLAG, UNPACK_FLAGS } from '../sources/source-flags.js';
@@ -6,7 +6,7 @@ import { FROM_FLAG, UNPACK_FLAGS } from '../sources/source-flags.js';
 /** The flags of `get` that `etcdctl` does not have. */
 export const OWN_GET_FLAGS = {
   time: timeFlag('read the keys as they were at this time'),
-  since: timeFlag('only keys last changed after this time'),
+  since: sinceFlag('only keys last changed after this time'),
   until: timeFlag('only keys last changed before this time'),
   ...FROM_FLAG,
   ...UNPACK_FLAGS,
