@@ -55,7 +55,7 @@ export interface Interceptors {
   readonly methods: (methods: readonly RpcMethod[]) => readonly RpcMethod[];
   /** The clock by which tokens expire. */
   readonly tokenClock: Pick<Clock, 'monotonicMillis' | 'wallMillis'>;
-  /** Called when the member takes part in elections, which is before it serves clients. */
+  /** Called just before the member contacts its peers. An error ends the start. */
   readonly onMember: (member: LocalMember) => void;
 }
 

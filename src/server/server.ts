@@ -232,8 +232,8 @@ async function start(setup: Setup): Promise<EtcdServer> {
     times,
     callers: callersOf(false),
   });
-  member.start();
   platform.interceptors?.onMember(member);
+  member.start();
   // Stop leases from expiring in read-only mode, because an expired lease would delete its keys.
   if (setup.readOnlyReason !== undefined) member.leases.stop();
 

@@ -54,9 +54,11 @@ export class Cluster implements FaultTarget {
   /** The changes of the data, which must not overlap. */
   readonly #changes = new ActionQueue();
   readonly #cleanups = new CleanupStack();
+  readonly #keepsData: boolean;
   #isStopped = false;
 
-  private constructor({ names, isOnDisk }: TestSettings, peerPorts: readonly number[]) {
+  private constructor({ names, isOnDisk, keepsData }: TestSettings, peerPorts: readonly number[]) {
+    this.#keepsData = keepsData;
     this.#network = new TestNetwork(new Map(peerPorts.map((port, at) => [port, names[at] ?? ''])));
     this.majority = new Majority(this.members, this.#network);
     this.#state = new TestState(this.majority, isOnDisk);
@@ -69,7 +71,7 @@ export class Cluster implements FaultTarget {
     const clientPorts = port ? settings.names.map((_, index) => port + index) : [];
     const anyPorts = members === 'standalone' ? [] : settings.names.map(() => 0);
     // A directory that is kept would remember the ports of the failed attempt.
-    const attempts = settings.isOnDisk && !settings.needsTemporaryData ? 1 : MAX_ATTEMPTS;
+    const attempts = settings.keepsData ? 1 : MAX_ATTEMPTS;
     for (let attempt = 1; ; attempt++) {
       const peerPorts = (await freePorts([...clientPorts, ...anyPorts])).slice(clientPorts.length);
       const cluster = new Cluster(settings, peerPorts);
@@ -173,8 +175,14 @@ export class Cluster implements FaultTarget {
   }
 
   /** Like `stop`, but waits neither for clients nor for another leader. */
-  stopAtOnce(): Promise<void> {
-    return this.#stop((member) => member.stopAtOnce());
+  async stopAtOnce(): Promise<void> {
+    // The directory of each member should have the last write.
+    const leader = this.leader?.member;
+    this.#endDelays();
+    const isKept = leader !== undefined && this.#keepsData;
+    await Promise.resolve(isKept && this.majority.whenApplied(leader, 'all')).finally(() =>
+      this.#stop((member) => member.stopAtOnce()),
+    );
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -205,10 +213,10 @@ export class Cluster implements FaultTarget {
     settings: TestSettings,
     ports: { readonly clientPorts: readonly number[]; readonly peerPorts: readonly number[] },
   ): Promise<void> {
-    const { names, isOnDisk } = settings;
+    const { names, isOnDisk, isSelfContained } = settings;
     const resources = {
       ...ports,
-      temporaryDirectory: settings.needsTemporaryData ? await this.#newDirectory() : undefined,
+      temporaryDirectory: isOnDisk && !settings.keepsData ? await this.#newDirectory() : undefined,
       tlsFlags: request.tls ? await this.#issueCertificates(request) : undefined,
     };
     const configs = names.map((_, index) => settings.configOf(index, resources));
@@ -219,14 +227,11 @@ export class Cluster implements FaultTarget {
     this.#cleanups.add(() => log.close());
     const { clock, droppedReply } = this;
     const { skipsSyncs = false } = request;
+    const shared = { clock, droppedReply, isOnDisk, isSelfContained, skipsSyncs };
     for (const config of configs) {
-      const [logger, connectPeer] = [
-        log.loggerOf(config.name),
-        this.#network.connectFrom(config.name),
-      ];
-      this.members.push(
-        new TestServer({ config, clock, isOnDisk, skipsSyncs, logger, connectPeer, droppedReply }),
-      );
+      const logger = log.loggerOf(config.name);
+      const connectPeer = this.#network.connectFrom(config.name);
+      this.members.push(new TestServer({ ...shared, config, logger, connectPeer }));
     }
   }
 

@@ -1,7 +1,7 @@
 import { quoteGo } from '../base/go-format.js';
 import { ToolError } from '../base/tool-error.js';
 import type { Credentials } from './credentials.js';
-import type { TestMember } from './test-server.js';
+import type { TestServer } from './test-server.js';
 
 export const FAULT_VARIABLE = 'ETCDKIT_FAULT_URL';
 
@@ -58,7 +58,7 @@ export class ProgramEnvironment {
 
   variables(
     inherited: Readonly<Environment>,
-    { members, tls, login }: Credentials & { readonly members: readonly TestMember[] },
+    { members, tls, login }: Credentials & { readonly members: readonly TestServer[] },
     faultUrl: string,
   ): Environment {
     const { endpoint = '', url = '' } = members[0] ?? {};
@@ -75,6 +75,9 @@ export class ProgramEnvironment {
       ...(login ? ['AUTH_JWT_TOKEN'] : []),
     ];
     for (const name of foreign) delete variables[`ETCDCTL_${name}`];
+    // etcdctl would ask for the password of a login that this server does not need.
+    const hasPassword = inherited.ETCDCTL_PASSWORD || inherited.ETCDCTL_USER?.includes(':');
+    if (!hasPassword && !members[0]?.member?.auth.enabled) delete variables.ETCDCTL_USER;
     // Not all clients accept URLs.
     const own = { endpoints: url.startsWith('http:') ? endpoints : urls, ...tls, ...login };
     for (const [name, value] of Object.entries(own))

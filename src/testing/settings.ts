@@ -107,8 +107,14 @@ export class TestSettings {
     if (!this.isOnDisk) this.#reportUnused(needsDisk, 'the data is in memory');
   }
 
-  get needsTemporaryData(): boolean {
-    return this.isOnDisk && this.#namedDirectory('') === undefined;
+  /** Whether the data is in a directory that the user has named. */
+  get keepsData(): boolean {
+    return this.isOnDisk && this.#namedDirectory('') !== undefined;
+  }
+
+  /** Whether the cluster has no other members than those that are started here. */
+  get isSelfContained(): boolean {
+    return this.#request.members !== 'standalone' && this.#given(FINDS_PEERS).length === 0;
   }
 
   isSet(name: FlagName): boolean {
@@ -211,7 +217,7 @@ export class TestSettings {
       ...TIMING,
       listen,
       `--initial-advertise-peer-urls=${advertised(index)}`,
-      ...(this.#given(FINDS_PEERS).length > 0 ? [] : [`--initial-cluster=${initial.join(',')}`]),
+      ...(this.isSelfContained ? [`--initial-cluster=${initial.join(',')}`] : []),
     ];
   }
 

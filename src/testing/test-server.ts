@@ -1,6 +1,7 @@
 import type { Logger } from '../base/logger.js';
 import { ranTypically } from '../base/platform/process/typical-run.js';
 import type { Clock } from '../base/platform/time/clock.js';
+import { ToolError } from '../base/tool-error.js';
 import { tokenLifetimeMillis } from '../member/auth/token-options.js';
 import type { LocalMember } from '../member/local-member.js';
 import type { ServerConfig } from '../server/config/server-config.js';
@@ -56,6 +57,8 @@ export interface TestServerOptions extends Pick<ServerPlatform, 'connectPeer'> {
   readonly isOnDisk: boolean;
   /** Like `--unsafe-no-fsync`, except that a slow disk still delays the writes to the log. */
   readonly skipsSyncs: boolean;
+  /** Whether to refuse the data of a cluster with further members, for which it would wait. */
+  readonly isSelfContained: boolean;
   readonly logger: Logger;
   readonly droppedReply: DroppedReply;
 }
@@ -100,6 +103,8 @@ export class TestServer implements TestMember {
           wallMillis: () => clock.wallMillis() + this.#tokensAheadMillis,
         },
         onMember: (member) => {
+          if (options.isSelfContained && this.#member === undefined)
+            requireNoOthers(member, config);
           this.#member = member;
         },
       },
@@ -216,4 +221,11 @@ export class TestServer implements TestMember {
     this.#endpoint = reachableAddress(server.clientAddresses[0] ?? '');
     return server;
   }
+}
+
+function requireNoOthers({ cluster }: LocalMember, config: ServerConfig): void {
+  const { length } = cluster.members();
+  if (length <= config.initialCluster.size || config.forceNewCluster) return;
+  const message = `${config.dataDir} belongs to a cluster of ${length} members; "exec --seed" starts with a copy of its data`;
+  throw new ToolError('failed', message);
 }

@@ -25,7 +25,11 @@ async function workplace(variables: Record<string, string> = {}) {
 
 describe('exec', () => {
   it("gives a suite its port and its variables, and none of another cluster's", async () => {
-    const { under } = await workplace({ ETCDCTL_CACERT: 'other.crt', ETCDCTL_KUBEADM: 'true' });
+    const { under } = await workplace({
+      ETCDCTL_CACERT: 'other.crt',
+      ETCDCTL_KUBEADM: 'true',
+      ETCDCTL_USER: 'other',
+    });
     const port = await freePort();
     const flags = [
       `--port=${port}`,
@@ -66,6 +70,15 @@ describe('exec', () => {
       stdout: '',
       stderr: expect.stringContaining('not empty'),
     });
+  });
+
+  it("reuses the directory of a single member, but not that of a cluster's", async () => {
+    const { under } = await workplace();
+    await under(['--members=2', '--server-flags=--data-dir=two'], 'etcdkit put a 1');
+    const { stderr } = await under(['--server-flags=--data-dir=two/m1'], 'true');
+    expect(stderr).toMatch(/^Error: two\/m1 belongs to a cluster of 2 members; "exec --seed" .*$/);
+    await under(['--seed=two/m1', '--server-flags=--data-dir=one'], 'true');
+    expect((await under(['--server-flags=--data-dir=one'], 'etcdkit get a')).stdout).toBe('a\n1');
   });
 
   it('checks a seed as import does', async () => {

@@ -9,6 +9,7 @@ import { readPipe } from './pipes.js';
 import { placeOf, setAccess } from './places.js';
 import { removeAtExit } from './removal-at-exit.js';
 import { readFully } from './sync-file.js';
+import { syncHandle } from './sync-handle.js';
 import { retryWhileInUse, syncWindowsDirectory } from './windows-files.js';
 
 const DEFAULT_FILE_MODE = 0o600;
@@ -82,7 +83,7 @@ export const nodeFs: Fs = {
     if (IS_WINDOWS) return syncWindowsDirectory(path);
     const directory = await fsPromises.open(path, 'r');
     try {
-      await directory.sync();
+      await syncHandle(directory);
     } catch (error) {
       // Some network and FUSE file systems cannot sync a directory.
       if (!isErrno(error, 'EINVAL', 'ENOTSUP', 'ENOSYS')) throw error;

@@ -1,5 +1,6 @@
 import { open } from 'node:fs/promises';
 import { isErrno } from '../errno.js';
+import { syncHandle } from './sync-handle.js';
 
 /** How often an operation is repeated, and the pause before each repetition, in ms. */
 const RETRIES = 40;
@@ -27,7 +28,7 @@ export async function retryWhileInUse<Result>(operation: () => Promise<Result>):
 export async function syncWindowsDirectory(path: string): Promise<void> {
   try {
     const directory = await open(path, 'r+');
-    await directory.sync().finally(() => directory.close());
+    await syncHandle(directory).finally(() => directory.close());
   } catch (error) {
     if (!isErrno(error, 'EPERM', 'EACCES', 'EISDIR', 'EINVAL', 'ENOTSUP')) throw error;
   }

@@ -2,6 +2,7 @@ import { open, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { syncHandle } from '../../../base/platform/files/sync-handle.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 
@@ -76,7 +77,7 @@ async function writeFile(path: string, { text, isPrivate }: NewFile): Promise<vo
   const handle = await open(path, 'wx', isPrivate ? 0o600 : 0o644);
   try {
     await handle.writeFile(text);
-    await handle.sync();
+    await syncHandle(handle);
   } finally {
     await handle.close();
   }

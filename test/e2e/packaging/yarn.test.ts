@@ -1,0 +1,42 @@
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { expect, inject, it } from 'vitest';
+import { tempDir } from '../../support/temp-dir.js';
+
+/** Yarn and the dependencies come from npm's registry. */
+const INSTALLING = { timeout: 10 * 60 * 1000 };
+
+it("the command and the library work under Yarn's Plug'n'Play", INSTALLING, async () => {
+  expect(inject('buildFailure')).toBe('');
+  const [tools, cwd] = [await tempDir(), await tempDir()];
+  const npm = async (...argv: string[]) =>
+    (await execa('npm', [...argv, '--ignore-scripts'])).stdout;
+  const [{ filename }] = JSON.parse(await npm('pack', '--json', '--pack-destination', cwd));
+  await npm(
+    'install',
+    '--prefix',
+    tools,
+    '--no-audit',
+    '--prefer-offline',
+    '@yarnpkg/cli-dist@4.19.0',
+  );
+  const env = {
+    YARN_NPM_REGISTRY_SERVER: await npm('config', 'get', 'registry'),
+    YARN_GLOBAL_FOLDER: join(tools, 'global'),
+    YARN_ENABLE_TELEMETRY: '0',
+  };
+  const yarn = async (...argv: string[]) =>
+    (await execa(join(tools, 'node_modules/.bin/yarn'), argv, { cwd, env })).stdout;
+  writeFileSync(join(cwd, 'package.json'), '{}');
+  writeFileSync(join(cwd, 'yarn.lock'), '');
+  await yarn('add', `etcdkit@file:./${filename}`);
+  expect(existsSync(join(cwd, '.pnp.cjs'))).toBe(true);
+  const put = ['etcdkit', 'put', 'a', '1', '--dial-timeout=60s', '--command-timeout=60s'];
+  expect(await yarn('etcdkit', 'exec', '--auth', '--tls', ...put)).toBe('OK');
+  await yarn(
+    'node',
+    '-e',
+    "require('etcdkit/testing').startEtcd({ storage: 'disk' }).then((etcd) => etcd.stop())",
+  );
+});
