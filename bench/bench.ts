@@ -26,6 +26,7 @@ import { MEBIBYTE } from './rounds.js';
 import { ServerProcess, type ServerProgram } from './server-process.js';
 import type { ToolName } from './tool-process.js';
 import { verifySemantics } from './verify.js';
+import { WindowBench } from './window-bench.js';
 import {
   cacheWarmUp,
   fillLoad,
@@ -65,6 +66,7 @@ export class Bench {
   readonly #fairness: FairBench;
   readonly #files: FilesBench;
   readonly #backups: BackupBench;
+  readonly #window: WindowBench;
   readonly #offline: OfflineBench;
   readonly #commands: CommandBench;
   readonly #failures: string[] = [];
@@ -105,6 +107,7 @@ export class Bench {
     this.#fairness = new FairBench(parts);
     this.#files = new FilesBench(parts);
     this.#backups = new BackupBench(parts);
+    this.#window = new WindowBench(parts);
     this.#offline = new OfflineBench(parts);
     this.#commands = new CommandBench(parts);
   }
@@ -133,6 +136,7 @@ export class Bench {
     if (only.some((name) => name === 'files' || name === 'snapshot'))
       figures.push(...(await this.#files.run()));
     if (only.includes('backup')) figures.push(...(await this.#backups.run()));
+    if (only.includes('window')) figures.push(...(await this.#window.run()));
     if (only.includes('everyday')) figures.push(...(await everydayFigures(this.#parts)));
     if (only.includes('follow')) figures.push(...(await followFigures(this.#parts)));
     if (only.includes('offline')) figures.push(...(await this.#offline.run()));

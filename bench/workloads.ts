@@ -41,6 +41,7 @@ export const WORKLOAD_NAMES = [
   'snapshot',
   'files',
   'backup',
+  'window',
   'everyday',
   'follow',
   'offline',

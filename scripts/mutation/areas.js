@@ -1,5 +1,9 @@
 /** The code that decides what is written, deleted, synced or called sound, and its tests. */
 export const AREAS = {
+  deleted: {
+    sources: ['src/tools/backup/{retention,recovery-window,prune,spans}.ts'],
+    tests: ['test/tools/backup/window/{spans,verdicts,prune}.test.ts'],
+  },
   written: {
     sources: [
       'src/tools/write/{apply,import,restore,revert}-plan.ts',

@@ -1,6 +1,6 @@
 import { boolFlag } from '../../base/flags/declaration.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
-import { badArguments } from '../../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
@@ -42,14 +42,22 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
     if (retention === undefined)
       throw badArguments('backup prune requires --keep-within or --keep');
     const { pruneStore } = await import('../../tools/backup/prune.js');
+    const { openStore } = await import('../../tools/backup/open-store.js');
+    const { noBackups } = await import('../../tools/backup/no-backups.js');
+    const { backupError } = await import('../../tools/backup/backup-error.js');
     const isDryRun = flags['dry-run'];
     const print = (json: object, text: string) =>
       this.write(`${isJson ? JSON.stringify(json) : text}\n`);
-    const summary = await undoneBySignals((signal) =>
-      pruneStore(location, { ...retention, isDryRun, signal }, ({ name, action, reason }) =>
-        print({ name, action, reason }, `${name} ${WORDS[action][isDryRun ? 1 : 0]}: ${reason}`),
-      ),
-    );
+    const printBackup = ({ name, action, reason }: Pruned) =>
+      print({ name, action, reason }, `${name} ${WORDS[action][isDryRun ? 1 : 0]}: ${reason}`);
+    const summary = await undoneBySignals(async (signal) => {
+      const store = await openStore(location);
+      const pruned = await pruneStore(store, { ...retention, isDryRun, signal }, printBackup);
+      if (pruned !== undefined) return pruned;
+      throw new CommandFailure(ExitCode.Error, (await noBackups(location, store)).message);
+    }).catch((error: unknown) => {
+      throw backupError(error);
+    });
     const { replacedFiles: replaced_files, lockedFiles: locked_files, ...backups } = summary;
     const json = { summary: { ...backups, replaced_files, locked_files, dry_run: isDryRun } };
     await print(json, summaryText(summary, isDryRun));

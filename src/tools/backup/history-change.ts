@@ -5,6 +5,8 @@ import type { BackupStore } from './store.js';
 
 /** The backups around this many of the latest changes are kept, whatever the rules say. */
 const KEPT_CHANGES = 5;
+/** Number of backups that are searched for one with a lower revision. */
+const MAX_IDLE_BACKUPS = 16;
 
 /** Two backups of which the later one does not continue the earlier one. */
 export interface HistoryChange {
@@ -45,7 +47,7 @@ function compareAll(chains: readonly Chain[]): { changes: HistoryChange[]; histo
     if (previous !== undefined) {
       // Two programs may notice the same change.
       const isNews = (ofBackup.get(after.diverged_from) ?? history) === history;
-      const kind = after.diverged && isNews ? 'went-back' : kindOfChange(previous, after);
+      const kind = after.diverged && isNews ? 'went-back' : kindOfChange(history, after);
       if (kind !== undefined) changes.push({ ...lastState(history, previous, kind), after, kind });
       const isSplit = kind === 'went-back' || kind === 'other-cluster';
       if (isSplit || mayBeRestored(history, after)) history = [];
@@ -71,9 +73,10 @@ function lastState(
 }
 
 function kindOfChange(
-  { manifest: before, segments }: Chain,
+  history: readonly Chain[],
   after: Manifest,
 ): HistoryChange['kind'] | undefined {
+  const { manifest: before, segments } = history.at(-1) as Chain;
   if (before.clusterId !== after.clusterId) return 'other-cluster';
   // Earlier releases did not compare a new backup with the stored changes, so only times can tell.
   const started = Date.parse(after.startedAt);
@@ -82,9 +85,11 @@ function kindOfChange(
     : segments.findLast(({ untilMillis }) => untilMillis < started);
   // A restore starts the Raft log again, even if it raises the revision. At one revision, members
   // may have saved different positions in the log.
+  const older = history
+    .slice(-MAX_IDLE_BACKUPS)
+    .findLast(({ manifest }) => manifest.revision < after.revision)?.manifest;
   const hasNewLog =
-    after.revision > before.revision &&
-    (after.raftIndex < before.raftIndex || after.raftTerm < before.raftTerm);
+    older !== undefined && (after.raftIndex < older.raftIndex || after.raftTerm < older.raftTerm);
   const hasGoneBack =
     after.revision < (stored?.end.revision ?? before.revision) ||
     (before.compactRevision > 0 && after.compactRevision <= 0) ||

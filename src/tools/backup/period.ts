@@ -38,7 +38,7 @@ export function totalMillis(periods: readonly Period[]): number {
  */
 export function parseLength(text: string, flag: string): number {
   let millis = 0;
-  const isValid = /^(\d{1,6}[smhdw]){1,5}$/.test(text);
+  const isValid = /^(\d{1,9}[smhdw]){1,5}$/.test(text);
   for (const [, count, unit = ''] of isValid ? text.matchAll(/(\d+)(\D)/g) : []) {
     millis += Number(count) * (UNITS[unit] ?? 0);
   }

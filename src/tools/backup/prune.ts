@@ -1,11 +1,7 @@
-import { ToolError } from '../../base/tool-error.js';
-import { backupError } from './backup-error.js';
 import { writeManifest } from './catalog.js';
 import { mapInParallel } from './chunks.js';
 import { type Inventory, readInventory } from './inventory.js';
 import { type Manifest, manifestFile, problemOf } from './manifest.js';
-import { noBackups } from './no-backups.js';
-import { openStore } from './open-store.js';
 import { judgeBackups, type KeepRule, type Retention, type Verdict } from './retention.js';
 import type { Chain } from './segments/chain.js';
 import { parseMark } from './segments/marks.js';
@@ -40,34 +36,28 @@ export type PruneSummary = Readonly<
 
 /**
  * Removes the backups that a retention does not keep, and what other programs have left behind.
- * @throws ToolError, also if there are no backups
+ * Returns undefined if the store has no backups.
+ * @throws StoreError
  */
 export async function pruneStore(
-  location: string,
+  store: BackupStore,
   options: PruneOptions,
   onBackup: (pruned: Pruned) => Promise<void>,
-): Promise<PruneSummary> {
-  try {
-    const store = await openStore(location);
-    const inventory = await readInventory(store, { index: 'ignore' });
-    if (inventory.entries.length === 0) {
-      throw new ToolError('failed', (await noBackups(location, store)).message);
-    }
-    const counts = { keep: 0, remove: 0, 'remove-changes': 0, locked: 0 };
-    const whole = new Set<string>();
-    for await (const pruned of pruneBackups(store, inventory, options)) {
-      counts[pruned.action]++;
-      if (pruned.action === 'keep') whole.add(pruned.name);
-      await onBackup(pruned);
-    }
-    const chains = inventory.chains.filter(({ manifest }) => whole.has(manifest.name));
-    const files = await removeReplaced(store, chains, options);
-    if (!options.isDryRun) await store.prepare();
-    const kept = counts.keep + counts['remove-changes'];
-    return { kept, removed: counts.remove, locked: counts.locked, ...files };
-  } catch (error) {
-    throw backupError(error);
+): Promise<PruneSummary | undefined> {
+  const inventory = await readInventory(store, { index: 'ignore' });
+  if (inventory.entries.length === 0) return undefined;
+  const counts = { keep: 0, remove: 0, 'remove-changes': 0, locked: 0 };
+  const whole = new Set<string>();
+  for await (const pruned of pruneBackups(store, inventory, options)) {
+    counts[pruned.action]++;
+    if (pruned.action === 'keep') whole.add(pruned.name);
+    await onBackup(pruned);
   }
+  const chains = inventory.chains.filter(({ manifest }) => whole.has(manifest.name));
+  const files = await removeReplaced(store, chains, options);
+  if (!options.isDryRun) await store.prepare();
+  const kept = counts.keep + counts['remove-changes'];
+  return { kept, removed: counts.remove, locked: counts.locked, ...files };
 }
 
 /**

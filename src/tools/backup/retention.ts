@@ -147,7 +147,8 @@ export function judgeBackups(inventory: Backups, retention: Retention, made?: Ma
       const age = isWindowed ? `its states are older than ${window}, and ` : '';
       return { action: 'remove', reason: `${age}no rule keeps it` };
     }
-    if (!isWindowed || !hasChanges(chain)) return { action: 'keep', reason: single };
+    const isBare = !hasChanges(chain) && chain.untimed.length === 0;
+    if (!isWindowed || isBare) return { action: 'keep', reason: single };
     return {
       action: 'remove-changes',
       reason: `${single}, but its changes are older than ${window}`,

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { compressed } from '../../../src/tools/backup/compression.js';
 import { BackupDamage } from '../../../src/tools/backup/damage.js';
 import { unzstd } from '../../../src/tools/backup/unpacking/zstd.js';
+import { frameParts } from '../../../src/tools/backup/unpacking/zstd-frames.js';
 import { streamDecompressor } from '../../../src/tools/backup/zstd-library.js';
 
 const hasZstd = process.env.CI === 'true' || !spawnSync('zstd', ['--version']).error;
@@ -64,7 +65,7 @@ describe.skipIf(!hasZstd)('zstd', () => {
     expect(kind === 'zstd' ? zstd(file, '-d') : gunzipSync(file)).toEqual(LONG);
   });
 
-  it.each(['-1', '--no-check', '--long=27', `--stream-size=${LONG.length}`])(
+  it.each(['-1', '--no-check', '--long=27', '--long=31', `--stream-size=${LONG.length}`])(
     'reads a long frame made with %s',
     async (flag) => {
       expect(await unpack(zstd(LONG, flag), 70_001)).toEqual(LONG);
@@ -104,6 +105,23 @@ describe.skipIf(!hasZstd)('zstd', () => {
       changed.writeUInt8(file.readUInt8(at) ^ 0x55, at);
       await expect(unpack(changed), `at ${at}`).rejects.toThrow(BackupDamage);
     }
+  });
+
+  it('gives its own frames a checksum', async () => {
+    const noise = LONG.subarray(MIB, MIB + 1000);
+    const file = await all(compressed(pieces(noise, MIB), 'zstd'));
+    file.writeUInt8(file.readUInt8(500) ^ 1, 500);
+    expect(spawnSync('zstd', ['-t'], { input: file }).status).toBe(1);
+  });
+
+  it('names a window that it cannot serve, and does not call the file damaged', async () => {
+    const file = execFileSync('sh', ['-c', 'head -c 135000000 /dev/zero | zstd -q -1 --long=28']);
+    const reading = async (): Promise<void> => {
+      for await (const _part of frameParts(pieces(file, MIB)));
+    };
+    const hint = expect.stringContaining('zstd -d --long=28');
+    await expect(reading()).rejects.toMatchObject({ name: 'UnpackRefusal', hint });
+    expect(spawnSync('zstd', ['-t', '--long=28'], { input: file }).status).toBe(0);
   });
 
   it('passes on the error of its input', async () => {

@@ -65,7 +65,7 @@ export interface FollowedBackup {
 export class BackupChoice {
   readonly #options: FollowerOptions;
   readonly #users: UsersWatch;
-  /** The newest backup that is known to belong to the cluster's current history. */
+  /** A backup of the cluster's current history, as long as the watch has not been interrupted. */
   #trusted: string | undefined;
   /** The names of the backups in the last listing. */
   #listed: readonly string[] = [];
@@ -79,7 +79,7 @@ export class BackupChoice {
   #usersBackupMillis = Number.NEGATIVE_INFINITY;
   /** The latest time of the wall clock since the last full backup of this process. */
   #highestMillis = Number.POSITIVE_INFINITY;
-  /** The last segment of this process. The name of an encrypted segment lacks its hash. */
+  /** The last segment of this process that has changes. The name of an encrypted segment lacks its hash. */
   #lastOwn: Segment | undefined;
   #successor: Manifest | undefined;
   #making: Promise<void> | undefined;
@@ -119,15 +119,17 @@ export class BackupChoice {
     const latest = chains.at(-1);
     const followed = chains.findLast(({ segments }) => segments.length > 0);
     const isReached = (latest?.manifest.revision ?? 0) <= (followed?.end.revision ?? 0);
+    const isContinued = history.some(({ manifest }) => manifest.name === this.#lastOwn?.backup);
+    if (!isContinued) this.#lastOwn = undefined;
     for (const chain of isReached ? [latest] : [followed, latest]) {
       const resumed = chain && (await this.#resume(chain));
       if (resumed === undefined) continue;
       this.#noteSpan(inventory, resumed.manifest);
-      const isContinued = history.some(({ manifest }) => manifest.name === this.#lastOwn?.backup);
       return { ...resumed, isContinued };
     }
     const manifest = await this.#backUp(signal);
     this.#noteSpan(await this.#list(), manifest);
+    this.#options.onOutcome?.(true);
     return followedOf(chainOf(manifest, []));
   }
 
@@ -145,7 +147,7 @@ export class BackupChoice {
     if (this.#options.clock.wallMillis() - lastMillis(chain) > LONG_PAUSE_MILLIS) return undefined;
     const { manifest, end } = chain;
     const followed = followedOf(chain);
-    const own = this.#lastOwn?.backup === manifest.name ? this.#lastOwn : undefined;
+    const own = this.#lastOwn;
     const ownHash = own?.end.revision === end.revision ? own.end.hash : undefined;
     // With the hash of the last changes, the watch proves that the history is the same.
     const hash = end.hash ?? ownHash ?? (await this.#encryptedHash(chain));
@@ -154,7 +156,7 @@ export class BackupChoice {
       return (await this.#isOfCluster(manifest)) ? followed : undefined;
     }
     // Another follower has gone further, in files that this one cannot read.
-    if (own?.end.hash !== undefined && own.end.revision < end.revision) {
+    if (own?.backup === manifest.name && own.end.revision < end.revision) {
       return { ...followed, end: own.end, untilMillis: own.untilMillis, idleFile: undefined };
     }
     return this.#trusted === manifest.name ? followedOf(chainOf(manifest, [])) : undefined;
@@ -181,6 +183,11 @@ export class BackupChoice {
     }
   }
 
+  /** After an interruption, the endpoint may lead to a cluster that was restored. */
+  distrust(): void {
+    this.#trusted = undefined;
+  }
+
   /** Ensures that neither this backup nor an older one is extended again. */
   giveUp({ manifest: { name } }: FollowedBackup, isOtherHistory: boolean): void {
     const at = isOtherHistory ? -1 : this.#listed.indexOf(name);
@@ -196,7 +203,7 @@ export class BackupChoice {
   /** Records a new segment. */
   add(followed: FollowedBackup, segment: Segment): void {
     const { untilMillis, end, bytes } = segment;
-    this.#lastOwn = segment;
+    if (!isEmptySegment(segment)) this.#lastOwn = segment;
     followed.untilMillis = untilMillis;
     followed.end = end;
     followed.bytes += bytes;

@@ -139,6 +139,7 @@ export class Follower {
       await this.#follow(followed);
       if (this.#options.signal.aborted) await this.#backups.finish(followed);
     } catch (error) {
+      this.#backups.distrust();
       if (error instanceof HistoryLostError) {
         this.#backups.giveUp(followed, error instanceof OtherHistoryError);
       }
@@ -151,7 +152,7 @@ export class Follower {
 
   /** Extends a backup until a newer one replaces it or the signal is aborted. */
   async #follow(followed: FollowedBackup): Promise<void> {
-    const { client, clock, store, signal, intervalMillis, onEvent } = this.#options;
+    const { clock, store, signal, intervalMillis, onEvent } = this.#options;
     const { manifest, end, untilMillis, idleFile } = followed;
     const keys = await segmentEncryption(store, manifest.name, this.#options.keys);
     const writer = new SegmentWriter({ store, manifest, keys, idleFile, onUntidy: this.#onUntidy });
@@ -161,7 +162,7 @@ export class Follower {
     const sinceMillis = Math.max(untilMillis, this.#liveMillis);
     const isShort = clock.wallMillis() - sinceMillis < LATE_MILLIS;
     const missed = { revision: head, sinceMillis: isShort ? undefined : sinceMillis };
-    const watch = new HistoryWatch(client, end);
+    const watch = new HistoryWatch(this.#options, end);
     this.#hasFollowed = true;
     this.#owedMillis = undefined;
     onEvent({ kind: 'following', backup: manifest.name, revision: end.revision });

@@ -1,12 +1,15 @@
-import type { Client } from '../../../client/client.js';
+import { FROM_KEY_END } from '../../../base/key-range.js';
 import { InterruptedError, RevisionFeed } from '../../../client/feed/revision-feed.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { type Event, Event_EventType } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeKeyValue, encodeTombstone } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { encodeRevisionKey } from '../../../storage/mvcc/revision-key.js';
+import type { FollowerOptions } from './follower-options.js';
 import type { Position } from './segment.js';
 import { hashRow } from './segment-content.js';
+
+type Cluster = Pick<FollowerOptions, 'client' | 'callOptions'>;
 
 /** Changes of one revision. */
 export interface RevisionPart {
@@ -44,16 +47,27 @@ export class HistoryWatch {
   /** The hash of the position's revision; undefined until its rows are received. */
   startHash: number | undefined;
   readonly #feed: RevisionFeed;
+  readonly #cluster: Cluster;
 
-  constructor({ caller }: Pick<Client, 'caller'>, start: Position) {
+  constructor(cluster: Cluster, start: Position) {
+    this.#cluster = cluster;
     const options = { after: start.revision, repeatsStart: true, inParts: true };
-    this.#feed = new RevisionFeed(caller, { ...options, range: 'every-revision' });
+    this.#feed = new RevisionFeed(cluster.client.caller, { ...options, range: 'every-revision' });
     this.changes = this.#changes(start);
   }
 
   /** Ends `changes`. */
   cancel(): void {
     this.#feed.end();
+  }
+
+  /** A compaction at a revision may remove its deletions. Then other rows prove nothing. */
+  async #requireUncompacted(revision: number): Promise<void> {
+    const { client, callOptions } = this.#cluster;
+    await client.kv.range(
+      { key: FROM_KEY_END, keysOnly: true, revision },
+      { ...callOptions(), expected: 'any' },
+    );
   }
 
   async *#changes(start: Position): AsyncGenerator<RevisionPart, void> {
@@ -67,6 +81,7 @@ export class HistoryWatch {
           if (isStart) for (const row of rows) this.startHash = hashRow(row, this.startHash);
           // Do not wait for the next revision: an idle cluster may be at the same one by chance.
           if ((isComplete || !isStart) && (start.hash ?? this.startHash) !== this.startHash) {
+            await this.#requireUncompacted(start.revision - 1);
             throw new OtherHistoryError('the cluster has another history than the backups');
           }
           const leases = new Set(events.flatMap(({ kv }) => (kv?.lease ? [kv.lease] : [])));

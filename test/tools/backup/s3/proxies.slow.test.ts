@@ -1,4 +1,4 @@
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { connect } from 'node:net';
@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { expect, it, onTestFinished } from 'vitest';
 import { proxyForUrl } from '../../../../src/client/proxy.js';
-import { isolateFromAws } from '../../../support/aws-isolation.js';
+import { openStore } from '../../../../src/tools/backup/open-store.js';
+import { isolateFromAws, setVariables } from '../../../support/aws-isolation.js';
 import { TestAuthority } from '../../../support/certificates.js';
 import { listenOnLoopback } from '../../../support/loopback.js';
 import { runBinary } from '../../../support/run-binary.js';
@@ -103,4 +104,43 @@ it('chooses the proxy by the scheme, NO_PROXY and the host', () => {
   expect(() => proxyForUrl(new URL('https://a'), { HTTPS_PROXY: 'socks5://me:secret@p' })).toThrow(
     /^HTTPS_PROXY must have the form http:\/\/HOST:PORT$/,
   );
+});
+
+it.each(['AWS_CA_BUNDLE', 'SSL_CERT_FILE'])(
+  'trusts the authority in %s, and no other',
+  async (name) => {
+    const [authority, other] = [
+      new TestAuthority(await tempDir()),
+      new TestAuthority(await tempDir()),
+    ];
+    const { certificate: cert, key } = authority.issue('service');
+    const service = createTlsServer({ cert, key }, (_request, response) => {
+      response.end('<ListBucketResult></ListBucketResult>');
+    });
+    const location = `s3://mock?endpoint=https://127.0.0.1:${await listenOnLoopback(service)}`;
+    onTestFinished(() => service.close().closeAllConnections());
+    setVariables({ ...S3_KEYS, [name]: authority.caFile });
+    expect(await (await openStore(location)).list()).toEqual([]);
+    const ca = [await readFile(other.caFile, 'utf8')];
+    await expect((await open(location, { ca, clock: hurriedClock() })).list()).rejects.toThrow(
+      'certificate',
+    );
+  },
+);
+
+it('names an access key without its secret, also if a profile has other keys', async () => {
+  const { location } = await mockBucket();
+  const environment = { AWS_ACCESS_KEY_ID: 'half' };
+  const problem = 'AWS_ACCESS_KEY_ID is set, but AWS_SECRET_ACCESS_KEY is not';
+  await expect(open(location, { environment })).rejects.toThrow(problem);
+  const profile = '[default]\naws_access_key_id = a\n';
+  await expect(open(location, { environment: {}, readText: async () => profile })).rejects.toThrow(
+    'no aws_secret_access_key',
+  );
+  const warnings: string[] = [];
+  const readText = async () => `${profile}aws_secret_access_key = b\n`;
+  for (const each of [environment, {}, S3_KEYS]) {
+    await open(location, { environment: each, readText, onWarning: (text) => warnings.push(text) });
+  }
+  expect(warnings).toEqual([`${problem}, so the access keys come from the profile default`]);
 });

@@ -1,0 +1,137 @@
+import { dirname } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { onTestFinished, vi } from 'vitest';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
+import { Client } from '../../../../src/client/client.js';
+import { type FollowJob, followBackups } from '../../../../src/tools/backup/follow-backups.js';
+import { openStore } from '../../../../src/tools/backup/open-store.js';
+import { OutcomeRecorder } from '../../../../src/tools/backup/outcome-recorder.js';
+import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';
+import { type BackupStore, StoreError } from '../../../../src/tools/backup/store.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+const INTERVAL_MILLIS = 1000;
+/** A follower that reports this many successes in a row has nothing left to do. */
+const QUIET_OUTCOMES = 4;
+
+interface Running {
+  readonly metrics: OutcomeRecorder;
+  /** After this many more calls of the store, the follower is as good as killed. */
+  callsLeft: number;
+  quiet: number;
+  revision: number;
+  stop(): Promise<void>;
+}
+
+/** Followers of one store on a simulated clock, which is also the wall clock of all commands. */
+export class Followers {
+  readonly clock = new ManualClock(Date.now());
+  readonly running = new Set<Running>();
+  readonly problems: string[] = [];
+  readonly #location: string;
+  #backups = 0;
+  #failure: unknown;
+
+  constructor(location: string) {
+    this.#location = location;
+    const wall = vi
+      .spyOn(nodeClock, 'wallMillis')
+      .mockImplementation(() => this.clock.wallMillis());
+    onTestFinished(async () => {
+      for (const each of this.running) await this.kill(each);
+      wall.mockRestore();
+    });
+  }
+
+  async start(
+    endpoint: string,
+    { metricsFile = '', ...job }: Partial<FollowJob> & { metricsFile?: string } = {},
+  ): Promise<Running> {
+    const client = new Client({ endpoints: [endpoint] });
+    const stopped = new AbortController();
+    const metrics = new OutcomeRecorder(metricsFile, (problem) => this.problems.push(problem));
+    const record = metrics.record.bind(metrics);
+    metrics.record = (kind, outcome) => {
+      running.quiet = outcome?.isSuccess ? running.quiet + 1 : 0;
+      record(kind, outcome);
+    };
+    const stop = async (): Promise<void> => {
+      stopped.abort();
+      await ended;
+      await metrics.flush();
+      client.close();
+      this.running.delete(running);
+      if (this.#failure !== undefined) throw this.#failure;
+    };
+    const running: Running = { metrics, callsLeft: Infinity, quiet: 0, revision: 0, stop };
+    const ended = followBackups({
+      client,
+      metrics,
+      store: mortal(await openStore(this.#location), running),
+      clock: this.clock,
+      compression: 'gzip',
+      retention: undefined,
+      environment: { XDG_STATE_HOME: dirname(this.#location) },
+      intervalMillis: INTERVAL_MILLIS,
+      signal: stopped.signal,
+      callOptions: () => ({ timeoutMillis: 60_000 }),
+      connect: () => {
+        this.#backups++;
+        return { source: () => memberSource(client, () => ({})), close: () => this.#backups-- };
+      },
+      onEvent: (event) => {
+        running.quiet = 0;
+        if (event.kind === 'problem') this.problems.push(event.problem);
+        if (event.kind === 'following') running.revision = event.revision;
+        if (event.kind === 'segment') running.revision = event.segment.end.revision;
+      },
+      ...job,
+    }).catch((error: unknown) => {
+      if (running.callsLeft > 0) this.#failure = error;
+    });
+    this.running.add(running);
+    return running;
+  }
+
+  kill(running: Running): Promise<void> {
+    running.callsLeft = 0;
+    return running.stop();
+  }
+
+  /** Lets time pass, and then some seconds more, until all followers are idle. */
+  async wait(millis = 0): Promise<void> {
+    this.clock.advance(millis);
+    for (const each of this.running) each.quiet = 0;
+    await this.#until(({ quiet }) => quiet >= QUIET_OUTCOMES);
+  }
+
+  stored(revision: number): Promise<void> {
+    return this.#until((each) => each.revision >= revision);
+  }
+
+  async #until(holds: (running: Running) => boolean): Promise<void> {
+    for (;;) {
+      if (this.#failure !== undefined) throw this.#failure;
+      const alive = [...this.running].filter(({ callsLeft }) => callsLeft > 0);
+      if (this.#backups === 0 && alive.every(holds)) return;
+      const areWaiting = this.#backups === 0 && this.clock.pendingTimers >= alive.length;
+      if (areWaiting) this.clock.advance(INTERVAL_MILLIS);
+      await sleep(2);
+    }
+  }
+}
+
+/** A killed process cannot clean up, so its store refuses all further changes. */
+function mortal(store: BackupStore, running: Running): BackupStore {
+  return new Proxy(store, {
+    get(target, name) {
+      const member = Reflect.get(target, name);
+      if (typeof member !== 'function') return member;
+      if (!/^(create|claim|remove|duplicate)/.test(String(name))) return member.bind(target);
+      return async (...values: unknown[]) => {
+        if (running.callsLeft-- <= 0) throw new StoreError('killed', undefined);
+        return member.apply(target, values);
+      };
+    },
+  });
+}

@@ -1,0 +1,62 @@
+import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
+import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
+import { writeManifest } from '../../../../src/tools/backup/catalog.js';
+import { DirectoryStore } from '../../../../src/tools/backup/directory-store.js';
+import {
+  type FileRefusal,
+  StoreError,
+  type UnpublishedFile,
+  writeStored,
+} from '../../../../src/tools/backup/store.js';
+import type { Listed } from './listing.js';
+
+type Operation = 'read' | 'create' | 'remove';
+
+/** A store that records its requests, and refuses those that a test chooses. */
+export class MemoryStore extends DirectoryStore {
+  isRemote = false;
+  readonly requests: string[] = [];
+  refuses: (operation: Operation, name: string) => FileRefusal | 'down' | false = () => false;
+
+  static async with(...backups: Listed[]): Promise<MemoryStore> {
+    const store = new MemoryStore({
+      fs: new MemoryFs(),
+      clock: nodeClock,
+      random: nodeRandom,
+      path: '/b',
+    });
+    await store.prepare();
+    for (const { manifest, files } of backups) {
+      await writeManifest(store, manifest);
+      for (const { name } of files) await writeStored(store, name);
+    }
+    store.requests.length = 0;
+    return store;
+  }
+
+  async names(): Promise<string[]> {
+    return (await this.list()).map(({ name }) => name);
+  }
+
+  override async *read(name: string): AsyncGenerator<Uint8Array> {
+    this.#request('read', name);
+    yield* super.read(name);
+  }
+
+  override async create(name: string): Promise<UnpublishedFile> {
+    this.#request('create', name);
+    return super.create(name);
+  }
+
+  override async remove(name: string): Promise<void> {
+    this.#request('remove', name);
+    await super.remove(name);
+  }
+
+  #request(operation: Operation, name: string): void {
+    this.requests.push(`${operation} ${name}`);
+    const refusal = this.refuses(operation, name);
+    if (refusal) throw new StoreError(refusal, undefined, refusal === 'down' ? undefined : refusal);
+  }
+}
