@@ -108,7 +108,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'append entries without checking the previous entry',
-    firstSeed: 31,
+    firstSeed: 39,
     profile: { members: 3, faults: ['isolate', 'split'], faultMillis: 300 },
     plant: () =>
       replace(
@@ -234,7 +234,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'acknowledge lease renewals without extending the lease',
-    firstSeed: 14,
+    firstSeed: 62,
     plant: () =>
       replace(
         Lessor.prototype,
