@@ -12,8 +12,17 @@ export type AgedServer = 'etcd-3.4' | 'etcd-3.5' | 'etcd-3.7' | 'etcdkit';
  * - `purged`: one member that has purged its first log files
  * - `wal-dir`: the same, with its log outside of the data directory
  * - `cluster`: three members. The first has received a snapshot and had entries overwritten
+ * - `restored`: one member of etcd that was restored from a snapshot, since 3.5 to a higher revision
+ * - `skipped`, `repeated`: one member of etcd that once skipped entries, or applied them twice
  */
-export type AgedShape = 'whole' | 'purged' | 'wal-dir' | 'cluster';
+export type AgedShape =
+  | 'whole'
+  | 'purged'
+  | 'wal-dir'
+  | 'cluster'
+  | 'restored'
+  | 'skipped'
+  | 'repeated';
 
 export interface AgedMember {
   readonly name: string;

@@ -1,9 +1,13 @@
-import { cp, readdir, readFile, truncate } from 'node:fs/promises';
+import { execFile } from 'node:child_process';
+import { cp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { Client } from '../../../src/client/client.js';
+import { appliedIndexOf } from '../../../src/tools/files/database/applied-index.js';
 import { openDatabase } from '../../../src/tools/files/database/database.js';
 import { refusingAddress } from '../loopback.js';
+import { REAL_ENVIRONMENT, type RealMinor, realRelease } from '../real-programs.js';
 import { until } from '../until.js';
 import {
   type AgedCluster,
@@ -17,6 +21,18 @@ import { recutLog } from './recut-log.js';
 
 const FIRST_SEGMENT = '0000000000000000-0000000000000000.wal';
 const MISSING_LEASE = 999n;
+const SNAPSHOT_COUNT = 25;
+const BUMP = 2_000_000_000;
+const DATABASE = join('member', 'snap', 'db');
+
+/** Changes which entries a database of etcd claims to have. */
+export async function setStoredIndex(path: string, index: number): Promise<void> {
+  const [bytes, name] = [await readFile(path), 'consistent_index'];
+  for (let at = bytes.indexOf(name); at >= 0; at = bytes.indexOf(name, at + 1)) {
+    bytes.writeBigUInt64BE(BigInt(index), at + name.length);
+  }
+  await writeFile(path, bytes);
+}
 
 /** Runs a new cluster through its life, and returns what its clients were told. */
 export async function live(cluster: AgedCluster, directory: string): Promise<AgedRecord> {
@@ -63,6 +79,7 @@ class Life {
   readonly #directory: string;
   readonly #running = new Map<AgedMember, RunningMember>();
   #rounds = 0;
+  #snapshotCount = SNAPSHOT_COUNT;
 
   constructor(cluster: AgedCluster, directory: string) {
     this.#cluster = cluster;
@@ -71,13 +88,15 @@ class Life {
 
   async alone(): Promise<void> {
     const { clients } = this;
-    const [member] = this.#cluster.members;
+    const { shape, members } = this.#cluster;
+    const [member] = members;
     await this.#start(member);
     await this.#begin(member);
     await clients.compact();
     await this.#round();
     await this.#stop('SIGTERM', member);
     await this.#keepCopy();
+    if (shape === 'restored') await this.#restore(member);
     await this.#start(member);
     await this.#round();
     await clients.root.maintenance.defragment();
@@ -86,6 +105,7 @@ class Life {
     await this.#round();
     await this.#stop('SIGKILL', member);
     await this.#keepCopy();
+    if (shape === 'skipped' || shape === 'repeated') await this.#slip(member);
     await this.#start(member);
     if (this.#purges) {
       const isPurged = async () =>
@@ -149,6 +169,47 @@ class Life {
     await this.#round();
   }
 
+  async #restore({ name, dataDirectory, peerUrl }: AgedMember): Promise<void> {
+    const minor = Number(this.#cluster.server.at(-1)) as RealMinor;
+    const bump = minor === 4 ? 0 : BUMP;
+    await rm(dataDirectory, { recursive: true });
+    const words = [
+      ...['snapshot', 'restore', join(this.#directory, 'older-0', DATABASE), '--skip-hash-check'],
+      ...[`--data-dir=${dataDirectory}`, `--name=${name}`, `--initial-cluster=${name}=${peerUrl}`],
+      `--initial-advertise-peer-urls=${peerUrl}`,
+      ...(bump === 0 ? [] : [`--bump-revision=${bump}`, '--mark-compacted']),
+    ];
+    await promisify(execFile)(realRelease(minor)?.filesProgram ?? '', words, {
+      env: REAL_ENVIRONMENT,
+    });
+    this.clients.revision += bump;
+  }
+
+  /** Leaves what a crash does if the database's index and its changes are not saved together. */
+  async #slip(member: AgedMember): Promise<void> {
+    const { clients } = this;
+    const path = join(member.dataDirectory, DATABASE);
+    const before = await readFile(path);
+    // A start would refuse an index below that of a snapshot.
+    this.#snapshotCount = 1000;
+    await this.#start(member);
+    this.#snapshotCount = SNAPSHOT_COUNT;
+    const index = await clients.lastIndex();
+    await clients.put('root', '/app/slipped');
+    await clients.swap('root', ['/app/2/c'], clients.modRevision('/app/2/c'));
+    await clients.delete('root', '/app/3/c');
+    await this.#stop('SIGTERM', member);
+    if (this.#cluster.shape === 'repeated') {
+      await setStoredIndex(path, index);
+      clients.revision += 1;
+      return;
+    }
+    const last = Number(await appliedIndexOf(nodeFs, path));
+    await writeFile(path, before);
+    await setStoredIndex(path, last);
+    clients.revision -= 3;
+  }
+
   #round(): Promise<void> {
     return round(this.clients, this.#rounds++);
   }
@@ -176,7 +237,7 @@ class Life {
 
   /** Starts members, and connects the clients to the first of them. */
   async #start(...members: AgedMember[]): Promise<void> {
-    const flags = ['--snapshot-count=25', '--strict-reconfig-check=false'];
+    const flags = [`--snapshot-count=${this.#snapshotCount}`, '--strict-reconfig-check=false'];
     if (this.#purges) flags.push('--max-wals=3');
     for (const member of members) {
       this.#running.set(member, await spawnAgedMember(this.#cluster, member, flags));
