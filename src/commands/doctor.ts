@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { coloursFor } from '../base/platform/colours.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { WAL_DIR_FLAG } from '../cli/diagnose/member-findings.js';
+import { memberPlaces, WAL_DIRS_FLAG } from '../cli/diagnose/member-places.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
@@ -13,6 +13,7 @@ import { plainEndpoint } from '../cli/frame/connection/target-endpoints.js';
 import { withProgress } from '../cli/reading.js';
 import { connectionFlags } from '../cli/write/undo-command.js';
 import type { DirectoryFacts, Facts } from '../tools/diagnose/doctor/facts.js';
+import type { MemberPlace } from '../tools/replay/examination/member-files.js';
 import { isEndpoint } from '../tools/sources/endpoint-text.js';
 
 const FLAGS = {
@@ -23,7 +24,7 @@ const FLAGS = {
     '',
     'the --listen-client-http-urls or --listen-metrics-urls of members on other machines',
   ),
-  ...WAL_DIR_FLAG,
+  ...WAL_DIRS_FLAG,
 };
 
 /** `doctor`, which only etcdkit has: says what is wrong with a cluster, and how to fix it. */
@@ -56,11 +57,9 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       if (await isEndpoint(nodeFs, name)) endpoints.push(plainEndpoint(name));
       else paths.push(name);
     }
-    if (flags['wal-dir'] !== '' && paths.length !== 1) {
-      throw new CommandFailure(ExitCode.BadArguments, '--wal-dir needs exactly one data directory');
-    }
+    const places = await memberPlaces(paths, flags['wal-dir']);
     await this.withSession(async (session) => {
-      const directories = await this.#examineDirectories(paths, flags['wal-dir']);
+      const directories = await this.#examineDirectories(places);
       const asksCluster =
         positionals.length === 0 ||
         ['context', 'endpoints', 'kubeadm', 'static-pod'].some((name) => given.has(name));
@@ -78,15 +77,12 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     });
   }
 
-  async #examineDirectories(
-    paths: readonly string[],
-    walDirectory: string,
-  ): Promise<readonly DirectoryFacts[]> {
-    if (paths.length === 0) return [];
-    const { examineDirectory } = await import(
+  async #examineDirectories(places: readonly MemberPlace[]): Promise<readonly DirectoryFacts[]> {
+    if (places.length === 0) return [];
+    const { examineDirectories } = await import(
       '../tools/diagnose/doctor/collect/examine-directory.js'
     );
-    const found: DirectoryFacts[] = [];
+    const paths = places.map(({ dataDirectory }) => dataDirectory);
     for (const path of paths) {
       if ((await nodeFs.stat(path))?.isDirectory !== true) {
         const message = `${path}: no such directory, and no endpoint like 127.0.0.1:2379`;
@@ -96,13 +92,11 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
         const message = `${path}: this is not the data directory of a member: it has no directory "member"`;
         throw new CommandFailure(ExitCode.BadArguments, message);
       }
-      const format = this.requireFormat('simple', 'json');
-      const read = withProgress(this.terminal, format, `reading ${path}`, (onProgress) =>
-        examineDirectory(nodeFs, { dataDirectory: path, walDirectory }, onProgress),
-      );
-      found.push(await read);
     }
-    return found;
+    const format = this.requireFormat('simple', 'json');
+    return withProgress(this.terminal, format, `reading ${paths.join(', ')}`, (onProgress) =>
+      examineDirectories(nodeFs, places, onProgress),
+    );
   }
 
   async #examine(

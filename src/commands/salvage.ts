@@ -1,9 +1,8 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { WAL_DIR_FLAG } from '../cli/diagnose/member-findings.js';
+import { memberPlaces, WAL_DIRS_FLAG } from '../cli/diagnose/member-places.js';
 import { salvageJson, salvageText } from '../cli/diagnose/salvage-report.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -11,7 +10,7 @@ import { undoneBySignals } from '../cli/frame/terminal/interruption.js';
 import { progressDisplay } from '../cli/reading.js';
 import { namedSource } from '../cli/sources/named-source.js';
 import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
-import { commandLine, startCommand } from '../tools/diagnose/doctor/advice.js';
+import { commandLine, installCommand, startCommand } from '../tools/diagnose/doctor/advice.js';
 import type {
   SalvageFormat,
   SalvageOptions,
@@ -24,7 +23,12 @@ const FORMATS = ['etcd', 'etcdkit', 'snapshot'] as const;
 
 const FLAGS = {
   to: valueFlag('string', '', 'data directory or snapshot file to create'),
-  ...WAL_DIR_FLAG,
+  ...WAL_DIRS_FLAG,
+  name: valueFlag(
+    'string',
+    '',
+    'member whose name and peer URL the result gets (default: that of the first directory)',
+  ),
   backup: valueFlag(
     'string',
     '',
@@ -43,10 +47,11 @@ const FLAGS = {
 export default class Salvage extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Saves the newest state that the files of a damaged member support';
   static override description =
-    "Builds a new data directory or a snapshot from a stopped member's database or its sound pages, from snapshots that it has received or an older backup, and from its log. Never changes the member's files. Says what it used, up to which revision the result is exact, and what is lost; exits with 0 only if nothing is. If other members of the cluster are healthy, replace the member instead.";
-  static override usage = 'salvage <data dir> --to <new data dir or file>';
+    "Builds a new data directory or a snapshot from a stopped member's database or its sound pages, from snapshots that it has received or an older backup, and from its log. Of several members of one cluster, it takes the best database, and each entry from whichever has it. Never changes their files. Says what it used, and what is proved, unchecked and lost; exits with 0 only if no loss was found. If other members of the cluster are healthy, replace the member instead.";
+  static override usage = 'salvage <data dir>... --to <new data dir or file>';
   static override examples = [
     '<%= config.bin %> salvage default.etcd --to salvaged.etcd',
+    '# All members are damaged\n<%= config.bin %> salvage infra1.etcd infra2.etcd --to joined.etcd',
     '# With an older backup, into a snapshot\n<%= config.bin %> salvage default.etcd --backup backup.db --to salvaged.db',
   ];
   static override section: Section = 'Cluster maintenance commands';
@@ -57,10 +62,9 @@ export default class Salvage extends OfflineCommand<typeof FLAGS> {
     flags,
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const from = singleArgument(
-      positionals,
-      'salvage requires exactly one argument: the data directory of a stopped member',
-    );
+    const [place, ...others] = await memberPlaces(positionals, flags['wal-dir']);
+    if (place === undefined)
+      throw badArguments('salvage requires the data directory of a stopped member, or of several');
     const { to, backup: name } = flags;
     if (to === '') throw badArguments('salvage requires --to, the directory or file to create');
     const output = this.requireFormat('simple', 'json');
@@ -68,8 +72,9 @@ export default class Salvage extends OfflineCommand<typeof FLAGS> {
     const { terminal } = this;
     const options: SalvageOptions = {
       fs: nodeFs,
-      dataDirectory: from,
-      walDirectory: flags['wal-dir'],
+      ...place,
+      others,
+      name: flags.name,
       to,
       format,
       onProgress: progressDisplay(terminal, output),
@@ -77,10 +82,21 @@ export default class Salvage extends OfflineCommand<typeof FLAGS> {
     const report =
       name === ''
         ? await salvage(options)
-        : await withSource(namedSource(name, { terminal, flags, format: output }), async (source) =>
-            salvage({ ...options, backup: { name, path: await source.path() } }),
+        : await withSource(
+            namedSource(name, { terminal, flags: { ...flags, 'wal-dir': '' }, format: output }),
+            async (source) => salvage({ ...options, backup: { name, path: await source.path() } }),
           );
-    const run = { from, to, format, command: nextCommand(report, to, format) };
+    const { home } = report;
+    const directory = home && { path: home.dataDirectory, walDirectory: home.walDirectory };
+    const fits = format === 'etcd' || format === report.program;
+    const install = directory && fits ? installCommand(to, directory, home) : undefined;
+    const run = {
+      from: place.dataDirectory,
+      to,
+      format,
+      install,
+      command: nextCommand(report, to, format),
+    };
     await this.write(output === 'json' ? salvageJson(report, run) : salvageText(report, run));
     terminal.error(alarmWarnings(report.alarms));
     if (report.losses.length > 0) throw new CommandFailure(ExitCode.Incomplete);

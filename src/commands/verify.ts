@@ -7,9 +7,9 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { JsonObject } from '../cli/output/go-json.js';
+import { committedSnapshots, endOf } from '../tools/logs/log-coverage.js';
 import type { Examination } from '../tools/replay/examination/examine-member.js';
 import { problemsIn } from '../tools/replay/examination/finding.js';
-import { committedSnapshots, endOf } from '../tools/replay/examination/log-coverage.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'the data directory, in place of the argument', {

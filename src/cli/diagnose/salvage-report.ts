@@ -12,44 +12,70 @@ export interface SalvageRun {
   readonly format: SalvageFormat;
   /** The command that starts the result, or that restores it if it is a snapshot. */
   readonly command: string;
+  /** The command that puts the result in the place of the member's files. */
+  readonly install: string | undefined;
 }
 
 export function salvageText(report: SalvageReport, run: SalvageRun): string {
-  const { revision, keys, used, unused, uncheckedRevision } = report;
+  const { revision, keys, used, unused, proved, home, program } = report;
+  const section = (title: string, items: readonly string[]) =>
+    items.length === 0 ? [] : [title, ...items.map((text) => `  ${text}`)];
   const lines = [
     ...peerLines(report, run),
     `Salvaged ${keys} ${keys === 1 ? 'key' : 'keys'} at revision ${revision} into ${run.to}, from:`,
     ...used.map((text) => `  ${text}`),
-    ...(unused.length === 0 ? [] : ['Found:', ...unused.map((text) => `  ${text}`)]),
+    ...section('Found:', unused),
+    ...section('Proved:', proved),
+    ...section('Unchecked:', uncheckedOf(report)),
     ...lossLines(report),
-    ...(uncheckedRevision === 0
-      ? []
-      : [
-          `etcd's database has no checksums, so changed bytes in values up to revision ${uncheckedRevision}, which are older than the log, would not be noticed.`,
-        ]),
+    ...report.notes,
+    ...(run.format === 'etcdkit' && program === 'etcd'
+      ? ["The result is converted to etcdkit's format, which etcd cannot open."]
+      : []),
     run.format === 'snapshot'
       ? 'Restore it like any snapshot:'
       : 'Start the member with the other flags that it had, such as those for TLS, but without --wal-dir:',
     `  ${run.command}`,
+    ...section(
+      `Or put the result in place, and start the member as before, such as by its service. The old files stay in ${home?.keptIn}:`,
+      run.install ? [run.install] : [],
+    ),
   ];
   return `${lines.map(printable).join('\n')}\n`;
 }
 
-function peerLines({ peers }: SalvageReport, { from }: SalvageRun): string[] {
+function uncheckedOf({ uncheckedRevision, oddEntry }: SalvageReport): string[] {
+  const text = `Entry ${oddEntry} names a revision that its key never had. Unless its client made that up, the member had skipped or repeated entries, and later conditions had other results.`;
+  const odd = oddEntry === undefined ? [] : [text];
+  if (uncheckedRevision === 0) return odd;
+  return [
+    ...odd,
+    `etcd's database has no checksums, so changed bytes in values up to revision ${uncheckedRevision}, which are older than the log, would not be noticed.`,
+    'The same holds for its users and leases, and for entries that it skipped before the log begins.',
+  ];
+}
+
+function peerLines({ peers, losses }: SalvageReport, { from }: SalvageRun): string[] {
   if (peers.length === 0) return [];
   const endpoints = peers.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const flag = endpoints.length === 0 ? '' : ` --endpoints=${shellWord(endpoints.join())}`;
   const names = peers.map(({ name, id }) => name || id.toString(16)).join(', ');
-  return [
+  const lines = [
     `This member is in a cluster with ${names}. If other members are healthy, do not use the result: replace this member, and it gets all data from these peers. This prints the commands:`,
     `  etcdkit doctor ${shellWord(from)}${flag}`,
     'The result is a new cluster of one. Stop all old members before you start it, and let them join it on empty directories.',
     '',
   ];
+  return losses.some(({ id }) => id === 'peers') ? lines : lines.slice(2);
 }
 
 function lossLines(report: SalvageReport): string[] {
   const { losses, exactRevision, revision, startRevision, uncertainKeys } = report;
+  if (losses.length === 0 && uncheckedOf(report).length > 0) {
+    return [
+      `No loss was found up to revision ${revision}. A part is unchecked, so keep the original.`,
+    ];
+  }
   if (losses.length === 0)
     return [`The result is exact up to revision ${revision}: nothing is lost.`];
   const count = uncertainKeys.length;
@@ -79,11 +105,17 @@ function listed(items: readonly string[]): string[] {
 }
 
 /** Keys are in base64, as in all JSON output. */
-export function salvageJson(report: SalvageReport, { to, format, command }: SalvageRun): string {
+export function salvageJson(
+  report: SalvageReport,
+  { to, format, command, install }: SalvageRun,
+): string {
+  const unchecked = uncheckedOf(report);
   const object = {
     to,
     format,
     exact: report.losses.length === 0,
+    verdict:
+      report.losses.length > 0 ? 'incomplete' : unchecked.length > 0 ? 'unchecked' : 'proved',
     keys: report.keys,
     revision: report.revision,
     exact_revision: report.exactRevision,
@@ -91,12 +123,16 @@ export function salvageJson(report: SalvageReport, { to, format, command }: Salv
     start_revision: report.startRevision,
     used: report.used,
     faults: report.unused,
+    proved: report.proved,
+    unchecked,
     losses: report.losses,
     uncertain_keys: report.uncertainKeys.map((key) => key.toString('base64')),
     peers: report.peers.map(({ id, name, clientUrls }) => {
       return { id: id.toString(16), name, client_urls: clientUrls };
     }),
+    notes: report.notes,
     command,
+    install_command: install,
   };
   return `${JSON.stringify(object)}\n`;
 }

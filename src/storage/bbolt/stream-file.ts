@@ -26,21 +26,50 @@ export interface StreamedBucket {
  * @param buckets sorted by name
  * @returns the length of the file in bytes
  */
-export async function streamBboltFile(
+export function streamBboltFile(
   fs: Fs,
   path: string,
   buckets: AsyncIterable<StreamedBucket>,
+): Promise<number> {
+  return writeBuckets(fs, path, async (add) => {
+    for await (const bucket of buckets) {
+      await add(bucket.name, []);
+      for await (const rows of bucket.rows()) await add(bucket.name, rows);
+    }
+  });
+}
+
+/** Like {@link streamBboltFile}. `fill` adds the rows of one bucket after another, in any order. */
+export async function writeBuckets(
+  fs: Fs,
+  path: string,
+  fill: (add: (bucket: string, rows: readonly Row[]) => Promise<void>) => Promise<void>,
 ): Promise<number> {
   const file = await fs.open(path, { write: true, create: true, truncate: true, mode: 0o600 });
   try {
     const pages = new PageEncoder(META_PAGES);
     pages.write(META_PAGES, () => {});
     const output = new BlockWriter(file, pages);
-    const root = new TreeBuilder(pages, PAGE_BYTES);
-    for await (const bucket of buckets) {
-      const value = await buildBucket(bucket, pages, output);
-      root.add({ key: Buffer.from(bucket.name, 'latin1'), value, isBucket: true });
-    }
+    const buckets: { key: Buffer; value: Buffer; isBucket: true }[] = [];
+    let open: { readonly name: string; readonly tree: ReturnType<typeof newTree> } | undefined;
+    const newTree = () => new TreeBuilder(pages, PAGE_BYTES);
+    const endBucket = (): void => {
+      if (open === undefined) return;
+      const built = open.tree.finish(true);
+      const value = 'page' in built ? encodeBucket(built.page) : built.inline;
+      buckets.push({ key: Buffer.from(open.name, 'latin1'), value, isBucket: true });
+    };
+    await fill((name, rows) => {
+      if (name !== open?.name) {
+        endBucket();
+        open = { name, tree: newTree() };
+      }
+      for (const [key, value] of rows) open.tree.add({ key, value, isBucket: false });
+      return output.flush();
+    });
+    endBucket();
+    const root = newTree();
+    for (const bucket of buckets.sort((a, b) => a.key.compare(b.key))) root.add(bucket);
     const built = root.finish(false);
     if (!('page' in built))
       throw new Error('the root bucket of a file must have a page of its own');
@@ -51,21 +80,6 @@ export async function streamBboltFile(
   } finally {
     await file.close();
   }
-}
-
-/** Builds the tree of one bucket and returns the value that the root tree stores for it. */
-async function buildBucket(
-  bucket: StreamedBucket,
-  pages: PageEncoder,
-  output: BlockWriter,
-): Promise<Buffer> {
-  const tree = new TreeBuilder(pages, PAGE_BYTES);
-  for await (const rows of bucket.rows()) {
-    for (const [key, value] of rows) tree.add({ key, value, isBucket: false });
-    await output.flush();
-  }
-  const built = tree.finish(true);
-  return 'page' in built ? encodeBucket(built.page) : built.inline;
 }
 
 function metaPages(root: number, highWaterMark: number): Buffer {

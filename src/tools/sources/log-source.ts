@@ -288,10 +288,9 @@ export class LogSource implements KeySource {
     const isWhole = outcomes.beginsEmpty && isComplete(outline) && outline.gaps.length === 0;
     // The state machine itself has no limit on keys, and applies what a follower has copied.
     if (built.doubts.length > 0 && isWhole && reachesDatabase) {
-      const { replayLog } = await import('./replay-log.js');
-      const replayed = join(directory, 'replay');
-      await fs.makeDirectory(replayed, { mode: 0o700 });
-      built = { path: await replayLog(fs, log.reader, replayed), doubts: [] };
+      const { writeHistory } = await import('../replay/state/replayed-file.js');
+      const path = join(directory, 'replayed');
+      if (await writeHistory({ fs, path }, log.reader, log.facts)) built = { path, doubts: [] };
     }
     if (stored === undefined) for (const line of log.limits().faults) this.#missing.add(line);
     const { path, doubts } = built;

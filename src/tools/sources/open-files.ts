@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { isErrno } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { DatabaseNotFoundError, databasePath } from '../files/database/database.js';
@@ -15,7 +16,7 @@ export interface FileSourceOptions extends DatabaseSourceOptions {
 /**
  * Opens the keys of a database file, a data directory, a WAL directory or a file of a log. Changes
  * that the database has compacted are read from the log if the log itself is named, or if
- * `revision` needs them.
+ * `revision` needs them. A named log also adds the changes that the database has not got yet.
  * @throws ToolError, NoLogError, and the errors of `openDatabase`
  */
 export async function openFiles(options: FileSourceOptions): Promise<KeySource> {
@@ -27,12 +28,18 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
   const directory = walDirectory === undefined ? files.dataDirectory : path;
   const hasKeys = directory !== undefined && (await hasDatabase(fs, directory));
   const dataDirectory = hasKeys ? directory : undefined;
-  const stored = dataDirectory && (await DatabaseSource.open({ ...options, path: dataDirectory }));
+  const isNamed = isLog || walDirectory !== undefined;
+  let database = dataDirectory;
+  if (dataDirectory !== undefined && isNamed && files.isWhole) {
+    const { writeCaughtUp } = await import('../replay/examination/later-changes.js');
+    const caughtUp = join(options.temporary, 'caught-up');
+    if (await writeCaughtUp(fs, dataDirectory, files.directory, caughtUp)) database = caughtUp;
+  }
+  const stored = database && (await DatabaseSource.open({ ...options, path: database }));
   const { LogSource } = await import('./log-source.js');
   const log = walDirectory ?? path;
   const source = new LogSource({ ...options, log, dataDirectory }, stored || undefined);
   try {
-    const isNamed = isLog || walDirectory !== undefined;
     const needsLog = !stored || isNamed || revision < (await stored.revisions()).compacted;
     if (needsLog) await source.extend();
     return source;

@@ -16,7 +16,7 @@ import { pageProgress } from '../files/database/file-hash.js';
 import { openKeyspace } from '../files/database/keyspace.js';
 import { DatabaseRowError } from '../files/database/row-error.js';
 import { outdatedPhrase } from '../files/members/outdated-database.js';
-import { salvageDatabase } from './salvage.js';
+import { salvageDatabase } from '../replay/examination/sound-pages.js';
 import type { SourceDamage } from './source.js';
 
 /** Maximum number of attempts to copy a database without a concurrent commit. */

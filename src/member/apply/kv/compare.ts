@@ -106,7 +106,8 @@ function keyValueOf(
   return reader === undefined || sub === undefined ? EMPTY_BYTES : reader.fetch({ main, sub });
 }
 
-function isSatisfied(compare: Compare, order: number): boolean {
+/** @param order the sign of the stored value minus the one in the request */
+export function isSatisfied(compare: Compare, order: number): boolean {
   switch (compare.result) {
     case CompareResult.EQUAL:
       return order === 0;

@@ -1,6 +1,7 @@
 import { basename, join, resolve } from 'node:path';
 import { shellWord } from '../../../base/shell-word.js';
 import { SILENCE } from '../../../client/diagnosis.js';
+import type { DirectoryPlace } from '../../replay/examination/directory-place.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from './facts.js';
 import type { Step } from './verdict.js';
 
@@ -173,11 +174,23 @@ function startAnew(
   others: readonly MemberFacts[],
   directory: DirectoryFacts,
 ): readonly Step[] {
-  const { path, walDirectory } = directory;
+  const { path, walDirectory, place } = directory;
   const initial = [...others, member].flatMap(({ name, peerUrls }) =>
     peerUrls.map((url) => `${name}=${url}`),
   );
   const joining = [`--initial-cluster=${initial.join()}`, '--initial-cluster-state=existing'];
+  const start = {
+    text: `Start it ${OTHER_FLAGS}`,
+    command: startCommand(directory, member, joining),
+  };
+  if (place?.isFixed) {
+    const command = setAside(directory, place).join(' && ');
+    const user = place.owner === undefined ? '' : `, as its own user (${place.owner})`;
+    return [
+      { text: 'Move its old data aside', command },
+      { ...start, text: start.text + user },
+    ];
+  }
   return [
     ...(walDirectory === undefined
       ? []
@@ -188,6 +201,45 @@ function startAnew(
           },
         ]),
     { text: 'Move its old data aside', command: commandLine(['mv', path, besideOf(path, 'old')]) },
-    { text: `Start it ${OTHER_FLAGS}`, command: startCommand(directory, member, joining) },
+    start,
   ];
+}
+
+type Directory = Pick<DirectoryFacts, 'path' | 'walDirectory'>;
+
+/** Moves no directory that may be a mount point, and fails at once when it is run again. */
+function setAside({ path, walDirectory }: Directory, { keptIn }: DirectoryPlace): string[] {
+  const log = join(keptIn, 'member', 'wal');
+  const find = ['find', `${walDirectory}/`, '-maxdepth', '1', '-name', '*.wal*'];
+  return [
+    ['mkdir', keptIn],
+    ['mv', join(path, 'member'), keptIn],
+    ...(walDirectory
+      ? [
+          ['mkdir', '-p', log],
+          [...find, '-exec', 'mv', '{}', log, ';'],
+        ]
+      : []),
+  ].map(commandLine);
+}
+
+/** Returns the command that replaces a member's files with those of the data directory `from`. */
+export function installCommand(from: string, directory: Directory, place: DirectoryPlace): string {
+  const { path, walDirectory } = directory;
+  const [made, log] = [join(from, 'member'), shellWord(join(path, 'member', 'wal'))];
+  return [
+    commandLine(place.owner ? ['chown', '-R', place.owner, made] : ['test', '-d', made]),
+    ...setAside(directory, place),
+    commandLine(['mv', made, path]),
+    ...(walDirectory ? [`mv -n ${log}/* ${shellWord(walDirectory)}`, `rmdir ${log}`] : []),
+  ].join(' && ');
+}
+
+/** The result is for the member of the first directory. */
+export function salvageCommand(directories: readonly Directory[], to: string): string {
+  const logs = directories.flatMap(({ path, walDirectory }) =>
+    walDirectory ? `--wal-dir=${directories.length > 1 ? `${path}=` : ''}${walDirectory}` : [],
+  );
+  const paths = directories.map(({ path }) => path);
+  return commandLine(['etcdkit', 'salvage', ...paths, ...logs, '--to', to]);
 }

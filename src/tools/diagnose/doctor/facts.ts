@@ -1,4 +1,5 @@
 import type { CertificateFacts } from '../../../protocol/tls/certificate-facts.js';
+import type { DirectoryPlace } from '../../replay/examination/directory-place.js';
 import type { MetricsWindow } from './metrics.js';
 
 /** A member of the cluster. Ids are in hexadecimal, as in etcdctl's arguments and output. */
@@ -186,6 +187,15 @@ export interface DirectoryFacts {
   readonly lacksWalDirectory?: boolean;
   /** The last entry of which the log or the database knows. */
   readonly lastIndex?: number;
+  /** The last entry up to which its files give the whole state. */
+  readonly reach?: number;
+  /** Whether the member has started on it, but has never heard from a leader. */
+  readonly isBlank?: boolean;
+  /** How its keys differ from those in other directories, unless it is proved to be right. */
+  readonly differences?: readonly string[];
+  /** The last revision in a database of etcd that its log does not confirm. */
+  readonly uncheckedRevision?: number;
+  readonly place?: DirectoryPlace;
   /** Free space on the directory's disk; undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
 }

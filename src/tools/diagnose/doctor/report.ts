@@ -94,6 +94,11 @@ function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
       colour: 'green',
     },
     { text: `  ${startCommand(directory, self)}`, colour: 'cyan' },
+    ...(directory.uncheckedRevision
+      ? [
+          `Unchecked: etcd's database has no checksums, and its log confirms only the changes after revision ${directory.uncheckedRevision}.`,
+        ]
+      : []),
   ];
 }
 
@@ -116,6 +121,10 @@ export function bundleJson(
   diagnose: (facts: Facts) => readonly Verdict[],
 ): string {
   const ranges = facts.ranges?.map((range) => ({ ...range, prefix: undefined }));
-  const shown = withKeyNames ? facts : { ...facts, ranges, terminating: undefined };
+  const unnamed = (text: string) => text.replace(/\bthe keys? .*/s, 'some keys');
+  const directories = facts.directories.map(({ damage, differences = [], ...rest }) => {
+    return { ...rest, damage: damage.map(unnamed), differences: differences.map(unnamed) };
+  });
+  const shown = withKeyNames ? facts : { ...facts, directories, ranges, terminating: undefined };
   return `${JSON.stringify({ doctor: 1, verdicts: diagnose(shown), facts: shown }, undefined, 1)}\n`;
 }

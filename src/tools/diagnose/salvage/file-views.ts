@@ -1,13 +1,17 @@
 import { basename } from 'node:path';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
 import { LMDB_PAGE_BYTES } from '../../../storage/backend/lmdb-page.js';
-import { decodeMetaPage } from '../../../storage/bbolt/meta.js';
+import { decodeMetaPage, encodeMetaPage } from '../../../storage/bbolt/meta.js';
 import { decodePageHeader, PAGE_BYTES, PAGE_HEADER_BYTES } from '../../../storage/bbolt/page.js';
+import { scanLeaves } from '../../files/database/scan-keys.js';
+import type { DatabaseView } from '../../replay/state/replayed-file.js';
 
 /** A truncated file is taken to have had at most this many bytes. */
 const MAX_FILE_BYTES = 2 ** 40;
 /** The header of the page that a cut has hit is searched this far before the cut. */
 const MAX_SEARCHED_BYTES = 64 * 1024 * 1024;
+
+const INDEX_NAME = 'consistent_index';
 
 /** The first bytes of a damaged file may not tell its format. */
 export function hasLmdbName(path: string): boolean {
@@ -15,14 +19,17 @@ export function hasLmdbName(path: string): boolean {
 }
 
 /**
- * Returns ways to read a damaged database, each as a file system for reading `path`. Both formats
+ * Returns ways to read a damaged database, the newest commit first. Both formats
  * keep the commit before the last one, each with a meta page of its own, and a write that a power
- * cut has torn spares that commit. The first view has both meta pages, and the others one each. In
+ * cut has torn spares that commit. The first view has both meta pages, and the others an earlier one. In
  * all of them, the part that was cut off a bbolt file reads as zeros, and so does the page that
  * the cut has hit.
  * @throws ErrnoException
  */
-export async function commitViews(fs: Fs, path: string): Promise<readonly Fs[]> {
+export async function commitViews(
+  fs: Fs,
+  path: string,
+): Promise<readonly [DatabaseView, ...DatabaseView[]]> {
   const isLmdb = hasLmdbName(path);
   const file = await fs.open(path, { read: true });
   try {
@@ -30,18 +37,59 @@ export async function commitViews(fs: Fs, path: string): Promise<readonly Fs[]> 
     const usual = isLmdb ? LMDB_PAGE_BYTES : PAGE_BYTES;
     const pageBytes = typeof first === 'string' ? usual : first.pageBytes;
     const pages = [await file.read(0, pageBytes), await file.read(pageBytes, pageBytes)];
-    const lengths = pages.map((page) => {
-      const meta = decodeMetaPage(page, 0);
-      return typeof meta === 'string' ? 0 : meta.highWaterMark * meta.pageBytes;
-    });
+    const metas = pages
+      .map((page) => decodeMetaPage(page, 0))
+      .filter((meta) => typeof meta !== 'string');
+    const lengths = metas.map((meta) => meta.highWaterMark * meta.pageBytes);
     const size = await file.size();
     const bytes = Math.max(size, Math.min(MAX_FILE_BYTES, Math.max(...lengths)));
     const whole = bytes > size ? await endOfWholePages(file, size, pageBytes) : size;
-    const heads = [pages, ...pages.map((page) => [page, page])];
-    return heads.map((head) => viewOf(fs, path, Buffer.concat(head), { whole, bytes }));
+    const [one, other] = metas;
+    const older =
+      one && other ? [pages[one.transaction < other.transaction ? 0 : 1] as Buffer] : [];
+    const found = isLmdb || one ? [] : await metasFromRoots(fs, path, Math.floor(size / pageBytes));
+    const [newest = pages, ...earlier] = found.map((page) => [page, page]);
+    const view = (head: Buffer[]) => ({
+      path,
+      fs: viewOf(fs, path, Buffer.concat(head), { whole, bytes }),
+    });
+    return [
+      view(newest),
+      ...[...earlier, ...(isLmdb ? pages : older).map((page) => [page, page])].map(view),
+    ];
   } finally {
     await file.close();
   }
+}
+
+/**
+ * Makes meta pages for a bbolt file that has lost both. Each commit writes a new list of the buckets,
+ * which contains the small bucket `meta` with the index of the last entry.
+ */
+async function metasFromRoots(fs: Fs, path: string, highWaterMark: number): Promise<Buffer[]> {
+  const roots: { root: number; index: Buffer }[] = [];
+  for await (const leaf of scanLeaves(fs, path, 'bbolt')) {
+    const rows = 'rows' in leaf ? leaf.rows : [];
+    const meta = rows.find(([key]) => key.toString() === 'meta')?.[1];
+    const at = meta?.indexOf(INDEX_NAME) ?? -1;
+    if (meta === undefined || at < 0 || rows[0]?.[0].toString() !== 'alarm') continue;
+    const start = at + INDEX_NAME.length;
+    roots.push({ root: leaf.page, index: Buffer.from(meta.subarray(start, start + 8)) });
+  }
+  return roots
+    .sort((a, b) => b.index.compare(a.index))
+    .slice(0, 2)
+    .map(({ root }) => {
+      const page = Buffer.alloc(PAGE_BYTES);
+      encodeMetaPage(page, 0, 0, {
+        pageBytes: PAGE_BYTES,
+        root,
+        freelist: undefined,
+        highWaterMark,
+        transaction: 2n,
+      });
+      return page;
+    });
 }
 
 /**
@@ -76,9 +124,13 @@ function viewedFile(file: FileHandle, head: Buffer, { whole, bytes }: Extent): F
   const refuse = () => Promise.reject(new Error(`${file.path} was opened for reading`));
   return {
     path: file.path,
-    async read(position, length) {
+    async read(position, length, memory) {
       const wanted = Math.max(0, Math.min(length, bytes - position));
-      const found = await file.read(position, Math.max(0, Math.min(wanted, whole - position)));
+      const found = await file.read(
+        position,
+        Math.max(0, Math.min(wanted, whole - position)),
+        memory,
+      );
       const result = found.length === wanted ? found : Buffer.concat([found], wanted);
       if (position < head.length) head.copy(result, 0, position);
       return result;

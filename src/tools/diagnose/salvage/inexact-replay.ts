@@ -1,28 +1,30 @@
-import { EMPTY_BYTES, keyBytes, keyText } from '../../../base/bytes.js';
+import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
 import { boundsOf, isWithin } from '../../../base/range-bounds.js';
-import {
-  type Compare,
-  Compare_CompareResult as CompareResult,
-  Compare_CompareTarget as CompareTarget,
-  type RequestOp,
+import type {
+  Compare,
+  RequestOp,
   TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import type { EntryLog } from '../../logs/merged-log.js';
+import type { OutcomeComparison } from '../../replay/examination/compare-with-outcomes.js';
+import { demandedRevision } from '../../replay/outcomes/known-keys.js';
 import {
-  encodeInternalRequest,
-  type InternalRequest,
-} from '../../../protocol/proto/hot/internal-request.js';
-import { keyHash } from '../../replay/examination/compare-with-log.js';
-import { asTransaction, requestIn, writesOf } from '../../replay/examination/entry-writes.js';
+  forEachOperation,
+  type LoggedRequest,
+  loggedRequestOf,
+  operationOf,
+} from '../../replay/outcomes/logged-request.js';
+import { type Outcome, UNKNOWN } from '../../replay/outcomes/outcome.js';
+import type { Replay } from '../../replay/state/replay.js';
 import type { Losses } from './losses.js';
-import type { SalvagedState } from './salvaged-state.js';
 
 /** No key has this revision. */
 const NO_REVISION = -1;
 
 /**
  * Applies entries to a state that lacks earlier changes, and whose revisions therefore differ from
- * those that clients saw.
+ * those that clients saw. Every key that it may write becomes uncertain.
  *
  * Kubernetes makes every update depend on the key's revision, so plain replay would refuse all that
  * follow the loss. But the successful updates of a key name ever higher revisions, and one that
@@ -30,77 +32,114 @@ const NO_REVISION = -1;
  * if it names a higher revision than any before it.
  */
 export class InexactReplay {
-  readonly #state: SalvagedState;
+  readonly #replay: Replay;
   readonly #losses: Losses;
-  readonly #firstRevision: number;
   /** For each key that was changed here, the highest revision that it is known to have had. */
-  readonly #superseded = new Map<string, number>();
-  /** The keys of {@link applyAgain} that were met so far. */
-  readonly #lacking = new Set<string>();
+  readonly #superseded = new Map<KeyText, number>();
 
-  constructor(state: SalvagedState, losses: Losses) {
-    this.#state = state;
+  constructor(replay: Replay, losses: Losses) {
+    this.#replay = replay;
     this.#losses = losses;
-    this.#firstRevision = state.revision;
+    replay.store.setChangeListener(({ events }) => {
+      if (losses.hasLostChanges) for (const { key } of events) losses.uncertainKeys.add(key);
+    });
   }
 
-  async apply(entry: EntryFields): Promise<void> {
-    const request = requestIn(entry);
+  /** @param user in place of the one who sent the request */
+  apply(entry: EntryFields, logged: LoggedRequest, user?: string): void {
+    const request = operationOf(logged);
+    if (request && 'caller' in logged) this.#write([{ request }], user ?? logged.caller.username);
     // The revision of a compaction means nothing here, and all history is dropped in the end.
-    if (request?.kind === 'compaction') return;
-    const transaction = request && asTransaction(request);
-    if (request === undefined || transaction === undefined) await this.#state.apply(entry);
-    else await this.#applyTransaction(entry, request, transaction);
+    else if (logged.kind !== 'compaction') this.#replay.apply(entry, logged);
   }
 
-  /**
-   * Applies an entry that the database has already, but only to keys whose rows were lost.
-   * @param lacking see `Comparison`
-   */
-  async applyAgain(entry: EntryFields, lacking: ReadonlyMap<number, number>): Promise<void> {
-    const request = requestIn(entry);
-    const transaction = request && asTransaction(request);
-    if (request === undefined || transaction === undefined) return;
-    for (const { value } of writesOf(transaction)) {
-      const from = lacking.get(keyHash(value.key));
-      if (from !== undefined && from <= entry.index) this.#lacking.add(keyText(value.key));
-    }
-    await this.#applyTransaction(entry, request, this.#restricted(transaction));
-  }
-
-  /** Adds the keys that were changed to the uncertain ones. */
-  finish(): void {
-    for (const key of this.#state.keysChangedAfter(this.#firstRevision)) {
-      this.#losses.uncertainKeys.add(key);
-    }
-  }
-
-  async #applyTransaction(
-    entry: EntryFields,
-    { id, header }: InternalRequest,
-    transaction: TxnRequest,
+  /** Applies entries up to `to` again, but only to the leases and keys that may lack them. */
+  async mend(
+    log: EntryLog,
+    { lacking, outcomes, writes }: OutcomeComparison,
+    to: number,
   ): Promise<void> {
-    const state = this.#state;
-    const writes = [...writesOf(transaction)];
-    if (writes.length === 0) return;
-    const keys = writes
-      .filter((write) => write.$case === 'requestPut' || write.value.rangeEnd.length === 0)
-      .map(({ value }) => keyText(value.key));
-    const before = keys.map((key) => state.modRevisionOf(key));
-    const named = new Map<string, number>();
-    const bytes = TxnRequest.encode(this.#translated(transaction, named)).finish();
-    const caller = { id, username: header?.username ?? '', authRevision: state.authRevision };
-    await state.apply({ ...entry, data: encodeInternalRequest(caller, 'txn', bytes) });
-    for (const [at, key] of keys.entries()) {
+    const { orphans, store } = this.#replay;
+    await log.entries(
+      (entry) => {
+        if (!entry.isVerified) return undefined;
+        const logged = loggedRequestOf(entry);
+        const isOfLease = logged.kind === 'leaseGrant' || logged.kind === 'leaseRevoke';
+        const last = isOfLease ? writes.leases.get(logged.request.ID) : undefined;
+        if (last?.index === entry.index) this.#replay.apply(entry, logged);
+        this.applyTo(lacking, entry.index, logged, outcomes?.of(entry));
+        return this.#replay.backpressure();
+      },
+      { to },
+    );
+    for (const [key, { lease, revision }] of orphans) {
+      const isRevoked = writes.leases.has(lease) && !store.hasLease(lease);
+      if (isRevoked && this.#replay.modRevisionOf(key) === revision)
+        this.#write([deletionOf(key)], 'root');
+    }
+  }
+
+  /** @param keys the only keys to write, each with the first entry that may write it */
+  applyTo(
+    keys: ReadonlyMap<KeyText, number>,
+    index: number,
+    logged: LoggedRequest,
+    { kind, succeeded }: Outcome = UNKNOWN,
+  ): void {
+    const isWanted = (key: KeyText) => (keys.get(key) ?? index + 1) <= index;
+    const kept = ({ request }: RequestOp): RequestOp[] => {
+      if (request === undefined || request.$case === 'requestRange') return [];
+      if (request.$case === 'requestTxn') {
+        // Conditions fail now that held then, so their failure must write nothing.
+        const value = {
+          ...request.value,
+          success: request.value.success.flatMap(kept),
+          failure: [],
+        };
+        return [{ request: { ...request, value } }];
+      }
+      if (request.$case === 'requestPut' || request.value.rangeEnd.length === 0) {
+        return isWanted(keyText(request.value.key)) ? [{ request }] : [];
+      }
+      const range = boundsOf(request.value);
+      return [...keys.keys()]
+        .filter((key) => isWithin(key, range) && isWanted(key))
+        .map(deletionOf);
+    };
+    if (!('caller' in logged) || kind === 'refused') return;
+    const isDecided = logged.kind === 'txn' && succeeded !== undefined;
+    const taken = isDecided
+      ? logged.request[succeeded ? 'success' : 'failure']
+      : [{ request: operationOf(logged) }];
+    this.#write(taken.flatMap(kept), kind === 'unknown' ? logged.caller.username : 'root');
+  }
+
+  #write(operations: RequestOp[], user: string): void {
+    const before = new Map<KeyText, number>();
+    for (const { request } of operations) {
+      forEachOperation(request, ({ $case, value }) => {
+        const isOfKey =
+          $case === 'requestPut' || ($case === 'requestDeleteRange' && value.rangeEnd.length === 0);
+        if (isOfKey) before.set(keyText(value.key), this.#replay.modRevisionOf(keyText(value.key)));
+      });
+    }
+    const named = new Map<KeyText, number>();
+    this.#replay.write(
+      this.#translated({ compare: [], success: operations, failure: [] }, named),
+      user,
+    );
+    for (const [key, revision] of before) {
       this.#losses.uncertainKeys.add(key);
-      if (state.modRevisionOf(key) === before[at]) continue;
-      const known = this.#superseded.get(key) ?? before[at] ?? 0;
-      this.#superseded.set(key, Math.max(known, named.get(key) ?? 0));
+      if (this.#replay.modRevisionOf(key) === revision) continue;
+      this.#superseded.set(
+        key,
+        Math.max(this.#superseded.get(key) ?? revision, named.get(key) ?? 0),
+      );
     }
   }
 
   /** @param named gets the revision of each condition that is taken to have held */
-  #translated({ compare, success, failure }: TxnRequest, named: Map<string, number>): TxnRequest {
+  #translated({ compare, success, failure }: TxnRequest, named: Map<KeyText, number>): TxnRequest {
     const inner = (op: RequestOp): RequestOp =>
       op.request?.$case === 'requestTxn'
         ? { request: { $case: 'requestTxn', value: this.#translated(op.request.value, named) } }
@@ -112,38 +151,20 @@ export class InexactReplay {
     };
   }
 
-  #condition(compare: Compare, named: Map<string, number>): Compare {
-    const { target, result, rangeEnd, targetUnion } = compare;
-    const isOfRevision = target === CompareTarget.MOD && result === CompareResult.EQUAL;
-    const wanted = targetUnion?.$case === 'modRevision' ? targetUnion.value : 0;
-    if (!isOfRevision || rangeEnd.length > 0 || wanted === 0) return compare;
+  #condition(compare: Compare, named: Map<KeyText, number>): Compare {
+    const wanted = demandedRevision(compare);
+    if (!wanted) return compare;
     const key = keyText(compare.key);
-    const own = this.#state.modRevisionOf(key);
-    const superseded = this.#superseded.get(key);
+    const [own, superseded] = [this.#replay.modRevisionOf(key), this.#superseded.get(key)];
     const holds =
       (superseded === undefined && wanted === own) ||
       wanted > Math.max(superseded ?? own, this.#losses.exactRevision);
     if (holds) named.set(key, wanted);
     return { ...compare, targetUnion: { $case: 'modRevision', value: holds ? own : NO_REVISION } };
   }
+}
 
-  #restricted({ compare, success, failure }: TxnRequest): TxnRequest {
-    const kept = ({ request }: RequestOp): RequestOp[] => {
-      if (request === undefined || request.$case === 'requestRange') return [];
-      if (request.$case === 'requestTxn') {
-        return [{ request: { $case: 'requestTxn', value: this.#restricted(request.value) } }];
-      }
-      if (request.$case === 'requestPut' || request.value.rangeEnd.length === 0) {
-        return this.#lacking.has(keyText(request.value.key)) ? [{ request }] : [];
-      }
-      const bounds = boundsOf(request.value);
-      return [...this.#lacking]
-        .filter((key) => isWithin(key, bounds))
-        .map((key) => {
-          const value = { key: keyBytes(key), rangeEnd: EMPTY_BYTES, prevKv: false };
-          return { request: { $case: 'requestDeleteRange', value } };
-        });
-    };
-    return { compare, success: success.flatMap(kept), failure: failure.flatMap(kept) };
-  }
+function deletionOf(key: KeyText): RequestOp {
+  const value = { key: keyBytes(key), rangeEnd: EMPTY_BYTES, prevKv: false };
+  return { request: { $case: 'requestDeleteRange', value } };
 }

@@ -18,6 +18,7 @@ export class Losses {
   readonly all: Loss[] = [];
   /** Keys that may have a value that no client was told, or a stale one. */
   readonly uncertainKeys = new Set<string>();
+  readonly #ids = new Set<Loss['id']>();
   #exactRevision = Number.POSITIVE_INFINITY;
 
   /** Every key whose last change is at or before this revision is right, unless it is uncertain. */
@@ -30,9 +31,21 @@ export class Losses {
     return this.#exactRevision !== Number.POSITIVE_INFINITY;
   }
 
+  copy(): Losses {
+    const copy = new Losses();
+    for (const { id, text } of this.all) copy.add(id, text, this.#exactRevision);
+    for (const key of this.uncertainKeys) copy.uncertainKeys.add(key);
+    return copy;
+  }
+
+  has(id: Loss['id']): boolean {
+    return this.#ids.has(id);
+  }
+
   /** @param exactRevision the last revision that the loss does not affect */
   add(id: Loss['id'], text: string, exactRevision = Number.POSITIVE_INFINITY): void {
-    if (!this.all.some((loss) => loss.text === text)) this.all.push({ id, text });
+    this.all.push({ id, text });
+    this.#ids.add(id);
     this.#exactRevision = Math.min(this.#exactRevision, Math.max(0, exactRevision));
   }
 }

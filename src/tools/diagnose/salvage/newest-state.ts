@@ -1,218 +1,363 @@
 import { join } from 'node:path';
-import type { Fs } from '../../../base/platform/files/fs.js';
+import { type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
+import { FROM_KEY } from '../../../base/key-range.js';
+import { shownKey } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { LMDB_FILE_NAME } from '../../../storage/backend/lmdb.js';
-import { SEGMENT_BYTES } from '../../../storage/wal/writer.js';
-import type { LogOutline } from '../../logs/log-outline.js';
-import type { LogReader } from '../../logs/log-reader.js';
-import type { Progress } from '../../replay/examination/examine-database.js';
-import type { Examination } from '../../replay/examination/examine-member.js';
-import { isOfDatabase } from '../../replay/examination/finding.js';
-import { endOf, lastSoundIndex } from '../../replay/examination/log-coverage.js';
-import { type AppliedRange, applyLog } from './apply-log.js';
+import type { Member } from '../../../member/membership/member.js';
+import type { Row } from '../../../storage/backend/backend.js';
+import { endOf, lastSoundIndex } from '../../logs/log-coverage.js';
+import type { MergedLog } from '../../logs/merged-log.js';
+import { indexOf, pairText, revisionOf } from '../../replay/examination/compare-members.js';
+import type { OutcomeComparison } from '../../replay/examination/compare-with-outcomes.js';
+import type { OpenMember } from '../../replay/examination/examine-member.js';
+import { isBlank } from '../../replay/examination/judge-evidence.js';
+import { loggedRequestOf } from '../../replay/outcomes/logged-request.js';
+import { LogContents } from '../../replay/state/log-contents.js';
+import type { Replay } from '../../replay/state/replay.js';
+import {
+  compactionOf,
+  type DatabaseView,
+  writeReplayed,
+} from '../../replay/state/replayed-file.js';
+import { compareDatabases } from '../../replay/state/row-comparison.js';
+import { applyCutEntries, type CutEntries } from './broken-copies.js';
 import { copyDamagedBase } from './damaged-base.js';
-import { hasLmdbName } from './file-views.js';
+import { commitViews, hasLmdbName } from './file-views.js';
+import { InexactReplay } from './inexact-replay.js';
+import { endDoubtOf, meetsEveryMajority } from './log-end.js';
 import { Losses, rangeText } from './losses.js';
-import { SalvagedState } from './salvaged-state.js';
-import { type Bases, copyBase, type SoundBase } from './sound-bases.js';
+import { NamedRevisions } from './named-revisions.js';
+import type { BaseSearch, Bases, SoundBase } from './sound-bases.js';
 
-export interface StateOptions {
-  readonly fs: Fs;
-  readonly examination: Examination;
-  readonly log: LogReader | undefined;
+/** Compacted rows are left to the first start if the entries add less than this share of rows. */
+const MAX_GROWTH = 0.1;
+
+export interface StateOptions extends BaseSearch {
+  readonly log: MergedLog | undefined;
+  /** The members of the cluster. */
+  readonly cluster: readonly Member[];
   readonly bases: Bases;
+  readonly cut: CutEntries | undefined;
   /** An empty directory for the databases. */
   readonly scratch: string;
   readonly signal: AbortSignal | undefined;
-  readonly onProgress: Progress;
 }
 
-/** A database with the newest state that the remains of a member support. */
-export interface NewestState {
-  readonly path: string;
+/** A state from which the log goes on. */
+interface Start {
+  /** Undefined for the state of a new cluster. */
+  readonly base: DatabaseView | undefined;
+  /** The last entry that it has. */
+  readonly index: number;
+  readonly term?: number | undefined;
+  /** What it was made from, and what proves these parts right. */
+  readonly used: readonly string[];
+  readonly proved: readonly string[];
+  readonly losses: Losses;
+  /** The last revision from a file without checksums that nothing confirms; 0 if there is none. */
+  readonly uncheckedRevision: number;
+  /** Rows of `base` to replace, or to drop. */
+  readonly corrections?: ReadonlyMap<KeyText, Buffer | undefined>;
+  /** Tells what `base` lacks of its entries. */
+  readonly comparison?: OutcomeComparison;
+  /** The first entry whose client had seen other revisions than the log leads to. */
+  readonly slippedAt?: number | undefined;
+}
+
+/** A database with the newest state that the remains of the members support. */
+export interface NewestState extends Start {
+  readonly base: DatabaseView;
   readonly revision: number;
   readonly keys: number;
-  /** What it was made from. */
-  readonly used: readonly string[];
-  readonly losses: Losses;
-  /**
-   * The last revision that was taken from a file without checksums and could not be compared with
-   * the log; 0 if there is none.
-   */
-  readonly uncheckedRevision: number;
-}
-
-interface Draft {
-  readonly directory: string;
-  readonly used: string[];
-  readonly losses: Losses;
-  /** The last entry that it has. */
-  index: number;
-  revision: number;
-  keys: number;
-  isAuthEnabled: boolean;
-  uncheckedRevision: number;
+  readonly isAuthEnabled: boolean;
+  /** The first entry that names a revision that its key never had. */
+  readonly oddEntry: number | undefined;
 }
 
 /**
- * Takes the best sound database as far as the log leads without a gap. Only if the member's damaged
- * database has more than that, its sound pages are used. Then the rest of the log is applied.
+ * Takes the best sound database as far as the log leads without a gap. Only if a damaged database
+ * has more than that, its sound pages are used. Then the rest of the log is applied.
  * @throws ToolError if nothing is left
  */
 export async function buildNewestState(options: StateOptions): Promise<NewestState> {
-  const { fs, log, bases, examination } = options;
-  let draft = await fromSoundBase(options, bases.sound);
+  const { log, bases, members } = options;
   const hasBase = bases.sound !== undefined || log?.outline.beginsEmpty === true;
-  const { damaged } = bases;
-  let lacking: ReadonlyMap<number, number> = new Map();
-  const damagedIndex = damaged?.position?.appliedIndex ?? Number.POSITIVE_INFINITY;
-  if (damaged !== undefined && (!hasBase || damagedIndex > draft.index)) {
-    const older = hasBase ? { fs, path: join(draft.directory, LMDB_FILE_NAME) } : undefined;
-    const directory = await newDirectory(options, 'pages');
-    const pages = await copyDamagedBase(fs, damaged, older, log, directory);
-    if (pages.revision > draft.revision) {
-      const used = [`the sound pages of ${damaged.path}`, ...draft.used];
-      const uncheckedRevision = hasLmdbName(damaged.path) ? 0 : pages.revision;
-      draft = { ...draft, ...pages, directory, used, uncheckedRevision };
-      lacking = pages.lacking;
-    }
-  }
-  const lacksBase = draft.used.length === 0 && !hasBase;
+  const sound = soundStart(bases.sound);
+  let start = await damagedStart(options, hasBase ? sound : undefined);
+  const lacksBase = start === undefined && !hasBase;
   if (lacksBase) {
-    if ((log?.outline.lastIndex ?? 0) === 0) throw nothingLeft(options);
+    if (!log?.outline.lastIndex) throw nothingLeft(options);
     const text = 'no database is left, so the keys that are older than the log are lost';
-    draft.losses.add('revisions', text, 0);
-    draft.index = (log?.outline.firstIndex ?? 1) - 1;
+    sound.losses.add('revisions', text, 0);
+    start = { ...sound, index: log.outline.firstIndex - 1 };
   }
-  await advance(options, draft, { lacking });
-  const lacksUsers = lacksBase || draft.losses.all.some(({ id }) => id === 'authentication');
-  if (lacksUsers && !draft.isAuthEnabled) {
-    draft.losses.add('authentication', 'authentication is off, even if it was on');
+  const state = await advance(options, start ?? sound);
+  const { losses } = state;
+  if ((lacksBase || losses.has('authentication')) && !state.isAuthEnabled) {
+    losses.add('authentication', 'authentication is off, even if it was on');
   }
-  noteLaterWrites(examination, damaged?.position?.appliedIndex ?? 0, draft);
-  return { ...draft, path: join(draft.directory, LMDB_FILE_NAME) };
-}
-
-async function newDirectory({ fs, scratch }: StateOptions, name: string): Promise<string> {
-  const directory = join(scratch, name);
-  await fs.makeDirectory(directory, { mode: 0o700 });
-  return directory;
-}
-
-async function fromSoundBase(options: StateOptions, base: SoundBase | undefined): Promise<Draft> {
-  const { fs, log, onProgress } = options;
-  const directory = await newDirectory(options, 'sound');
-  const empty = { index: 0, revision: 1, keys: 0, isAuthEnabled: false, uncheckedRevision: 0 };
-  const draft: Draft = { directory, used: [], losses: new Losses(), ...empty };
-  if (base !== undefined) {
-    await copyBase(fs, base, directory, onProgress);
-    const { verdict, comparison } = base.examined;
-    const revision = verdict?.isSound === true ? verdict.checked.revision : 0;
-    draft.index = base.index;
-    draft.used.push(`${base.name}, up to entry ${base.index}`);
-    if (comparison !== undefined) {
-      const compared = comparison.firstRevision ?? revision + 1;
-      draft.uncheckedRevision = compared > 2 ? compared - 1 : 0;
-    }
-    if (base.doubt !== undefined) draft.losses.add('unconfirmed-backup', base.doubt, 0);
-  } else if (log?.outline.beginsEmpty !== true) return draft;
-  // Without a damaged database to compare it with, the state goes to the log's end in one step.
-  if (options.bases.damaged === undefined) return draft;
-  const upTo = log === undefined ? draft.index : lastSoundIndex(log.outline, draft.index);
-  await advance(options, draft, { upTo });
-  return draft;
-}
-
-async function advance(
-  { fs, log, examination, signal }: StateOptions,
-  draft: Draft,
-  limits: Parameters<typeof applyLog>[3],
-): Promise<void> {
-  const { losses } = draft;
-  const state = await SalvagedState.open(fs, draft.directory);
-  let applied: AppliedRange | undefined;
-  try {
-    const application = { log, losses, signal, isOnlyVoter: otherVoters(examination) === 0 };
-    applied = await applyLog(state, application, draft.index, limits);
-    const { revision, keys, isAuthEnabled } = state;
-    Object.assign(draft, { revision, keys, isAuthEnabled });
-  } finally {
-    await state.close();
+  if (members.some(({ hasV2Keys }) => hasV2Keys) || (await LogContents.of(log)).hasV2Writes) {
+    losses.add('v2-store', 'the keys of the v2 store are left out');
   }
-  if (applied === undefined) return;
-  draft.index = applied.to;
-  draft.used.push(`${rangeText('entry', 'entries', applied.from, applied.to)} of the log`);
+  noteLaterWrites(options, state);
+  return state;
 }
 
-/** Returns the number of voters besides the member. If it is unknown, there may be one. */
-function otherVoters({ members, self }: Examination): number {
-  if (members.length === 0) return 1;
-  return members.filter(({ id, isLearner }) => id !== self?.id && !isLearner).length;
+function soundStart(sound: SoundBase | undefined): Start {
+  const losses = new Losses();
+  const empty = { base: undefined, index: 0, used: [], proved: [], losses, uncheckedRevision: 0 };
+  if (sound === undefined) return empty;
+  const { fs, name, examined, doubt, proof, disputes = [] } = sound;
+  const { path, agreement, position } = examined;
+  if (doubt !== undefined) losses.add('unconfirmed-backup', doubt, 0);
+  for (const dispute of disputes) {
+    losses.add('revisions', pairText(dispute), (dispute.revision ?? 0) - 1);
+    for (const key of dispute.keys) losses.uncertainKeys.add(key);
+  }
+  // Two other members outvote a row.
+  const [one, other] = disputes;
+  const corrections = new Map(
+    [...(one?.rows ?? [])].filter(([key, row]) => other?.rows.get(key)?.equals(row)),
+  );
+  const uncheckedRevision = proof === undefined ? (agreement?.uncheckedRevision ?? 0) : 0;
+  const later = uncheckedRevision > 0 ? ` after revision ${uncheckedRevision}` : '';
+  const reason = agreement ? `its keys agree with the log${later}` : 'its checksums are right';
+  const isProved = losses.all.length === 0 && uncheckedRevision < revisionOf(examined);
+  const proved = isProved ? [`${name}: ${proof ?? reason}`] : [];
+  const [index, term] = [indexOf(sound), position?.term];
+  const used = [`${name}, up to entry ${index}`];
+  return { base: { fs, path }, index, term, used, proved, losses, uncheckedRevision, corrections };
+}
+
+/** Returns undefined if no damaged database has more than the sound one and the log. */
+async function damagedStart(
+  options: StateOptions,
+  sound: Start | undefined,
+): Promise<Start | undefined> {
+  const { fs, log, bases, scratch, cluster } = options;
+  const [first, ...others] = bases.damaged;
+  if (first === undefined) return undefined;
+  const reach = sound && log ? lastSoundIndex(log.outline, sound.index) : (sound?.index ?? 0);
+  const isReached = (first.position?.appliedIndex ?? Number.POSITIVE_INFINITY) <= reach;
+  // The clients of a lone member that has slipped were told what its database has.
+  const mayHaveForked = first.agreement?.hasSlipped === true && cluster.length < 2;
+  if (isReached && !mayHaveForked) return undefined;
+  const older = sound && (await advance(options, sound, reach));
+  const [view] = await commitViews(fs, first.path);
+  const hasForked =
+    mayHaveForked && older && (await compareDatabases(older.base, view, 0)).rows.size > 0;
+  if (isReached && !hasForked) return undefined;
+  const pages = await copyDamagedBase(
+    fs,
+    [first, ...others],
+    older?.base,
+    log,
+    join(scratch, 'pages'),
+  );
+  if (pages.revision <= (older?.revision ?? 1) && !hasForked) return undefined;
+  const { comparison } = pages;
+  const wrong = comparison.faults.flatMap(({ row }) => (row ? keyText(row.rowKey) : []));
+  return {
+    ...pages,
+    base: pages,
+    term: first.position?.term,
+    used: [...pages.used, ...(older === undefined || hasForked ? [] : older.used)],
+    proved: [],
+    uncheckedRevision: hasLmdbName(first.path) ? 0 : comparison.uncheckedRevision,
+    corrections: new Map(wrong.map((key) => [key, undefined])),
+  };
+}
+
+/** @param upTo makes an intermediate state, which keeps the rows that its entries compact */
+async function advance(options: StateOptions, start: Start, upTo?: number): Promise<NewestState> {
+  const { fs, log, cut, scratch, onProgress } = options;
+  const { corrections, comparison, slippedAt } = start;
+  const losses = start.losses.copy();
+  let bytes = 0;
+  const edit = (rows: readonly Row[]): readonly Row[] => {
+    for (const [, value] of rows) bytes += value.length;
+    return rows;
+  };
+  const valueKeys = cut === undefined ? (await LogContents.of(log)).valueKeys : undefined;
+  let file = { fs, path: join(scratch, `state-${upTo ?? 'last'}-${slippedAt ?? 0}`), onProgress };
+  const { replay, named, index, baseBytes, compacted } = await writeReplayed(
+    { ...file, base: start.base, valueKeys, corrections, edit },
+    async (replay) => {
+      const before = { baseBytes: bytes, compacted: replay.store.compactRevision };
+      const inexact = new InexactReplay(replay, losses);
+      if (log && comparison && losses.all.length > 0)
+        await inexact.mend(log, comparison, start.index);
+      const named = new NamedRevisions(replay.store);
+      const index = await applyLog(options, { ...start, losses }, { replay, inexact, named }, upTo);
+      if (log && cut && upTo === undefined) await applyCutEntries(cut, log, inexact, losses);
+      if (upTo !== undefined) replay.markCompacted(before.compacted);
+      return { ...before, replay, named, index };
+    },
+  );
+  const { store, auth } = replay;
+  // A database that has only wrong bytes confirms the revisions, and so do other members.
+  const isConfirmed =
+    options.cluster.length > 1 || options.bases.damaged[0]?.agreement?.hasSlipped === false;
+  const oddEntry = isConfirmed ? undefined : named.firstOdd?.index;
+  if (oddEntry !== undefined && named.hasSlipped && upTo === undefined) {
+    await fs.remove(file.path);
+    return advance(options, { ...start, slippedAt: oddEntry });
+  }
+  if (
+    upTo === undefined &&
+    store.compactRevision > compacted &&
+    bytes > baseBytes * (1 + MAX_GROWTH)
+  ) {
+    const base = file;
+    file = { ...file, path: `${base.path}-compacted` };
+    await writeReplayed(
+      { ...file, base, valueKeys: new Set(), edit: compactionOf(replay) },
+      async () => {},
+    );
+    await fs.remove(base.path);
+  }
+  for (const [key, { revision }] of replay.orphans) {
+    if (replay.modRevisionOf(key) !== revision) continue;
+    losses.add(
+      'leases',
+      `the key ${shownKey(keyBytes(key))} has lost its lease, and never expires`,
+    );
+  }
+  const entries = sourcesOf(options, start.index + 1, index);
+  const isProved = entries.length > 0 && !losses.hasLostChanges;
+  const range = rangeText('entry', 'entries', start.index + 1, index);
+  return {
+    ...start,
+    base: file,
+    losses,
+    oddEntry,
+    index,
+    used: [...start.used, ...entries],
+    proved: [
+      ...start.proved,
+      ...(isProved ? [`${range}: the checksums are right, and none is missing`] : []),
+    ],
+    revision: store.currentRevision,
+    // A restore that bumps the revision leaves a row without a key.
+    keys: store.reader.count('\0', FROM_KEY, store.currentRevision),
+    isAuthEnabled: auth.enabled,
+  };
+}
+
+/** Applies the entries after a start, goes on behind missing ones, and returns the last index. */
+async function applyLog(
+  { log, members, cluster, signal }: StateOptions,
+  { losses, index: after, term = 0, slippedAt }: Start,
+  { replay, inexact, named }: { replay: Replay; inexact: InexactReplay; named: NamedRevisions },
+  to = log?.outline.lastIndex ?? 0,
+): Promise<number> {
+  const lose = (text: string) => losses.add('entries', text, replay.store.currentRevision);
+  const commitsAll = meetsEveryMajority(
+    members.length > 1 ? members.filter(hasItsEnd) : members,
+    cluster,
+  );
+  let last = after;
+  await log?.entries(
+    (entry) => {
+      signal?.throwIfAborted();
+      const { index, status } = entry;
+      // A later leader has replaced an entry whose term is below that of the database.
+      if (entry.term < term) return undefined;
+      const logged = loggedRequestOf(entry);
+      if (index > last + 1) lose(gapText(last + 1, index - 1));
+      last = index;
+      if (
+        !losses.hasLostChanges &&
+        (status === 'doubtful' || (status === 'pending' && !commitsAll))
+      ) {
+        lose(`entries from ${index} on were applied, although they may not have been committed`);
+      }
+      if (!losses.hasLostChanges && (losses.has('leases') || losses.has('authentication'))) {
+        lose(`entries from ${index} on were applied without the right users or leases`);
+      }
+      if (index === slippedAt) {
+        const text = `from entry ${index} on, clients name revisions that the log does not lead to, so the member had skipped or repeated entries`;
+        losses.add('entries', text, 0);
+      }
+      if (!losses.hasLostChanges) named.take(index, logged);
+      if (logged.kind === 'unreadable') lose(gapText(index, index));
+      else if (losses.hasLostChanges) inexact.apply(entry, logged);
+      else if (!replay.apply(entry, logged)) {
+        // Nearly all releases of 3.4 accept it.
+        const isAccepted = replay.version.startsWith('3.4.');
+        lose(
+          `entry ${index} is a transaction that only some patch releases of etcd permit; it is ${isAccepted ? 'applied' : 'left out'}`,
+        );
+        inexact.apply(entry, logged, isAccepted ? 'root' : undefined);
+      }
+      return replay.backpressure();
+    },
+    { from: after + 1, to },
+  );
+  if (to > last) lose(gapText(last + 1, to));
+  return last;
+}
+
+function hasItsEnd(member: OpenMember): boolean {
+  return endDoubtOf(member) === undefined && !isBlank(member);
+}
+
+function gapText(from: number, to: number): string {
+  return `${rangeText('entry', 'entries', from, to)} of the log cannot be read, and no database has the changes`;
+}
+
+/** Says from which logs some entries come. */
+function sourcesOf({ log, members }: StateOptions, from: number, to: number): string[] {
+  const parts =
+    log?.parts.filter((part) => Math.max(from, part.firstIndex) <= Math.min(to, part.lastIndex)) ??
+    [];
+  let first: number | undefined;
+  return parts.flatMap((part, at) => {
+    if (parts[at - 1]?.log !== part.log) first = Math.max(from, part.firstIndex);
+    if (parts[at + 1]?.log === part.log) return [];
+    const range = rangeText('entry', 'entries', first ?? from, Math.min(to, part.lastIndex));
+    return `${range} of the log${members.length > 1 ? ` in ${part.log.files.directory}` : ''}`;
+  });
 }
 
 /** Notes why writes after the last one that is left may have been acknowledged. */
-function noteLaterWrites(examination: Examination, damagedIndex: number, draft: Draft): void {
-  const { log, findings } = examination;
-  const { losses, revision, index } = draft;
+function noteLaterWrites(
+  { members, cluster, log, bases }: StateOptions,
+  { losses, revision, index }: NewestState,
+): void {
   const lose = (reason: string) =>
     losses.add(
       'later-writes',
       `writes after revision ${revision} may be lost: ${reason}`,
       revision,
     );
-  const trace = findings.find(({ kind }) => kind === 'log-missing' || kind === 'log-end-lost');
-  if (trace !== undefined) lose(trace.text);
-  else if (!(log instanceof Error)) {
+  // A member that was emptied has forgotten what it had acknowledged.
+  const given = members.length > 1 ? members.filter((each) => !isBlank(each)) : members;
+  if (!meetsEveryMajority(given.filter(hasItsEnd), cluster)) {
+    for (const member of members) {
+      const doubt = endDoubtOf(member);
+      if (doubt) lose(members.length > 1 ? `in ${member.files.dataDirectory}, ${doubt}` : doubt);
+    }
+  }
+  if (log !== undefined && !losses.has('later-writes')) {
     const end = endOf(log.outline);
-    if (isEndDamaged(log.outline)) lose('the end of the log is damaged');
-    else if (isEndDoubtful(examination, log.outline))
-      lose('the log ends within a record, and the database does not confirm that end');
-    else if (isLastFileMissing(log.outline))
-      lose('the last file of the log is full, and the next one is missing');
-    else if (Math.max(index, damagedIndex) > end) lose(`the log ends at entry ${end}`);
+    const stored = bases.damaged.map((examined) => indexOf({ examined }));
+    if (Math.max(index, log.outline.hardState.commit, ...stored) > end)
+      lose(`the log ends at entry ${end}`);
     else if (index < end) lose(`the snapshot of entry ${end} has no usable database`);
   }
-  if (otherVoters(examination) === 0) return;
-  const text = `other members of the cluster may have writes after revision ${revision}`;
-  losses.add('peers', text, revision);
-}
-
-/** Whether damage follows the last entry, so that it may have destroyed later ones. */
-function isEndDamaged({ runs, damage }: LogOutline): boolean {
-  const last = runs.at(-1);
-  if (last === undefined) return damage.length > 0;
-  const { name } = last.file;
-  return (
-    !last.isVerified ||
-    damage.some(({ file, offset }) => file > name || (file === name && offset > last.offset))
+  if (meetsEveryMajority(given, cluster)) return;
+  losses.add(
+    'peers',
+    `other members of the cluster may have writes after revision ${revision}`,
+    revision,
   );
 }
 
-/**
- * A crash tears only a write that was not acknowledged. But a disk that has lost the database may
- * have lost more of the log, too.
- */
-function isEndDoubtful({ findings, database }: Examination, outline: LogOutline): boolean {
-  const isBehind = (database?.position?.appliedIndex ?? 0) < outline.lastIndex;
-  // A file has its full length from the start, so no crash makes it end within a record.
-  const { kind } = outline.torn ?? {};
-  return kind !== undefined && (findings.some(isOfDatabase) || (kind === 'cut' && isBehind));
-}
-
-/** A server cuts the unused space off a full file just before it begins the next one. */
-function isLastFileMissing({ segments }: LogOutline): boolean {
-  const { bytes = 0, usedBytes } = segments.at(-1) ?? {};
-  return bytes >= SEGMENT_BYTES && bytes === usedBytes;
-}
-
-function nothingLeft({ examination, bases }: StateOptions): ToolError {
-  const reasons = [...examination.findings.map(({ text }) => text), ...bases.unused].slice(0, 2);
-  const { dataDirectory } = examination.files;
-  return new ToolError(
-    'failed',
-    `nothing can be salvaged from ${dataDirectory}: ${reasons.join('; ')}`,
-    {
-      hint: 'restore a backup with `etcdkit backup restore` or `etcdkit snapshot restore`',
-    },
-  );
+function nothingLeft({ members, bases }: StateOptions): ToolError {
+  const findings = members.flatMap((member) => member.findings.map(({ text }) => text));
+  const reasons = [...findings, ...bases.unused].slice(0, 2).join('; ');
+  const from = members.map(({ files }) => files.dataDirectory).join(', ');
+  const hint = 'restore a backup with `etcdkit backup restore` or `etcdkit snapshot restore`';
+  return new ToolError('failed', `nothing can be salvaged from ${from}: ${reasons}`, { hint });
 }

@@ -4,6 +4,7 @@ import { humanizeBytes } from '../../../base/go-format.js';
 import { silentLogger } from '../../../base/logger.js';
 import { type OperationOptions, runStep } from '../../../base/operation.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { realPathOf } from '../../../base/platform/files/ownership.js';
 import { missingDirectories } from '../../../base/platform/files/paths.js';
 import { publishFile } from '../../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../../base/platform/locks/directory-lock.js';
@@ -21,8 +22,14 @@ import {
   restoreSnapshot,
 } from '../../files/snapshot-restore/snapshot-restore.js';
 import { walDirectoryOf } from '../../logs/log-directory.js';
-import { type Examination, withExamination } from '../../replay/examination/examine-member.js';
+import { mergeLogs } from '../../logs/merged-log.js';
+import { mismatchOf } from '../../replay/examination/compare-members.js';
+import { type DirectoryPlace, directoryPlace } from '../../replay/examination/directory-place.js';
+import { type OpenMember, withMembers } from '../../replay/examination/examine-member.js';
+import { lastIndexOf } from '../../replay/examination/judge-evidence.js';
 import { type MemberPlace, memberFiles } from '../../replay/examination/member-files.js';
+import { LogContents } from '../../replay/state/log-contents.js';
+import { findCutEntries } from './broken-copies.js';
 import type { Loss } from './losses.js';
 import { buildNewestState, type NewestState } from './newest-state.js';
 import { type Bases, findBases } from './sound-bases.js';
@@ -31,11 +38,17 @@ import { type Bases, findBases } from './sound-bases.js';
 const SCRATCH_SUFFIX = '.salvage.restore.tmp';
 /** The member of a result, if the files do not tell who wrote them. These are etcd's defaults. */
 const DEFAULT_MEMBER = { name: 'default', peerUrls: ['http://localhost:2380'], clientUrls: [] };
+const MAY_BE_RAISED =
+  'If the member was ever restored with --bump-revision, the revision may now be lower than one that clients have seen: restart them.';
 
 export type SalvageFormat = 'etcd' | 'etcdkit' | 'snapshot';
 
 export interface SalvageOptions extends MemberPlace, OperationOptions {
   readonly fs: Fs;
+  /** Further members of the same cluster. */
+  readonly others?: readonly MemberPlace[];
+  /** The member that the result is for. Default: the first whose files tell who wrote them. */
+  readonly name?: string | undefined;
   /** The data directory or snapshot file to create. */
   readonly to: string;
   readonly format: SalvageFormat;
@@ -43,7 +56,11 @@ export interface SalvageOptions extends MemberPlace, OperationOptions {
   readonly backup?: { readonly path: string; readonly name: string } | undefined;
 }
 
-export interface SalvageReport extends Omit<NewestState, 'path' | 'losses'> {
+export interface SalvageReport
+  extends Pick<
+    NewestState,
+    'revision' | 'keys' | 'used' | 'proved' | 'uncheckedRevision' | 'oddEntry'
+  > {
   /** Every key whose last change is at or before this revision is right, unless it is uncertain. */
   readonly exactRevision: number;
   /** The revision at which the result starts. It is raised if changes may be lost. */
@@ -55,6 +72,10 @@ export interface SalvageReport extends Omit<NewestState, 'path' | 'losses'> {
   readonly unused: readonly string[];
   /** The only member of the result. */
   readonly member: Pick<Member, 'name' | 'peerUrls' | 'clientUrls'>;
+  /** What the user must check about the member and the revision. */
+  readonly notes: readonly string[];
+  /** The directory of that member, and its surroundings; undefined if it is not among the sources. */
+  readonly home: (MemberPlace & DirectoryPlace) | undefined;
   /** The other members of the old cluster; all of them if the files do not tell which one this is. */
   readonly peers: readonly Member[];
   /** The program that last used the source. */
@@ -63,8 +84,8 @@ export interface SalvageReport extends Omit<NewestState, 'path' | 'losses'> {
 }
 
 /**
- * Builds the newest state that the files of a stopped member support, as a cluster of one or as a
- * snapshot. The result is complete or absent, and the member's files are only read.
+ * Builds the newest state that the files of stopped members support, as a cluster of one or as a
+ * snapshot. The result is complete or absent, and their files are only read.
  * @throws ToolError
  */
 export async function salvageMember(options: SalvageOptions): Promise<SalvageReport> {
@@ -77,58 +98,82 @@ export async function salvageMember(options: SalvageOptions): Promise<SalvageRep
 
 async function salvage(options: SalvageOptions): Promise<SalvageReport> {
   const { fs, signal, backup } = options;
-  await requireUsablePaths(options);
+  const places = [options, ...(options.others ?? [])];
+  for (const place of places) await requireUsablePaths(options, place);
   const cleanups = new CleanupStack();
   try {
     const scratch = await scratchDirectory(options, cleanups);
-    const { examination, unused, state } = await runStep('salvaging', options, (onProgress) =>
-      withExamination(fs, options, onProgress, async (examination, log) => {
-        const shared = { fs, examination, log, onProgress };
-        const bases = await findBases({ ...shared, backup });
+    const { state, identity, ...found } = await runStep('salvaging', options, (onProgress) =>
+      withMembers(fs, places, onProgress, async (members) => {
+        await requireOneHistory(members);
+        const applied = members.map(({ database }) => database?.position?.appliedIndex ?? 0);
+        const log = mergeLogs(
+          members.flatMap(({ reader }) => reader ?? []),
+          Math.max(...applied),
+        );
+        const known = members.filter((each) => each.members.length > 0);
+        const cluster = known.sort((a, b) => lastIndexOf(b) - lastIndexOf(a))[0]?.members ?? [];
+        const identity = identityOf(members, cluster, options.name);
+        const shared = { fs, members, log, backup, onProgress };
+        const bases = await findBases(shared);
         await requireSpace(options, scratch, bases);
-        const state = await buildNewestState({ ...shared, bases, scratch, signal });
-        return { examination, unused: bases.unused, state };
+        const cut = await findCutEntries(fs, members, log, bases.unused, cleanups);
+        const state = await buildNewestState({ ...shared, cluster, bases, cut, scratch, signal });
+        // No entry makes more than one revision, but a restore may have raised it by any number.
+        const named = Math.max((await LogContents.of(log)).namedRevision - state.revision, 0);
+        const missed = named + Math.max(...members.map(lastIndexOf));
+        const mayBeRaised =
+          !log?.outline.beginsEmpty &&
+          named === 0 &&
+          (bases.sound ? bases.sound.doubt : !state.comparison);
+        return { state, identity, missed, mayBeRaised, unused: bases.unused };
       }),
     );
-    const { path, losses, revision, keys, used, uncheckedRevision } = state;
-    const { self, members, files } = examination;
-    const bump = losses.hasLostChanges ? safeRevisionBump(lastIndexOf(examination), 0) : 0;
-    const member = self === undefined || self.peerUrls.length === 0 ? DEFAULT_MEMBER : self;
-    await writeResult(options, path, scratch, clusterOf(examination, member), bump);
+    const { base, losses, revision, keys, used, proved, uncheckedRevision } = state;
+    const { member, own, program, peers, notes } = identity;
+    const bump = losses.hasLostChanges ? safeRevisionBump(found.missed, 0) : 0;
+    const alarms = await storedAlarms(fs, base.path);
+    const place = places.find(({ dataDirectory }) => dataDirectory === own?.files.dataDirectory);
+    const home = own && place && { ...place, ...(await directoryPlace(fs, own.files)) };
+    await writeResult(options, base.path, scratch, identity.cluster, bump);
     return {
-      revision,
-      keys,
-      used,
-      uncheckedRevision,
+      ...{ revision, keys, used, proved, uncheckedRevision, member, home, program, peers, alarms },
       exactRevision: Math.min(losses.exactRevision, revision),
       startRevision: revision + bump,
       losses: losses.all,
       uncertainKeys: [...losses.uncertainKeys].sort().map((key) => Buffer.from(key, 'latin1')),
-      unused,
-      member,
-      peers: members.filter(({ id }) => id !== self?.id),
-      program: files.program,
-      alarms: await storedAlarms(fs, path),
+      oddEntry: state.oddEntry,
+      unused: found.unused,
+      notes: [...notes, ...(found.mayBeRaised ? [MAY_BE_RAISED] : [])],
     };
   } finally {
     await cleanups.unwind();
   }
 }
 
-/** No entry makes more than one revision, so this bounds the revisions that known entries made. */
-function lastIndexOf({ log, database }: Examination): number {
-  return log instanceof Error ? (database?.position?.appliedIndex ?? 0) : log.outline.lastIndex;
+async function requireOneHistory(members: readonly OpenMember[]): Promise<void> {
+  const mismatch = await mismatchOf(members);
+  if (mismatch !== undefined) throw new ToolError('invalid-argument', mismatch);
+  for (const { self, files } of members) {
+    const first = members.find((each) => each.self?.id === self?.id)?.files;
+    if (self === undefined || first === files) continue;
+    const message = `${first?.dataDirectory} and ${files.dataDirectory} belong to the same member`;
+    throw new ToolError('invalid-argument', message, { hint: 'give an older copy with --backup' });
+  }
 }
 
-async function requireUsablePaths(options: SalvageOptions): Promise<void> {
-  const { fs, dataDirectory, to, format } = options;
+async function requireUsablePaths(
+  { fs, to, format }: SalvageOptions,
+  place: MemberPlace,
+): Promise<void> {
+  const { dataDirectory } = place;
   if ((await fs.stat(join(dataDirectory, 'member')))?.isDirectory !== true) {
     const message = `${dataDirectory} is not the data directory of a member: it has no directory "member"`;
     throw new ToolError('invalid-argument', message);
   }
   const { isInUse, walDirectory, hasOwnWalDirectory, hasWalDirectory } = await memberFiles(
     fs,
-    options,
+    place,
   );
   if (hasOwnWalDirectory && !hasWalDirectory) {
     throw new ToolError('invalid-argument', `--wal-dir ${walDirectory}: no such directory`);
@@ -138,7 +183,7 @@ async function requireUsablePaths(options: SalvageOptions): Promise<void> {
     throw new ToolError('failed', `a server is using ${dataDirectory}`, { hint });
   }
   for (const source of [dataDirectory, walDirectory]) {
-    const below = relative(source, to);
+    const below = relative(await realPathOf(source), await realPathOf(to));
     if (below === '..' || below.startsWith(`..${sep}`) || isAbsolute(below)) continue;
     throw new ToolError(
       'invalid-argument',
@@ -149,11 +194,11 @@ async function requireUsablePaths(options: SalvageOptions): Promise<void> {
   else if ((await fs.stat(to)) !== undefined) throw new ToolError('failed', `${to} exists`);
 }
 
-/** Refuses a disk that cannot even hold the rows twice: once to work on, and once in the result. */
+/** Refuses a disk that cannot even hold the rows. */
 async function requireSpace({ fs, to }: SalvageOptions, scratch: string, { sound }: Bases) {
   const { verdict } = sound?.examined ?? {};
   const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
-  const needed = 2 * buckets.reduce((sum, { bytes }) => sum + bytes, 0);
+  const needed = buckets.reduce((sum, { bytes }) => sum + bytes, 0);
   const free = (await fs.availableBytes?.(scratch)) ?? needed;
   if (free >= needed) return;
   const sizes = `${humanizeBytes(free)} are free, and at least ${humanizeBytes(needed)} are needed`;
@@ -178,20 +223,42 @@ async function scratchDirectory({ fs, to }: SalvageOptions, cleanups: CleanupSta
 }
 
 /**
- * A member that was alone keeps its ids. Any other gets new ones, so that members of the old cluster
- * do not take it for their peer.
+ * Chooses the only member of the result. One that was alone keeps its ids. Any other gets new ones,
+ * so that members of the old cluster do not take it for their peer.
  */
-function clusterOf(
-  { log, self, members }: Examination,
-  { name, peerUrls }: SalvageReport['member'],
-): RestoredCluster {
-  const { memberId = 0n, clusterId = 0n } = log instanceof Error ? {} : log.outline.identity;
-  if (self !== undefined && members.length === 1 && members[0]?.id === memberId) {
-    const context = Buffer.from(encodeMember({ ...self, clientUrls: [] }));
-    return { memberId, clusterId, peers: [{ id: memberId, peerUrls, context }] };
+function identityOf(
+  sources: readonly OpenMember[],
+  members: readonly Member[],
+  wanted: string | undefined,
+) {
+  const told = sources.flatMap(({ self }) => (self?.peerUrls.length ? self : []));
+  const self = wanted ? [...told, ...members].find(({ name }) => name === wanted) : told[0];
+  const names = members.map(({ name }) => name).join(', ');
+  if (wanted && self === undefined && members.length > 0) {
+    throw new ToolError('invalid-argument', `the cluster has no member ${wanted}, only ${names}`);
   }
-  const token = `salvaged-${formatId(clusterId)}`;
-  return identities({ name, peerUrls: new Map([[name, peerUrls]]), token });
+  const member = self ?? members[0] ?? { ...DEFAULT_MEMBER, name: wanted || DEFAULT_MEMBER.name };
+  const { name, peerUrls } = member;
+  const remedy =
+    members.length > 0
+      ? `For another one of ${names}, salvage again with --name`
+      : 'Before others join, change it with "etcdkit member update ID --peer-urls=URL"';
+  const note = `The files do not tell which member wrote them. The result is ${name} with the peer URL ${peerUrls.join()}, which no flag of the server changes. ${remedy}.`;
+  const own = sources.find((each) => each.self === self) ?? sources.find((each) => !each.self);
+  const ids = sources.flatMap(({ reader }) => reader?.outline.identity ?? []);
+  const { memberId = 0n, clusterId = 0n } = ids.find((each) => each.clusterId !== 0n) ?? {};
+  const context = self && Buffer.from(encodeMember({ ...self, clientUrls: [] }));
+  const cluster: RestoredCluster =
+    context && members.length === 1 && members[0]?.id === memberId
+      ? { memberId, clusterId, peers: [{ id: memberId, peerUrls, context }] }
+      : identities({
+          name,
+          peerUrls: new Map([[name, peerUrls]]),
+          token: `salvaged-${formatId(clusterId)}`,
+        });
+  const peers = members.filter(({ id }) => id !== self?.id);
+  const program = (own ?? sources[0])?.files.program ?? 'etcd';
+  return { member, own, program, cluster, peers, notes: self === undefined ? [note] : [] };
 }
 
 async function writeResult(
@@ -214,6 +281,7 @@ async function writeResult(
       cluster,
       format: format === 'etcdkit' ? 'etcdkit' : 'etcd',
       skipsHashCheck: true,
+      isDisposable: true,
       bumpRevision: BigInt(bump),
       initialMemoryMapBytes: 0n,
       takeDirectory: acquireDirectoryLock,

@@ -7,148 +7,184 @@ import {
   OWN_DATABASE,
 } from '../../../member/bootstrap/take-over.js';
 import { DAMAGED_DATABASE } from '../../../member/repair/damaged-file.js';
-import { BUCKETS, type RowBatch } from '../../../storage/backend/backend.js';
-import { LMDB_FILE_NAME } from '../../../storage/backend/lmdb.js';
-import { createLmdbDatabase } from '../../../storage/backend/lmdb-builder.js';
+import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
+import { databasePath } from '../../files/database/database.js';
+import { lastSoundIndex, restoreOf, termAt } from '../../logs/log-coverage.js';
+import type { EntryLog } from '../../logs/merged-log.js';
 import {
-  type Database,
-  databasePath,
-  findBucket,
-  readDatabase,
-} from '../../files/database/database.js';
-import { pageProgress } from '../../files/database/file-hash.js';
-import type { LogReader } from '../../logs/log-reader.js';
+  comparePairs,
+  type DatabasePair,
+  disputesOf,
+  indexOf,
+  type NamedDatabase,
+  pairText,
+  revisionOf,
+} from '../../replay/examination/compare-members.js';
 import {
   type ExaminedDatabase,
   examineDatabase,
+  glanceAtDatabase,
   isOfOtherCluster,
   type Progress,
-  withComparison,
+  withAgreement,
 } from '../../replay/examination/examine-database.js';
-import { atLeastAt, type Examination } from '../../replay/examination/examine-member.js';
-import { termAt } from '../../replay/examination/log-coverage.js';
+import { atLeastAt, type OpenMember } from '../../replay/examination/examine-member.js';
 import { receivedIndexOf } from '../../replay/examination/member-files.js';
 import { commitViews } from './file-views.js';
-import type { DatabaseView } from './sound-pages.js';
 
 const DATABASE_NAMES = [OWN_DATABASE, FOREIGN_DATABASE, IMPORTED_DATABASE, DAMAGED_DATABASE];
 
 /** A sound database from which the log can go on. */
-export interface SoundBase extends DatabaseView {
-  /** How the report calls it. */
-  readonly name: string;
-  /** The last entry that it has. */
-  readonly index: number;
-  readonly examined: ExaminedDatabase;
+export interface SoundBase extends NamedDatabase {
+  /** What confirms all of its rows, other than the log. */
+  readonly proof?: string | undefined;
   /** Why a backup may not be an earlier state of this member. */
   readonly doubt?: string | undefined;
+  /** Differences from other members, which may be the right ones. It is the first side of each. */
+  readonly disputes?: readonly DatabasePair[];
 }
 
 export interface Bases {
-  /** The sound database with the most entries. */
   readonly sound: SoundBase | undefined;
-  /** The member's database, if it is damaged. */
-  readonly damaged: ExaminedDatabase | undefined;
+  /** The damaged databases, the one with the most entries first. */
+  readonly damaged: readonly ExaminedDatabase[];
   /** Says which files cannot be used, and why. */
-  readonly unused: readonly string[];
+  readonly unused: string[];
 }
 
 export interface BaseSearch {
   readonly fs: Fs;
-  readonly examination: Examination;
-  readonly log: LogReader | undefined;
+  readonly members: readonly OpenMember[];
+  readonly log: EntryLog | undefined;
   readonly backup: { readonly path: string; readonly name: string } | undefined;
   readonly onProgress: Progress;
 }
 
 /**
- * Examines all databases of a member: its own, those that leaders have sent, the one that etcdkit
- * has imported, the last commits in a damaged file, and a backup.
+ * Examines all databases of the members: their own, those that leaders have sent, the one that
+ * etcdkit has imported, the last commits in a damaged file, and a backup.
  * @throws ToolError if the backup is damaged or is of another cluster
  */
 export async function findBases(search: BaseSearch): Promise<Bases> {
-  const { fs, examination, log, onProgress } = search;
-  const { files, database: own, loggedIds } = examination;
-  const sound: SoundBase[] = [];
+  const { fs, members, log, onProgress } = search;
+  const best: SoundBase[] = [];
   const damaged: ExaminedDatabase[] = [];
   const unused: string[] = [];
   const examine = async (view: Fs, path: string, index: number) =>
-    withComparison(view, atLeastAt(await examineDatabase(view, path, onProgress), index), log);
-  for (const name of files.snapNames ?? []) {
-    const [path, received] = [join(files.snapDirectory, name), receivedIndexOf(name)];
-    if (received === 0 && !DATABASE_NAMES.includes(name)) continue;
-    if ((await fs.stat(path))?.size === 0) continue;
-    const examined = path === own?.path ? own : await examine(fs, path, received);
-    if (log !== undefined && isOfOtherCluster(examined, log, loggedIds)) {
-      unused.push(`${path} belongs to another cluster than the log`);
-    } else if (examined.fault === undefined) {
-      sound.push(baseOf(fs, examined, path));
-    } else {
-      unused.push(`${path} ${examined.fault}`);
-      if (examined.verdict === undefined) continue;
-      damaged.push(examined);
-      for (const view of await commitViews(fs, path)) {
-        const commit = await examine(view, path, 0);
-        if (commit.fault === undefined)
-          sound.push(baseOf(view, commit, `a sound commit in ${path}`));
+    withAgreement(view, atLeastAt(await examineDatabase(view, path, onProgress), index), log);
+  const isWhole =
+    log?.outline.beginsEmpty && lastSoundIndex(log.outline, 0) === log.outline.lastIndex;
+  for (const { files, database, loggedIds, reader } of members) {
+    const sound: SoundBase[] = [];
+    // The logs of the others may prove what the member's own could not.
+    const needsMore = members.length > 1 && database?.agreement?.uncheckedRevision;
+    const own = needsMore ? await withAgreement(fs, database, log) : database;
+    for (const name of files.snapNames ?? []) {
+      const [path, received] = [join(files.snapDirectory, name), receivedIndexOf(name)];
+      if (received === 0 && !DATABASE_NAMES.includes(name)) continue;
+      if ((await fs.stat(path))?.size === 0) continue;
+      const examined = path === own?.path ? own : await examine(fs, path, received);
+      if (reader !== undefined && isOfOtherCluster(examined, reader, loggedIds)) {
+        unused.push(`${path} belongs to another cluster than the log`);
+      } else if (examined.fault === undefined) sound.push({ fs, examined, name: path });
+      else {
+        unused.push(`${path} ${examined.fault}`);
+        if (examined.verdict === undefined) continue;
+        // Only a view can open a file that was cut off, or has lost its first pages.
+        const views = await commitViews(fs, path);
+        const { position } = examined.position
+          ? examined
+          : await glanceAtDatabase(views[0].fs, path);
+        damaged.push({ ...examined, position: position?.appliedIndex ? position : undefined });
+        if (isWhole && (examined.position?.appliedIndex ?? Number.NaN) <= log.outline.lastIndex)
+          continue;
+        for (const view of views.slice(examined.position ? 1 : 0)) {
+          const commit = await examine(view.fs, path, 0);
+          if (commit.agreement?.hasSlipped && view === views[0]) damaged.splice(-1, 1, commit);
+          if (commit.fault !== undefined) continue;
+          sound.push({ fs: view.fs, examined: commit, name: `a sound commit in ${path}` });
+          break;
+        }
       }
     }
+    // A database without entries is what a failed start leaves in place of a lost one.
+    best.push(
+      ...sound
+        .filter((each) => indexOf(each) > 0)
+        .sort(byEntries)
+        .slice(0, 1),
+    );
   }
-  if (search.backup !== undefined) sound.push(await backupBase(search, search.backup));
-  // A database without entries is what a failed start leaves in place of a lost one.
-  const [best] = sound.filter(({ index }) => index > 0).toSorted((a, b) => b.index - a.index);
-  return { sound: best, damaged: damaged.find((each) => each === own) ?? damaged[0], unused };
+  const chosen = await chooseAmong(best.sort(byEntries), unused);
+  const backup = search.backup && (await backupBase(search, search.backup));
+  const rank = (examined: ExaminedDatabase) =>
+    examined.agreement?.hasSlipped ? -1 : indexOf({ examined });
+  const sound = backup && indexOf(backup) > (chosen ? indexOf(chosen) : 0) ? backup : chosen;
+  return { sound, damaged: damaged.sort((a, b) => rank(b) - rank(a)), unused };
 }
 
-function baseOf(fs: Fs, examined: ExaminedDatabase, name: string): SoundBase {
-  return { fs, path: examined.path, name, index: examined.position?.appliedIndex ?? 0, examined };
+function byEntries(a: SoundBase, b: SoundBase): number {
+  return indexOf(b) - indexOf(a) || revisionOf(b.examined) - revisionOf(a.examined);
+}
+
+/** Returns the first database that no other member disputes, or else the first. */
+async function chooseAmong(
+  bases: readonly SoundBase[],
+  unused: string[],
+): Promise<SoundBase | undefined> {
+  const pairs = await comparePairs(bases);
+  unused.push(...pairs.filter(({ revision }) => revision !== undefined).map(pairText));
+  const base = bases.find((each) => disputesOf(each, pairs).length === 0) ?? bases[0];
+  if (base === undefined) return undefined;
+  const unchecked = base.examined.agreement?.uncheckedRevision ?? 0;
+  const pair = pairs.find(({ sides, confirmed }) => sides.includes(base) && confirmed >= unchecked);
+  const witness = unchecked > 0 ? pair?.sides.find((each) => each !== base) : undefined;
+  const proof = witness && `${witness.name} has the same keys`;
+  return { ...base, proof, disputes: disputesOf(base, pairs) };
 }
 
 async function backupBase(
-  { fs, examination, log, onProgress }: BaseSearch,
+  { fs, members, log, onProgress }: BaseSearch,
   { path, name }: NonNullable<BaseSearch['backup']>,
 ): Promise<SoundBase> {
   const refuse = (phrase: string) => new ToolError('invalid-input', `the backup ${name} ${phrase}`);
   const alone = await examineDatabase(fs, await databasePath(fs, path), onProgress);
   if (alone.fault !== undefined) throw refuse(alone.fault);
-  const examined = await withComparison(fs, alone, log);
-  const base = baseOf(fs, examined, `the backup ${name}`);
-  if (log === undefined) return base;
-  const { comparison, position } = examined;
-  const isFound = comparison?.firstRevision !== undefined;
-  const restore = log.outline.snapshots.find(({ index, term }) => index > 0 && term === 1);
-  if (restore !== undefined && !isFound) {
+  const examined = await withAgreement(fs, alone, log);
+  const hasHash = hasTrailingHash((await fs.stat(alone.path))?.size ?? 0);
+  const base = {
+    fs,
+    examined,
+    name: `the backup ${name}`,
+    proof: hasHash ? 'its hash is right' : undefined,
+  };
+  const { agreement, position, fault } = examined;
+  if (log === undefined || position === undefined) return base;
+  const isFound =
+    !fault && agreement !== undefined && agreement.uncheckedRevision < revisionOf(examined);
+  const appliedIndex = restoreOf(log.outline);
+  if (appliedIndex !== undefined && !isFound) {
     // A restore numbers the entries anew, so the backup's index says nothing.
     const doubt = `the member was restored from a snapshot, and nothing proves that it was ${name}`;
-    return { ...base, index: restore.index, doubt };
+    return {
+      ...base,
+      examined: { ...examined, position: { ...position, appliedIndex, term: 1 } },
+      doubt,
+    };
   }
-  const term = position?.term ?? 0;
-  const isOfOtherLog = term > (termAt(log.outline, base.index) ?? term);
-  if (isOfOtherLog || isOfOtherCluster(examined, log, examination.loggedIds)) {
+  const isOfOtherLog =
+    position.term > (termAt(log.outline, position.appliedIndex) ?? position.term);
+  if (
+    isOfOtherLog ||
+    isOfOtherCluster(
+      examined,
+      log,
+      members.flatMap(({ loggedIds }) => loggedIds),
+    )
+  ) {
     throw refuse('belongs to another cluster');
   }
-  if (examined.fault !== undefined) throw refuse(`does not match the log: it ${examined.fault}`);
-  if (isFound || comparison?.hasPuts !== true) return base;
+  if (fault !== undefined) throw refuse(`does not match the log: it ${fault}`);
+  if (agreement?.isUnrelated !== true) return base;
   return { ...base, doubt: `none of the keys in ${name} was written by an entry of this log` };
-}
-
-/** Copies a sound database to a new database in `directory`. */
-export async function copyBase(
-  fs: Fs,
-  base: DatabaseView,
-  directory: string,
-  onProgress: Progress,
-): Promise<void> {
-  await readDatabase(base.fs, base.path, (database) =>
-    createLmdbDatabase(fs, join(directory, LMDB_FILE_NAME), batchesOf(database, onProgress)),
-  );
-}
-
-async function* batchesOf(database: Database, onProgress: Progress): AsyncGenerator<RowBatch> {
-  const visit = pageProgress(database, onProgress);
-  for (const bucket of BUCKETS) {
-    for await (const rows of (await findBucket(database, bucket))?.rows({ visit }) ?? []) {
-      yield { bucket, rows };
-    }
-  }
 }

@@ -182,6 +182,19 @@ export async function findBucket(
   return undefined;
 }
 
+/** Returns the rows of a small bucket, or its first batches if it has over `limit` rows. */
+export async function rowsOf(
+  database: Database,
+  name: string,
+  limit = Number.POSITIVE_INFINITY,
+): Promise<Row[]> {
+  const all: Row[] = [];
+  for await (const batch of (await findBucket(database, name))?.rows() ?? []) {
+    if (all.push(...batch) >= limit) break;
+  }
+  return all;
+}
+
 /** Reads the first bytes of a file to check whether it is an LMDB file. */
 export async function isLmdbFile(fs: Fs, path: string): Promise<boolean> {
   const file = await fs.open(path, { read: true });

@@ -25,4 +25,6 @@ export interface MemberEvidence {
   readonly members: readonly Member[];
   /** The members that the log and the `.snap` files name, also removed ones. */
   readonly loggedIds: readonly bigint[];
+  /** Whether the newest `.snap` file has keys of etcd's v2 API. */
+  readonly hasV2Keys: boolean;
 }

@@ -5,12 +5,7 @@ import { decodeMember, formatId, type Member } from '../../../member/membership/
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { BUCKETS } from '../../../storage/backend/backend.js';
-import {
-  type Database,
-  findBucket,
-  type Row,
-  readDatabase,
-} from '../../files/database/database.js';
+import { type Database, type Row, readDatabase, rowsOf } from '../../files/database/database.js';
 import { decodeRow } from '../../files/database/decode-row.js';
 import { DatabaseRowError } from '../../files/database/row-error.js';
 import { isBucketName } from '../../files/database/scan-keys.js';
@@ -21,9 +16,9 @@ import {
 import type { AlarmName } from '../../files/database/stored-alarms.js';
 import { damageText, type Verdict, verifyFile } from '../../files/database/verify-file.js';
 import { isMemberFileError } from '../../files/members/member-file-error.js';
-import type { LogReader } from '../../logs/log-reader.js';
-import { type Comparison, compareWithLog } from './compare-with-log.js';
-import { termAt } from './log-coverage.js';
+import { termAt } from '../../logs/log-coverage.js';
+import type { EntryLog } from '../../logs/merged-log.js';
+import { type Agreement, agreementOf } from './agreement.js';
 
 /** Which entries a database has. */
 interface DatabasePosition {
@@ -56,7 +51,7 @@ export interface ExaminedDatabase {
   readonly position: DatabasePosition | undefined;
   readonly cluster: StoredCluster | undefined;
   /** Only made for a file without checksums. */
-  readonly comparison: Comparison | undefined;
+  readonly agreement: Agreement | undefined;
 }
 
 export type Progress = (done: number, total: number) => void;
@@ -98,23 +93,23 @@ export async function glanceAtDatabase(fs: Fs, path: string): Promise<ExaminedDa
     fault: failure && `is damaged: ${errorMessage(failure).replace(`${path}: `, '')}`,
     position: resultOf(position),
     cluster: resultOf(cluster),
-    comparison: undefined,
+    agreement: undefined,
   };
 }
 
 /** Finds wrong rows in a database of etcd, which has no checksums, with the help of its log. */
-export async function withComparison(
+export async function withAgreement(
   fs: Fs,
   examined: ExaminedDatabase,
-  log: LogReader | undefined,
+  log: EntryLog | undefined,
 ): Promise<ExaminedDatabase> {
   const { path, fault, position } = examined;
   if (fault !== undefined || position?.kind !== 'bbolt') return examined;
-  const comparison = await readDatabase(fs, path, (database) =>
-    compareWithLog(fs, database, log, position.appliedIndex),
-  );
-  const reason = comparison.faults[0]?.reason ?? comparison.brokenHistory;
-  return { ...examined, comparison, fault: reason && `is damaged: ${reason}` };
+  const found = await agreementOf({ fs, path }, position, log);
+  // The comparison itself holds every key of the log.
+  const { fault: reason, hasSlipped, uncheckedRevision, isUnrelated } = found;
+  const agreement = { fault: reason, hasSlipped, uncheckedRevision, isUnrelated };
+  return { ...examined, agreement, fault: reason && `is damaged: ${reason}` };
 }
 
 /**
@@ -123,7 +118,7 @@ export async function withComparison(
  */
 export function isOfOtherCluster(
   { position, cluster }: ExaminedDatabase,
-  { outline }: LogReader,
+  { outline }: EntryLog,
   memberIds: readonly bigint[],
 ): boolean {
   if (position === undefined || cluster === undefined) return false;
@@ -186,14 +181,4 @@ function memberIn({ path }: Database, [key, value]: Row): Member {
   const member = decodeMember(value.toString());
   if (key.toString('latin1') === formatId(member.id)) return member;
   throw new DatabaseRowError(path, 'members', key, `its value contains ${formatId(member.id)}`);
-}
-
-/**
- * Returns all rows of a small bucket.
- * @throws DatabaseDamage
- */
-export async function rowsOf(database: Database, name: string): Promise<Row[]> {
-  const all: Row[] = [];
-  for await (const batch of (await findBucket(database, name))?.rows() ?? []) all.push(...batch);
-  return all;
 }

@@ -1,14 +1,17 @@
 import { join } from 'node:path';
+import { CleanupStack } from '../../../base/cleanup-stack.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../member/bootstrap/take-over.js';
 import { readRecoveryRecord } from '../../../member/repair/recovery-record.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
-import { decodeV2Store } from '../../../storage/snap/v2-store-json.js';
+import { decodeV2Store, hasV2UserData } from '../../../storage/snap/v2-store-json.js';
 import { snapshotIndexOf } from '../../files/members/outdated-database.js';
+import { committedSnapshots } from '../../logs/log-coverage.js';
 import { readSnapshotFile } from '../../logs/log-directory.js';
 import type { LogOutline } from '../../logs/log-outline.js';
 import type { LogReader } from '../../logs/log-reader.js';
 import { type CheckedLog, openCheckedLog } from '../../logs/verify-log.js';
+import { LogContents } from '../state/log-contents.js';
 import type { MemberEvidence } from './evidence.js';
 import {
   attempt,
@@ -18,12 +21,11 @@ import {
   isOfOtherCluster,
   type Progress,
   resultOf,
-  withComparison,
+  withAgreement,
 } from './examine-database.js';
 import type { Finding } from './finding.js';
 import { findingsOf } from './judge-evidence.js';
-import { knownMembers, type MemberList, memberEntries, startingList } from './known-members.js';
-import { committedSnapshots } from './log-coverage.js';
+import { knownMembers, type MemberList, startingList } from './known-members.js';
 import {
   type MemberFiles,
   type MemberPlace,
@@ -51,42 +53,51 @@ export function examineMember(
   place: ExaminationOptions,
   onProgress?: Progress,
 ): Promise<Examination> {
-  return withExamination(fs, place, onProgress, async (examination) => examination);
+  return withMembers(fs, [place], onProgress, async ([member]) => member as Examination);
 }
 
-/** Like {@link examineMember}, and keeps the log open for `work`. */
-export async function withExamination<T>(
+export interface OpenMember extends Examination {
+  readonly reader: LogReader | undefined;
+}
+
+/** Like {@link examineMember} for each place, and keeps the logs open for `work`. */
+export async function withMembers<T>(
   fs: Fs,
-  place: ExaminationOptions,
+  places: readonly ExaminationOptions[],
   onProgress: Progress | undefined,
-  work: (examination: Examination, log: LogReader | undefined) => Promise<T>,
+  work: (members: readonly OpenMember[]) => Promise<T>,
 ): Promise<T> {
-  const files = await memberFiles(fs, place);
-  const opened = await attempt(() => openLog(fs, files, onProgress));
-  const reader = resultOf(opened)?.reader;
+  const cleanups = new CleanupStack();
+  const members: OpenMember[] = [];
   try {
-    const { isOfLog = false } = place;
-    const examine = (path: string) =>
-      isOfLog ? glanceAtDatabase(fs, path) : examineDatabase(fs, path, onProgress);
-    const used = await usedDatabase(fs, files, reader?.outline, examine);
-    const entries = isOfLog ? [] : await memberEntries(reader);
-    const membership = await membershipOf(fs, files, reader, entries, used);
-    const isComparable =
-      used?.verdict !== undefined && !membership.isDatabaseForeign && !files.isInUse;
-    const evidence: MemberEvidence = {
-      files,
-      log:
-        opened instanceof Error
-          ? opened
-          : { verdict: opened.verdict, outline: opened.reader.outline },
-      start: await startOfFlawedLog(fs, resultOf(opened)),
-      recovery: await readRecoveryRecord(fs, join(files.dataDirectory, 'member')),
-      database: isComparable ? await withComparison(fs, used, reader) : used,
-      ...membership,
-    };
-    return await work({ ...evidence, findings: findingsOf(evidence) }, reader);
+    for (const { isOfLog = false, ...place } of places) {
+      const files = await memberFiles(fs, place);
+      const opened = await attempt(() => openLog(fs, files, onProgress));
+      const reader = resultOf(opened)?.reader;
+      cleanups.add(() => reader?.close());
+      const examine = (path: string) =>
+        isOfLog ? glanceAtDatabase(fs, path) : examineDatabase(fs, path, onProgress);
+      const used = await usedDatabase(fs, files, reader?.outline, examine);
+      const { memberEntries } = await LogContents.of(isOfLog ? undefined : reader);
+      const membership = await membershipOf(fs, files, reader, memberEntries, used);
+      const isComparable =
+        used?.verdict !== undefined && !membership.isDatabaseForeign && !files.isInUse;
+      const evidence: MemberEvidence = {
+        files,
+        log:
+          opened instanceof Error
+            ? opened
+            : { verdict: opened.verdict, outline: opened.reader.outline },
+        start: await startOfFlawedLog(fs, resultOf(opened)),
+        recovery: await readRecoveryRecord(fs, join(files.dataDirectory, 'member')),
+        database: isComparable ? await withAgreement(fs, used, reader) : used,
+        ...membership,
+      };
+      members.push({ ...evidence, findings: findingsOf(evidence), reader });
+    }
+    return await work(members);
   } finally {
-    await reader?.close();
+    await cleanups.unwind();
   }
 }
 
@@ -142,7 +153,9 @@ async function membershipOf(
   log: LogReader | undefined,
   entries: readonly EntryFields[],
   database: ExaminedDatabase | undefined,
-): Promise<Pick<MemberEvidence, 'self' | 'members' | 'loggedIds' | 'isDatabaseForeign'>> {
+): Promise<
+  Pick<MemberEvidence, 'self' | 'members' | 'loggedIds' | 'isDatabaseForeign' | 'hasV2Keys'>
+> {
   const snapshot = await newestList(fs, files);
   const loggedIds = [...knownMembers(snapshot, entries).byId.keys(), ...(snapshot?.removed ?? [])];
   const isDatabaseForeign =
@@ -151,20 +164,29 @@ async function membershipOf(
   const stored = position && cluster && { index: position.appliedIndex, members: cluster.members };
   const { byId, current } = knownMembers(startingList(log, snapshot, stored), entries);
   const id = log?.outline.identity.memberId ?? 0n;
+  const hasV2Keys = snapshot?.hasV2Keys === true;
   const only = current.length === 1 ? current[0] : undefined;
-  return { self: id === 0n ? only : byId.get(id), members: current, loggedIds, isDatabaseForeign };
+  return {
+    self: id === 0n ? only : byId.get(id),
+    members: current,
+    loggedIds,
+    isDatabaseForeign,
+    hasV2Keys,
+  };
 }
 
 /** Returns the members in the newest `.snap` file that can be read. */
 async function newestList(
   fs: Fs,
   { snapDirectory, snapNames = [] }: MemberFiles,
-): Promise<(MemberList & { readonly removed: readonly bigint[] }) | undefined> {
+): Promise<
+  (MemberList & { readonly removed: readonly bigint[]; readonly hasV2Keys: boolean }) | undefined
+> {
   for (const name of snapNames.filter((each) => snapshotIndexOf(each) > 0).toReversed()) {
     const list = await attempt(async () => {
       const { index, data } = await readSnapshotFile(fs, join(snapDirectory, name));
       const { members = [], removed = [] } = data.length === 0 ? {} : decodeV2Store(data);
-      return { index, members, removed };
+      return { index, members, removed, hasV2Keys: data.length > 0 && hasV2UserData(data) };
     });
     if (!(list instanceof Error) && list.members.length > 0) return list;
   }

@@ -3,16 +3,30 @@ import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../member/bootstrap/take-o
 import { formatId } from '../../../member/membership/member.js';
 import { REPAIRS } from '../../../member/repair/damaged-file.js';
 import { snapshotIndexOf } from '../../files/members/outdated-database.js';
+import { committedSnapshots, endOf, lastSoundIndex, termAt } from '../../logs/log-coverage.js';
 import type { LogOutline } from '../../logs/log-outline.js';
 import type { LogVerdict } from '../../logs/verify-log.js';
 import type { MemberEvidence } from './evidence.js';
 import type { Finding } from './finding.js';
-import { committedSnapshots, endOf, lastSoundIndex, termAt } from './log-coverage.js';
 import { receivedIndexOf } from './member-files.js';
 
 export function isRemoved({ log, database, isDatabaseForeign }: MemberEvidence): boolean {
   if (log instanceof Error || isDatabaseForeign) return false;
   return database?.cluster?.removed.includes(formatId(log.outline.identity.memberId)) === true;
+}
+
+/** Returns the last entry of which the log or the database knows. */
+export function lastIndexOf({ log, database }: MemberEvidence): number {
+  return Math.max(
+    log instanceof Error ? 0 : endOf(log.outline),
+    database?.position?.appliedIndex ?? 0,
+  );
+}
+
+/** Whether a member has started, but has never heard from a leader. */
+export function isBlank({ log }: MemberEvidence): boolean {
+  if (log instanceof Error) return false;
+  return log.outline.lastTerm <= 1 && log.outline.snapshots.every(({ index }) => index === 0);
 }
 
 /** Judges the files of a member. The result depends only on the evidence. */

@@ -1,13 +1,12 @@
 import { decodeMember, type Member } from '../../../member/membership/member.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
-import { ClusterMemberAttrSetRequest } from '../../../protocol/proto/gen/membershippb/membership.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import { decodeConfChange } from '../../../raft/confchange/codec.js';
 import { ConfChangeType, isConfChangeV2 } from '../../../raft/confchange/conf-change.js';
 import { EntryType } from '../../../raft/types.js';
+import { lastSoundIndex } from '../../logs/log-coverage.js';
 import type { LogReader } from '../../logs/log-reader.js';
-import { requestIn } from './entry-writes.js';
-import { lastSoundIndex } from './log-coverage.js';
+import { loggedRequestOf } from '../outcomes/logged-request.js';
 
 /** The members after the entry `index`, as a `.snap` file or a database lists them. */
 export interface MemberList {
@@ -20,20 +19,6 @@ export interface KnownMembers {
   readonly byId: ReadonlyMap<bigint, Member>;
   /** The members that the log does not remove. */
   readonly current: readonly Member[];
-}
-
-/** The entries of a log that change members. */
-export async function memberEntries(log: LogReader | undefined): Promise<readonly EntryFields[]> {
-  const found: EntryFields[] = [];
-  await log?.entries((entry) => {
-    const { type, data, isVerified } = entry;
-    // Few entries contain attributes, so search the raw bytes before decoding.
-    const isOfMember =
-      type !== EntryType.Normal ||
-      (data.includes('://') && requestIn(entry)?.kind === 'clusterMemberAttrSet');
-    if (isVerified && isOfMember) found.push({ ...entry, data: Buffer.from(data) });
-  });
-  return found;
 }
 
 /**
@@ -98,9 +83,9 @@ export function learnChange(
 
 /** Records the name and client URLs that a member publishes at startup. */
 function learnAttributes(known: Map<bigint, Member>, entry: EntryFields): void {
-  const request = requestIn(entry);
-  if (request === undefined) return;
-  const { memberID, memberAttributes } = ClusterMemberAttrSetRequest.decode(request.request);
+  const logged = loggedRequestOf(entry);
+  if (logged.kind !== 'clusterMemberAttrSet') return;
+  const { memberID, memberAttributes } = logged.request;
   const member = known.get(memberID);
   if (member === undefined || memberAttributes === undefined) return;
   const { name, clientUrls } = memberAttributes;

@@ -1,13 +1,22 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { ToolError } from '../../../base/tool-error.js';
 import { formatId } from '../../../member/membership/member.js';
+import { endOf } from '../../logs/log-coverage.js';
+import { compareMembers, mismatchOf, pairText, reachOf, revisionOf } from './compare-members.js';
+import { directoryPlace } from './directory-place.js';
 import type { Progress } from './examine-database.js';
-import { examineMember } from './examine-member.js';
-import { isRemoved } from './judge-evidence.js';
-import { endOf } from './log-coverage.js';
+import { type OpenMember, withMembers } from './examine-member.js';
+import { isRemoved, lastIndexOf } from './judge-evidence.js';
+import type { MemberPlace } from './member-files.js';
 
 /** A stopped member, and how much data it would keep as the only member of a new cluster. */
 export interface Survivor {
   readonly path: string;
+  /** The program that last used the directory, and whether it still does. */
+  readonly program: 'etcd' | 'etcdkit';
+  readonly running: boolean;
+  /** That of the last change in its database; 0 if unknown. */
+  readonly revision: number;
   /** Ids in hexadecimal; empty if the log cannot be read. */
   readonly memberId: string;
   readonly clusterId: string;
@@ -26,16 +35,67 @@ export interface Survivor {
   readonly problem: string | undefined;
 }
 
+export interface Survivors {
+  readonly members: readonly Survivor[];
+  /** The member that keeps the most; undefined if none can start. */
+  readonly best: Survivor | undefined;
+  /** Its user and group, unless that is the current user. */
+  readonly owner: string | undefined;
+  /** Between each two members. The keys are in base64. */
+  readonly differences: readonly {
+    paths: string[];
+    revision: number | undefined;
+    keys: string[];
+    text: string;
+  }[];
+  /** The paths from which anything can be salvaged, the one that gives the most first. */
+  readonly salvageable: readonly string[];
+}
+
 /**
- * Examines a stopped member. Changes nothing.
- * @throws DatabaseChangedError, ErrnoException
+ * Examines stopped members, and compares their keys. Changes nothing.
+ * @throws ToolError, DatabaseChangedError, ErrnoException
  */
-export async function examineSurvivor(
+export function examineSurvivors(
   fs: Fs,
-  path: string,
+  places: readonly MemberPlace[],
   onProgress?: Progress,
-): Promise<Survivor> {
-  const examination = await examineMember(fs, { dataDirectory: path }, onProgress);
+): Promise<Survivors> {
+  return withMembers(fs, places, onProgress, async (examined) => {
+    const mismatch = await mismatchOf(examined);
+    if (mismatch !== undefined) throw new ToolError('invalid-argument', mismatch);
+    const { differences: pairs, disputed } = await compareMembers(fs, examined);
+    const differences = pairs.map((pair) => {
+      const paths = pair.sides.map(({ name }) => name);
+      return { paths, revision: pair.revision, keys: pair.keys.map(btoa), text: pairText(pair) };
+    });
+    const members = examined.map(survivorOf);
+    const doubt = ({ path }: Survivor) => Number(disputed.includes(path));
+    // Ties go to the most up-to-date log, as in a Raft election.
+    const [best] = members
+      .filter(({ problem }) => problem === undefined)
+      .sort(
+        (a, b) =>
+          doubt(a) - doubt(b) ||
+          b.committedIndex - a.committedIndex ||
+          b.lastTerm - a.lastTerm ||
+          b.lastIndex - a.lastIndex ||
+          b.revision - a.revision,
+      );
+    const own = best && examined[members.indexOf(best)];
+    const salvageable = examined
+      .filter((each) => lastIndexOf(each) > 0 && !each.files.isInUse)
+      .sort((a, b) => +(b === own) - +(a === own) || reachOf(b) - reachOf(a))
+      .filter(
+        ({ self }, at, all) => !self || all.findIndex((each) => each.self?.id === self.id) === at,
+      )
+      .map(({ files }) => files.dataDirectory);
+    const owner = own && (await directoryPlace(fs, own.files)).owner;
+    return { members, best, owner, differences, salvageable };
+  });
+}
+
+function survivorOf(examination: OpenMember): Survivor {
   const { log, database, findings, self, files } = examination;
   const outline = log instanceof Error ? undefined : log.outline;
   const { memberId = 0n, clusterId = 0n } = outline?.identity ?? {};
@@ -48,7 +108,10 @@ export async function examineSurvivor(
     );
   if (isRemoved(examination)) faults.push('it was removed from its cluster');
   return {
-    path,
+    path: files.dataDirectory,
+    program: files.program,
+    running: files.isInUse,
+    revision: database === undefined ? 0 : revisionOf(database),
     memberId: outline === undefined ? '' : formatId(memberId),
     // A log without metadata does not identify its member or cluster.
     clusterId: clusterId === 0n ? '' : formatId(clusterId),
@@ -62,18 +125,4 @@ export async function examineSurvivor(
       files.program === 'etcd' && commit >= applied && outline !== undefined && !self?.isLearner,
     problem: faults.length === 0 ? undefined : faults.slice(0, 2).join('; '),
   };
-}
-
-/**
- * Returns the member that would keep the most data: the one with the highest committed index. Ties
- * go to the most up-to-date log, as in a Raft election. Members that cannot start are ignored.
- */
-export function bestSurvivor(survivors: readonly Survivor[]): Survivor | undefined {
-  const [best] = survivors
-    .filter(({ problem }) => problem === undefined)
-    .toSorted(
-      (a, b) =>
-        b.committedIndex - a.committedIndex || b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex,
-    );
-  return best;
 }

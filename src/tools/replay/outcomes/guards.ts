@@ -12,6 +12,8 @@ import { EtcdError, etcdError } from '../../../protocol/proto/errors.js';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmType,
+  type RequestOp,
+  type TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { MemoryBackend } from '../../../storage/backend/memory.js';
 import type { KnownKeys } from './known-keys.js';
@@ -63,6 +65,8 @@ export class Guards {
   #alarmEpoch = 0;
   /** The place of the next change in the survey. */
   #nextChange = 0;
+  /** The cluster's version; empty if unknown. */
+  #version = '';
 
   constructor(
     keys: KnownKeys,
@@ -85,6 +89,7 @@ export class Guards {
   forget(): void {
     this.#auth = undefined;
     this.#alarms = undefined;
+    this.#version = '';
     this.#authEpoch += 1;
     this.#alarmEpoch += 1;
   }
@@ -92,8 +97,10 @@ export class Guards {
   /** Makes the checks that come before a request is applied. Call it for each request in turn. */
   check(index: number, logged: AppliedRequest): Refusal {
     const facts = this.#facts;
+    if (logged.kind === 'clusterVersionSet') this.#version = logged.request.ver;
     if (facts !== undefined && this.#survey !== undefined && index <= facts.appliedIndex + 1) {
-      const { auth, alarm } = this.#survey.lastChange;
+      const { auth, alarm, version } = this.#survey.lastChange;
+      if (index > version) this.#version ||= facts.version;
       if (index > auth) this.#auth ??= this.#authOf(facts);
       if (index > alarm) this.#alarms ??= alarmsOf(facts);
     }
@@ -190,6 +197,7 @@ export class Guards {
     if (!store.enabled) return undefined;
     const { kind, request } = logged;
     const refusal = refusalOf(() => authorizeApplied(authorizer, store, kind, request, caller));
+    if (refusal && dependsOnRelease(this.#version, authorizer, { ...logged, caller })) return MAYBE;
     if (refusal !== undefined || store.user(caller.username)?.isAdmin === true) return refusal;
     // To use a lease, a user must be allowed to write all of its keys.
     const leases = logged.kind === 'leaseRevoke' ? [logged.request.ID] : [];
@@ -206,6 +214,30 @@ export class Guards {
     const leases = { get: (id: bigint) => this.#keys.keysOfLease(id), list: () => [] };
     return { store, authorizer: new Authorizer(store, leases) };
   }
+}
+
+/**
+ * Whether only some patch releases of a cluster's version refuse a request. Within a transaction,
+ * early ones of 3.4 to 3.6 check neither nested transactions, nor a put's lease and `prevKv`.
+ */
+export function dependsOnRelease(
+  version: string,
+  authorizer: Authorizer,
+  { kind, request, caller }: AppliedRequest,
+): boolean {
+  if (kind !== 'txn' || !authorizer.enabled || Number(version.split('.')[1]) >= 7) return false;
+  const isRefused = (txn: TxnRequest) =>
+    refusalOf(() => authorizer.requireTxn(caller, txn)) !== undefined;
+  const checked = ({ request }: RequestOp): RequestOp => {
+    if (request?.$case === 'requestTxn') return { request: undefined };
+    if (request?.$case !== 'requestPut') return { request };
+    return { request: { ...request, value: { ...request.value, lease: 0n, prevKv: false } } };
+  };
+  const { compare, success, failure } = request;
+  return (
+    isRefused(request) &&
+    !isRefused({ compare, success: success.map(checked), failure: failure.map(checked) })
+  );
 }
 
 function alarmsOf(facts: StoredFacts | undefined): AlarmStore {

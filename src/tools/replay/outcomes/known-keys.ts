@@ -1,5 +1,6 @@
 import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
 import { boundsOf, isOneKey, type RangeBounds } from '../../../base/range-bounds.js';
+import { compareAbsent, isSatisfied } from '../../../member/apply/kv/compare.js';
 import {
   type Compare,
   Compare_CompareResult as CompareResult,
@@ -17,7 +18,6 @@ const MAX_VALUE_BYTES = 32;
 /** Number of mod revisions that are kept of those that an unknown key cannot have. */
 const MAX_EXCLUDED = 4;
 
-const ZERO: Bounds = { low: 0, high: 0 };
 const ONE: Bounds = { low: 1, high: 1 };
 
 interface PresentKey {
@@ -258,14 +258,14 @@ function holdsFor(compare: Compare, state: KeyState): Maybe {
   if (state.exists === undefined) {
     return state.excluded.includes(demandedRevision(compare) ?? -1) ? false : undefined;
   }
-  if (compare.target === CompareTarget.VALUE && !state.exists) return false;
-  const orders = ordersOf(compare, state.exists ? state : undefined);
-  const satisfying = orders.filter((order) => isSatisfied(compare.result, order));
+  if (!state.exists) return compareAbsent(compare);
+  const orders = ordersOf(compare, state);
+  const satisfying = orders.filter((order) => isSatisfied(compare, order));
   return satisfying.length === 0 ? false : satisfying.length === orders.length || undefined;
 }
 
 /** Returns the signs that the stored value minus the given one can have. */
-function ordersOf({ target, targetUnion: given }: Compare, key: PresentKey | undefined): number[] {
+function ordersOf({ target, targetUnion: given }: Compare, key: PresentKey): number[] {
   const signs = ({ low, high }: Bounds, name: string): number[] => {
     const value = given?.$case === name ? Number(given.value) : 0;
     const isPossible = [low < value, low <= value && value <= high, high > value];
@@ -273,16 +273,16 @@ function ordersOf({ target, targetUnion: given }: Compare, key: PresentKey | und
   };
   switch (target) {
     case CompareTarget.VERSION:
-      return signs(key?.version ?? ZERO, 'version');
+      return signs(key.version, 'version');
     case CompareTarget.CREATE:
-      return signs(key?.create ?? ZERO, 'createRevision');
+      return signs(key.create, 'createRevision');
     case CompareTarget.MOD:
-      return signs(key?.mod ?? ZERO, 'modRevision');
+      return signs(key.mod, 'modRevision');
     case CompareTarget.LEASE:
-      return [order(key?.lease ?? 0n, given?.$case === 'lease' ? given.value : 0n)];
+      return [order(key.lease, given?.$case === 'lease' ? given.value : 0n)];
     case CompareTarget.VALUE: {
       const value = valueText(given?.$case === 'value' ? given.value : EMPTY_BYTES);
-      if (key?.value === undefined) return [-1, 0, 1];
+      if (key.value === undefined) return [-1, 0, 1];
       const isHashed =
         Math.min(value.length, key.value.length) > MAX_VALUE_BYTES &&
         value.startsWith(key.value.slice(0, MAX_VALUE_BYTES));
@@ -295,11 +295,4 @@ function ordersOf({ target, targetUnion: given }: Compare, key: PresentKey | und
 
 function order<T extends string | bigint>(stored: T, given: T): number {
   return stored === given ? 0 : stored < given ? -1 : 1;
-}
-
-function isSatisfied(result: CompareResult, order: number): boolean {
-  if (result === CompareResult.EQUAL) return order === 0;
-  if (result === CompareResult.NOT_EQUAL) return order !== 0;
-  if (result === CompareResult.GREATER) return order > 0;
-  return result !== CompareResult.LESS || order < 0;
 }

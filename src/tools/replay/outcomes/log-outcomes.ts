@@ -1,6 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { ConfChangeType } from '../../../protocol/proto/gen/raftpb/raft.js';
-import type { LogEntry, LogReader } from '../../logs/log-reader.js';
+import type { LogEntry } from '../../logs/log-reader.js';
+import type { EntryLog } from '../../logs/merged-log.js';
 import type { Write } from './courses.js';
 import type { GuardProofs } from './guards.js';
 import { LogPositions } from './log-positions.js';
@@ -41,7 +42,7 @@ export interface WriteVisitor {
  * the cluster, and from the revision, rows, users and alarms in the member's database.
  */
 export class LogOutcomes {
-  readonly #log: LogReader;
+  readonly #log: EntryLog;
   readonly #positions: LogPositions;
   readonly #committed: number;
   readonly #bounds: RevisionBounds;
@@ -56,7 +57,7 @@ export class LogOutcomes {
   readonly facts: StoredFacts | undefined;
 
   private constructor(
-    log: LogReader,
+    log: EntryLog,
     committed: number,
     beginsEmpty: boolean,
     facts: StoredFacts | undefined,
@@ -75,25 +76,37 @@ export class LogOutcomes {
    * @param facts of the member's database, read before the log was opened
    * @throws WalError, ErrnoException
    */
-  static async find(fs: Fs, log: LogReader, facts: StoredFacts | undefined): Promise<LogOutcomes> {
-    const { beginsEmpty } = log.outline;
+  static async find(fs: Fs, log: EntryLog, facts: StoredFacts | undefined): Promise<LogOutcomes> {
     // A member may have begun a new log on an old database, or have the database of another.
-    const attempts = [
-      ...(beginsEmpty ? [{ beginsEmpty, facts }] : []),
-      ...(facts ? [{ beginsEmpty: false, facts }] : []),
-      { beginsEmpty: false, facts: undefined },
-    ];
-    for (const attempt of attempts) {
-      const committed = await committedIndex(log, attempt.facts);
-      const outcomes = new LogOutcomes(log, committed, attempt.beginsEmpty, attempt.facts);
-      try {
-        await outcomes.#solve(fs);
-        return outcomes;
-      } catch (error) {
-        if (!(error instanceof Contradiction)) throw error;
-      }
+    return (
+      (await LogOutcomes.given(fs, log, facts)) ??
+      (log.outline.beginsEmpty ? await LogOutcomes.given(fs, log, facts, false) : undefined) ??
+      (facts && (await LogOutcomes.given(fs, log, undefined, false))) ??
+      new LogOutcomes(log, 0, false, undefined)
+    );
+  }
+
+  /** Like {@link find}, but returns undefined if the log and the facts cannot both be true. */
+  static async given(
+    fs: Fs,
+    log: EntryLog,
+    facts: StoredFacts | undefined,
+    beginsEmpty = log.outline.beginsEmpty && facts?.trusted !== 'guards',
+  ): Promise<LogOutcomes | undefined> {
+    const outcomes = new LogOutcomes(log, await committedIndex(log, facts), beginsEmpty, facts);
+    try {
+      await outcomes.#solve(fs);
+      return outcomes;
+    } catch (error) {
+      if (error instanceof Contradiction) return undefined;
+      throw error;
     }
-    return new LogOutcomes(log, 0, false, undefined);
+  }
+
+  /** Returns the revisions before and after an entry that is verified and committed. */
+  revisionsAround(index: number): readonly [Bounds, Bounds] | undefined {
+    const position = this.#positions.of(index);
+    return position ? [this.#bounds.after(position - 1), this.#bounds.after(position)] : undefined;
   }
 
   /** The revision before the first entry, and after the last one that is committed. */
@@ -147,11 +160,13 @@ export class LogOutcomes {
   /** @throws Contradiction */
   async #solve(fs: Fs): Promise<void> {
     const bounds = this.#bounds;
-    const { facts } = this;
+    const facts = this.facts?.trusted === 'guards' ? undefined : this.facts;
     if (this.beginsEmpty) bounds.limit(0, 1, 1);
     for (const { position, index } of facts ? this.#positions.around(facts.appliedIndex) : []) {
       const { appliedIndex, revision } = facts as StoredFacts;
-      const low = index >= appliedIndex ? revision : 1;
+      // No entry of etcd makes more than one revision.
+      const least = facts?.trusted === undefined ? 1 : revision - (appliedIndex - index);
+      const low = index >= appliedIndex ? revision : least;
       bounds.limit(position, low, index <= appliedIndex ? revision : Number.POSITIVE_INFINITY);
     }
     let known = -1;
@@ -210,11 +225,11 @@ export class LogOutcomes {
     const bounds = this.#bounds;
     const first = Math.max(bounds.after(0).low, facts.revision - MAX_REVISIONS) + 1;
     const traces = new RevisionTraces(this.#positions.count, first, facts.revision);
-    await traces.readRows(fs, facts);
     await this.#positions.visit(this.#log, {
       gap: (position) => traces.takeRequest(position, { kind: 'idle' }),
       entry: (position, entry) => traces.takeRequest(position, loggedRequestOf(entry)),
     });
+    await traces.readRows(fs, facts);
     bounds.traces = traces;
     bounds.narrow();
     bounds.pinByUpdates();
@@ -238,7 +253,10 @@ export class LogOutcomes {
  * Returns the index of the last entry that is committed. The commit index in a log lags: the
  * database may have later entries, and the only member of a cluster commits all that it writes.
  */
-async function committedIndex(log: LogReader, facts: StoredFacts | undefined): Promise<number> {
+export async function committedIndex(
+  log: EntryLog,
+  facts: StoredFacts | undefined,
+): Promise<number> {
   const { hardState, lastIndex, beginsEmpty, gaps } = log.outline;
   const applied = facts?.appliedIndex ?? 0;
   // If the log ends before the database, its last entries may have been replaced since.

@@ -1,5 +1,6 @@
 import type { LogOutline } from '../../logs/log-outline.js';
-import type { LogEntry, LogReader } from '../../logs/log-reader.js';
+import type { LogEntry } from '../../logs/log-reader.js';
+import type { EntryLog } from '../../logs/merged-log.js';
 
 /** Outcomes are worked out for at most this many entries, the latest ones. Each takes 20 bytes. */
 const MAX_ENTRIES = 3_000_000;
@@ -75,7 +76,7 @@ export class LogPositions {
     ];
   }
 
-  async visit(log: LogReader, visitor: PositionVisitor): Promise<void> {
+  async visit(log: EntryLog, visitor: PositionVisitor): Promise<void> {
     let last: number | undefined;
     for (const { from, to, position } of this.#stretches) {
       if (last !== undefined) visitor.gap(position - 1, last + 1, from - 1);

@@ -60,7 +60,8 @@ export class LogSurvey {
   askedKeys: Set<KeyText> | undefined = new Set();
   comparesValues = false;
   /** Index of the last entry in the database that may have changed a guard, or of the last gap. */
-  readonly lastChange: Record<Guard | 'everything' | 'gap', number> = {
+  readonly lastChange: Record<Guard | 'everything' | 'gap' | 'version', number> = {
+    version: 0,
     auth: 0,
     alarm: 0,
     everything: 0,
@@ -83,7 +84,7 @@ export class LogSurvey {
 
   /** Notes that anything may have happened up to an entry. */
   gap(index: number): void {
-    for (const name of ['auth', 'alarm', 'everything', 'gap'] as const) {
+    for (const name of ['auth', 'alarm', 'everything', 'gap', 'version'] as const) {
       this.lastChange[name] = Math.max(this.lastChange[name], index);
     }
   }
@@ -97,6 +98,8 @@ export class LogSurvey {
       if (this.leases.size < MAX_KEYS) this.leases.set(logged.request.ID, index);
       else this.lastChange.gap = Math.max(this.lastChange.gap, index);
     }
+    if (logged.kind === 'clusterVersionSet')
+      this.lastChange.version = Math.max(this.lastChange.version, index);
     if (changesAlarms(logged)) this.lastChange.alarm = Math.max(this.lastChange.alarm, index);
     const change = authChangeOf(logged);
     if (change === undefined) return;

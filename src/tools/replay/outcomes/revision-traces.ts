@@ -31,11 +31,10 @@ export class RevisionTraces {
   readonly #storedPuts: Uint32Array;
   readonly #storedDeletions = new Map<number, KeyText>();
   /** The fingerprints of the puts of all requests, and where those of each request end. */
-  #puts = new Uint32Array(1024);
+  readonly #puts = new Fingerprints();
   readonly #putEnds: Uint32Array;
   readonly #flags: Uint8Array;
   readonly #deletions = new Map<number, RangeBounds[]>();
-  #putCount = 0;
 
   constructor(positions: number, firstRevision: number, lastRevision: number) {
     this.#firstRevision = firstRevision;
@@ -44,9 +43,9 @@ export class RevisionTraces {
     this.#flags = new Uint8Array(positions + 1);
   }
 
-  /** Reads as many rows as it can. A row never changes, so the member may be running. */
+  /** Call it after the requests. A row never changes, so the member may be running. */
   async readRows(fs: Fs, facts: StoredFacts): Promise<void> {
-    const { path, revision: last, doubtedRevisions } = facts;
+    const { path, revision: last, trusted } = facts;
     let database: Database | undefined;
     try {
       database = await openDatabase(fs, path);
@@ -56,12 +55,11 @@ export class RevisionTraces {
           const key = userKeyOf(row);
           const revision = mainRevisionOf(row[0]);
           if (revision < this.#firstRevision) return;
-          if (revision > last || this.hasRow(revision) || doubtedRevisions?.has(revision)) continue;
+          if (revision > last || this.hasRow(revision)) continue;
           if (!isTombstoneKey(row[0])) {
-            this.#storedPuts[revision - this.#firstRevision] = fingerprint(
-              key,
-              valueBytesOf(row[1]),
-            );
+            const print = fingerprint(key, valueBytesOf(row[1]));
+            const counts = trusted === undefined || this.#puts.has(print);
+            if (counts) this.#storedPuts[revision - this.#firstRevision] = print;
           } else if (this.#storedDeletions.size < MAX_KEYS) {
             this.#storedDeletions.set(revision, keyText(key));
           }
@@ -82,8 +80,8 @@ export class RevisionTraces {
     forEachOperation(operationOf(logged), ({ $case, value }) => {
       if ($case === 'requestDeleteRange') ranges.push(boundsOf(value));
       if ($case !== 'requestPut') return;
-      if (value.ignoreValue || this.#putCount === MAX_PUTS) flags |= ANY_PUT;
-      else this.#addPut(fingerprint(value.key, value.value));
+      if (value.ignoreValue || this.#puts.size === MAX_PUTS) flags |= ANY_PUT;
+      else this.#puts.add(fingerprint(value.key, value.value));
     });
     if (logged.kind === 'txn' && logged.request.compare.some((each) => demandedRevision(each))) {
       flags |= IS_UPDATE;
@@ -91,7 +89,7 @@ export class RevisionTraces {
     if (this.#deletions.size >= MAX_KEYS && ranges.length > 0) flags |= ANY_DELETION;
     else if (ranges.length > 0) this.#deletions.set(position, ranges);
     this.#flags[position] = flags;
-    this.#putEnds[position] = this.#putCount;
+    this.#putEnds[position] = this.#puts.size;
   }
 
   hasRow(revision: number): boolean {
@@ -109,7 +107,7 @@ export class RevisionTraces {
     if (put !== 0) {
       const end = this.#putEnds[position] as number;
       for (let at = this.#putEnds[position - 1] as number; at < end; at++) {
-        if (this.#puts[at] === put) return true;
+        if (this.#puts.all[at] === put) return true;
       }
       return (flags & ANY_PUT) !== 0;
     }
@@ -142,14 +140,33 @@ export class RevisionTraces {
     const at = revision - this.#firstRevision;
     return at >= 0 && at < this.#storedPuts.length ? (this.#storedPuts[at] as number) : 0;
   }
+}
 
-  #addPut(print: number): void {
-    if (this.#putCount === this.#puts.length) {
-      const longer = new Uint32Array(2 * this.#puts.length);
-      longer.set(this.#puts);
-      this.#puts = longer;
+/** A list of 32-bit hashes that takes little memory. */
+export class Fingerprints {
+  all = new Uint32Array(1024);
+  size = 0;
+  #sorted: Uint32Array | undefined;
+
+  add(print: number): void {
+    if (this.size === this.all.length) {
+      const longer = new Uint32Array(2 * this.size);
+      longer.set(this.all);
+      this.all = longer;
     }
-    this.#puts[this.#putCount++] = print;
+    this.all[this.size++] = print;
+  }
+
+  /** Call it after the last {@link add}. */
+  has(print: number): boolean {
+    this.#sorted ??= this.all.slice(0, this.size).sort();
+    let [low, high] = [0, this.size];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#sorted[middle] as number) < print) low = middle + 1;
+      else high = middle;
+    }
+    return this.#sorted[low] === print;
   }
 }
 

@@ -8,6 +8,7 @@ import {
   findBucket,
   isDatabaseDamage,
   openDatabase,
+  rowsOf,
 } from '../../files/database/database.js';
 import { openKeyspace } from '../../files/database/keyspace.js';
 import { DatabaseRowError } from '../../files/database/row-error.js';
@@ -29,13 +30,18 @@ export interface StoredFacts {
   readonly isIndexExact: boolean;
   readonly revision: number;
   readonly compacted: number;
+  /** The cluster's version; empty if unknown. */
+  readonly version: string;
   readonly members: ReadonlySet<bigint>;
   readonly removedMembers: ReadonlySet<bigint>;
   readonly leases: ReadonlySet<bigint>;
   readonly hasAllLeases: boolean;
   readonly guardRows: Readonly<Record<(typeof GUARD_BUCKETS)[number], readonly Row[]>>;
-  /** Revisions whose rows may be damaged, and so prove nothing. */
-  readonly doubtedRevisions?: ReadonlySet<number>;
+  /**
+   * What counts of a database that may be wrong: all but the rows that no request resembles, or
+   * only its users, leases and alarms. Default: all.
+   */
+  readonly trusted?: 'logged-rows' | 'guards' | undefined;
 }
 
 /** Returns the facts of a database, or why there are none. The member may be running. */
@@ -69,38 +75,32 @@ export function isUnusable(error: unknown): error is Error {
   );
 }
 
-async function factsOf(database: Database): Promise<StoredFacts> {
+export async function factsOf(database: Database): Promise<StoredFacts> {
   const meta = await findBucket(database, 'meta');
+  const cluster = await findBucket(database, 'cluster');
   const index = await meta?.get(Buffer.from('consistent_index'));
   const { currentRevision, compactRevision } = await openKeyspace(database);
-  const rowsOf = async (name: string, limit = Number.POSITIVE_INFINITY): Promise<Row[]> => {
-    const found: Row[] = [];
-    for await (const rows of (await findBucket(database, name))?.rows() ?? []) {
-      found.push(...rows);
-      if (found.length >= limit) break;
-    }
-    return found;
-  };
   const idsOf = async (name: string): Promise<Set<bigint>> => {
-    const names = (await rowsOf(name)).map(([key]) => key.toString());
+    const names = (await rowsOf(database, name)).map(([key]) => key.toString());
     return new Set(names.filter((id) => /^[0-9a-f]+$/.test(id)).map((id) => BigInt(`0x${id}`)));
   };
-  const leases = await rowsOf('lease', MAX_LEASES);
+  const leases = await rowsOf(database, 'lease', MAX_LEASES);
   return {
     path: database.path,
     appliedIndex: index?.length === 8 ? Number(index.readBigUInt64BE()) : 0,
     isIndexExact: (await meta?.get(Buffer.from('term'))) !== undefined,
     revision: currentRevision,
     compacted: Math.max(0, compactRevision),
+    version: (await cluster?.get(Buffer.from('clusterVersion')))?.toString() ?? '',
     members: await idsOf('members'),
     removedMembers: await idsOf('members_removed'),
     leases: new Set(leases.flatMap(([key]) => (key.length === 8 ? key.readBigInt64BE() : []))),
     hasAllLeases: leases.length < MAX_LEASES,
     guardRows: {
-      alarm: await rowsOf('alarm'),
-      auth: await rowsOf('auth'),
-      authRoles: await rowsOf('authRoles'),
-      authUsers: await rowsOf('authUsers'),
+      alarm: await rowsOf(database, 'alarm'),
+      auth: await rowsOf(database, 'auth'),
+      authRoles: await rowsOf(database, 'authRoles'),
+      authUsers: await rowsOf(database, 'authUsers'),
     },
   };
 }

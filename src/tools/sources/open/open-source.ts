@@ -256,7 +256,7 @@ class OpenedSource implements Source {
     const { onNotice } = this.#request;
     if (onNotice === undefined || this.#unpacked !== undefined) return;
     const { lagWarning } = await import('../../replay/examination/later-changes.js');
-    const warning = await lagWarning(nodeFs, path);
+    const warning = await lagWarning(nodeFs, path, this.#request.walDirectory);
     if (warning !== undefined) onNotice(warning);
   }
 

@@ -17,9 +17,13 @@ function pick<T>(items: readonly T[], random: Random): T {
   return items[random.integer(items.length)] as T;
 }
 
-/** Damages one file of the first member, or two. The newest files are hit most often. */
-export async function damageFiles(aged: Aged, random: Random): Promise<readonly FileDamage[]> {
-  const { dataDirectory, walDirectory } = aged.members[0];
+/** Damages one file of a member, or two. The newest files are hit most often. */
+export async function damageFiles(
+  aged: Aged,
+  random: Random,
+  member = aged.members[0],
+): Promise<readonly FileDamage[]> {
+  const { dataDirectory, walDirectory } = member;
   const snap = join(dataDirectory, 'member', 'snap');
   const parts = [
     { part: 'log', directory: walDirectory, pattern: /\.wal$/ },
@@ -34,7 +38,10 @@ export async function damageFiles(aged: Aged, random: Random): Promise<readonly 
     const name = random.integer(2) === 0 ? names.at(-1) : pick(names, random);
     if (name === undefined) continue;
     const kind = pick(KINDS, random);
-    const older = pick(aged.record.olderCopies, random).directory;
+    // The first copy of a restored member is of its former life. Only the first member has copies.
+    const copies = aged.record.olderCopies.slice(aged.shape === 'restored' ? 1 : 0);
+    if (kind === 'roll back' && part === 'log' && member !== aged.members[0]) continue;
+    const older = pick(copies, random).directory;
     const earlier = join(older, 'member', part === 'log' ? 'wal' : 'snap', name);
     const how = await damage(join(directory, name), kind, earlier, random);
     done.push({ part, kind, text: `${kind} ${name}${how}` });

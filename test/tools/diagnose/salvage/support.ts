@@ -11,6 +11,12 @@ import type { Aged } from '../../../support/aged/aged-directory.js';
 /** What `salvage -w json` prints. */
 export interface SalvageJson {
   readonly exact: boolean;
+  readonly verdict: 'proved' | 'unchecked' | 'incomplete';
+  readonly keys: number;
+  readonly used: readonly string[];
+  readonly faults: readonly string[];
+  readonly notes: readonly string[];
+  readonly install_command: string;
   readonly revision: number;
   readonly exact_revision: number;
   readonly unchecked_revision: number;

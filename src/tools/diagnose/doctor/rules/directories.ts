@@ -1,9 +1,16 @@
 import { humanizeBytes } from '../../../../base/go-format.js';
-import { answering, commandLine, nameOf, rejoinSteps } from '../advice.js';
+import {
+  answering,
+  besideOf,
+  commandLine,
+  nameOf,
+  rejoinSteps,
+  salvageCommand,
+} from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
-import { isReplaced } from '../member-state.js';
+import { isDown, isReplaced } from '../member-state.js';
 import type { Rule, Verdict } from '../verdict.js';
-import { oldDamage, recovery } from './recovery.js';
+import { oldDamage, recovery, salvageable } from './recovery.js';
 
 /** Size of a log segment file. etcd preallocates each segment. */
 const SEGMENT_BYTES = 64_000_000;
@@ -42,15 +49,46 @@ function unknownMember(id: string): MemberFacts {
 /** Reports damaged files that prevent a member from starting. */
 export const damagedDirectories: Rule = (facts) =>
   facts.directories.flatMap((directory) => {
-    const { path, damage, freeBytes = Number.POSITIVE_INFINITY } = directory;
+    const {
+      path,
+      damage,
+      place,
+      differences = [],
+      freeBytes = Number.POSITIVE_INFINITY,
+    } = directory;
     const found: Verdict[] = [];
     if (isReplaced(facts, directory)) return found;
+    const emptied = emptiedMember(facts, directory);
     if (damage.length > 0) {
+      const verdict = recovery(facts, directory, isRemoved(facts, directory));
       found.push({
         id: 'data-damaged',
-        ...recovery(facts, directory, isRemoved(facts, directory)),
+        ...verdict,
+        evidence: [...verdict.evidence, ...differences],
       });
-    } else found.push(...oldDamage(directory));
+    } else if (emptied !== undefined) {
+      const members = knownMembers(facts, directory);
+      found.push({
+        id: 'data-emptied',
+        title: `${nameOf(emptied)} has lost its data, so it must be replaced`,
+        evidence: [
+          `it has run in its cluster, but the log in ${path} has no entry from a leader`,
+          'it has forgotten its votes, and etcd stops with "tocommit is out of range"',
+        ],
+        next: rejoinSteps({ ...facts, members }, emptied, directory),
+      });
+    } else if (differences.length > 0) found.push(divergence(facts, directory, differences));
+    else found.push(...oldDamage(directory));
+    if (place?.isOwnerCertain && place.foreignFiles.length > 0) {
+      const { user, foreignFiles } = place;
+      const command = commandLine(['chown', '-h', user, ...foreignFiles]);
+      found.push({
+        id: 'wrong-owner',
+        title: `The owner of ${path} cannot open some of its files`,
+        evidence: foreignFiles.map((file) => `${file} belongs to another user than ${user}`),
+        next: [{ text: 'As root, give them to that user, and start the member again', command }],
+      });
+    }
     if (freeBytes < SEGMENT_BYTES) {
       found.push({
         id: 'disk-full',
@@ -68,6 +106,40 @@ export const damagedDirectories: Rule = (facts) =>
     }
     return found;
   });
+
+function knownMembers(facts: Facts, directory: DirectoryFacts): readonly MemberFacts[] {
+  if (facts.members.length > 0) return facts.members;
+  return salvageable(facts, directory).find(({ isBlank }) => !isBlank)?.members ?? [];
+}
+
+/** A member publishes its client URLs through a leader, so its log cannot be blank afterwards. */
+export function emptiedMember(facts: Facts, directory: DirectoryFacts): MemberFacts | undefined {
+  const members = knownMembers(facts, directory);
+  const own = members.find(
+    ({ id, clientUrls }) => id === directory.memberId && clientUrls.length > 0,
+  );
+  return directory.isBlank && members.length > 1 && own && isDown(facts, own) ? own : undefined;
+}
+
+function divergence(facts: Facts, directory: DirectoryFacts, evidence: readonly string[]): Verdict {
+  const { path, self } = directory;
+  const all = salvageable(facts, directory);
+  const right = all.filter(
+    ({ damage, differences = [] }) => damage.length + differences.length === 0,
+  );
+  const text =
+    'Stop all members, and build a cluster of one from them. This lists the keys in doubt';
+  const next =
+    self !== undefined && 2 * right.length > directory.members.length
+      ? [{ text: 'Start the other members' }, ...rejoinSteps(facts, self, directory)]
+      : [{ text, command: salvageCommand(all, besideOf(all[0]?.path ?? path, 'new')) }];
+  return {
+    id: 'data-differs',
+    title: `The keys in ${path} differ from those of other members`,
+    evidence,
+    next,
+  };
+}
 
 /** Reports a stopped member whose directory records that the database was full. */
 export const fullDirectories: Rule = (facts) =>

@@ -12,7 +12,7 @@ import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from '../facts.j
 import { isDown } from '../member-state.js';
 import { total } from '../metrics.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
-import { isRemoved } from './directories.js';
+import { emptiedMember, isRemoved } from './directories.js';
 
 /** Reports a cluster that accepts no writes because it has lost its quorum or has no leader. */
 export const lostQuorum: Rule = (facts) => {
@@ -41,9 +41,18 @@ export const missingMembers: Rule = (facts) => {
 
 /** Whether the rules for data directories already give advice for this member. */
 function explains(facts: Facts, directory: DirectoryFacts, id: string): boolean {
-  const { memberId, self, damage } = directory;
+  const { memberId, self } = directory;
   const hasOldData = self !== undefined && successorOf(facts, self)?.id === id;
-  return (hasOldData && isRemoved(facts, directory)) || (memberId === id && damage.length > 0);
+  return (
+    (hasOldData && isRemoved(facts, directory)) ||
+    (memberId === id && cannotStart(facts, directory))
+  );
+}
+
+function cannotStart(facts: Facts, directory: DirectoryFacts): boolean {
+  const { damage, place } = directory;
+  const isClosed = place?.isOwnerCertain === true && place.foreignFiles.length > 0;
+  return damage.length > 0 || isClosed || emptiedMember(facts, directory) !== undefined;
 }
 
 function voting(facts: Facts): {
@@ -143,7 +152,7 @@ function startSteps(facts: Facts, member: MemberFacts): readonly Step[] {
     ];
   }
   // The rule for damaged directories gives the advice in this case.
-  if (directory.damage.length > 0) return [];
+  if (cannotStart(facts, directory)) return [];
   return [{ text: `Start ${name} ${OTHER_FLAGS}`, command: startCommand(directory, known) }];
 }
 

@@ -3,9 +3,11 @@ import {
   besideOf,
   commandLine,
   endpointsFlag,
+  installCommand,
   nameOf,
   OTHER_FLAGS,
   rejoinSteps,
+  salvageCommand,
   startCommand,
 } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
@@ -51,6 +53,15 @@ function remedy(
   const own = ownerOf(facts, directory);
   const members = facts.members.length > 0 && own !== undefined ? facts.members : directory.members;
   const others = members.filter(({ id }) => id !== own?.id);
+  const all = salvageable(facts, directory);
+  const areAllDamaged =
+    answering(facts).length === 0 &&
+    all.length >= Math.max(2, members.length) &&
+    all.every((each) => each.damage.length > 0);
+  if (areAllDamaged && all.some(({ self }) => self === undefined)) {
+    const next = salvageSteps(all[0] ?? directory, undefined, SALVAGE, all);
+    return { evidence: [...damage, ALL_DAMAGED], next };
+  }
   if (own === undefined) {
     if (others.length < 2) return { next: aloneSteps(directory) };
     const text =
@@ -123,13 +134,22 @@ function walFlag(walDirectory: string | undefined): string[] {
   return walDirectory === undefined ? [] : [`--wal-dir=${walDirectory}`];
 }
 
-function salvageSteps(directory: DirectoryFacts, own: MemberFacts | undefined, text: string) {
-  const { path, walDirectory } = directory;
+function salvageSteps(
+  directory: DirectoryFacts,
+  own: MemberFacts | undefined,
+  text: string,
+  all = [directory],
+) {
+  const { path, place } = directory;
   const to = besideOf(path, 'new');
-  const command = commandLine(['etcdkit', 'salvage', path, ...walFlag(walDirectory), '--to', to]);
+  const command = salvageCommand(all, to);
   const salvage: Step = { text, command };
   // `salvage` prints the start command too.
   if (own === undefined) return [salvage];
+  if (place?.isFixed) {
+    const text = `Put the result in place, and start the member as before, such as by its service. The old files stay in ${place.keptIn}`;
+    return [salvage, { text, command: installCommand(to, directory, place) }];
+  }
   const start = startCommand({ ...directory, path: to, walDirectory: undefined }, own);
   return [salvage, { text: `Start the member there, ${OTHER_FLAGS}`, command: start }];
 }
@@ -145,22 +165,37 @@ function aloneSteps(directory: DirectoryFacts, own?: MemberFacts): readonly Step
   ];
 }
 
-/** Of the damaged members of a cluster, only the one that knows the most entries is salvaged. */
+/** The damaged members of a cluster are salvaged together, for the one that has the most. */
 function clusterSalvageSteps(
-  { directories }: Facts,
+  facts: Facts,
   directory: DirectoryFacts,
   own: MemberFacts,
 ): readonly Step[] {
-  const [best = directory] = directories
-    .filter(({ clusterId }) => clusterId === directory.clusterId)
-    .toSorted((a, b) => (b.lastIndex ?? 0) - (a.lastIndex ?? 0));
+  const all = salvageable(facts, directory);
+  const [best = directory] = all;
   const otherwise = { text: 'Only if too little is left, take the next step instead' };
   if (best !== directory) {
     const text = `Salvage ${best.path}, which has the most, and let ${nameOf(own)} join it on an empty directory with --join`;
     return [{ text }, otherwise];
   }
-  const text = 'Stop all members, and build a cluster of one from all that is left of this one';
-  return [...salvageSteps(directory, own, text), otherwise];
+  const text = 'Stop all members, and build a cluster of one from all that is left of them';
+  return [...salvageSteps(directory, own, text, all), otherwise];
+}
+
+/** Returns one stopped directory of each member of a cluster, the one that has the most first. */
+export function salvageable(facts: Facts, directory: DirectoryFacts): DirectoryFacts[] {
+  return facts.directories
+    .filter((each) => !each.isInUse && isOfSameCluster(each, directory))
+    .sort((a, b) => +!a.self - +!b.self || (b.reach ?? 0) - (a.reach ?? 0))
+    .filter(
+      ({ self }, at, all) => !self || all.findIndex((each) => each.self?.id === self.id) === at,
+    );
+}
+
+/** Without a log, only the members in a database tell its cluster. */
+function isOfSameCluster(a: DirectoryFacts, b: DirectoryFacts): boolean {
+  if (a.clusterId !== '' && b.clusterId !== '') return a.clusterId === b.clusterId;
+  return a === b || a.members.some(({ id }) => b.members.some((member) => member.id === id));
 }
 
 /** Reports damage that a start does not read. The disk has still lost data. */

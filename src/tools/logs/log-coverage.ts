@@ -1,4 +1,4 @@
-import type { LogOutline } from '../../logs/log-outline.js';
+import type { LogOutline } from './log-outline.js';
 
 /** Returns the term of an entry, or undefined if the log has no sound entry with that index. */
 export function termAt({ runs }: LogOutline, index: number): number | undefined {
@@ -34,4 +34,9 @@ export function committedSnapshots({ snapshots, hardState }: LogOutline): LogOut
   return snapshots
     .filter(({ index }) => index > 0 && index <= hardState.commit)
     .toSorted((one, other) => one.index - other.index);
+}
+
+/** Returns the entry with which a restore ended, if the log begins with one. */
+export function restoreOf({ snapshots }: LogOutline): number | undefined {
+  return snapshots.find(({ index, term }) => index > 0 && term === 1)?.index;
 }

@@ -1,0 +1,36 @@
+import { valueFlag } from '../../base/flags/declaration.js';
+import { realPathOf } from '../../base/platform/files/ownership.js';
+import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
+
+export const WAL_DIRS_FLAG = {
+  'wal-dir': valueFlag(
+    'strings',
+    '',
+    'directory of the write-ahead log, if it is outside the data directory; with several members, repeat it in their order, or as DATA_DIR=WAL_DIR',
+  ),
+};
+
+/** Pairs data directories with the values of `--wal-dir`. @throws CommandFailure */
+export async function memberPlaces(
+  paths: readonly string[],
+  logs: readonly string[],
+): Promise<MemberPlace[]> {
+  const real = await Promise.all(paths.map(realPathOf));
+  const twice = paths.find((_, at) => real.indexOf(real[at] ?? '') < at);
+  if (twice !== undefined) throw badArguments(`the directory ${twice} is given twice`);
+  const named = paths.map((path) =>
+    logs.find((log) => log.startsWith(`${path}=`))?.slice(path.length + 1),
+  );
+  const { length } = named.filter(Boolean);
+  if (length < logs.length && (length > 0 || logs.length !== paths.length)) {
+    const hint = 'give it once for each, in their order, or as --wal-dir DATA_DIR=WAL_DIR';
+    throw new CommandFailure(ExitCode.BadArguments, '--wal-dir needs exactly one data directory', {
+      hint,
+    });
+  }
+  return paths.map((dataDirectory, at) => ({
+    dataDirectory,
+    walDirectory: (length > 0 ? named : logs)[at],
+  }));
+}

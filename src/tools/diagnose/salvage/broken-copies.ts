@@ -1,0 +1,116 @@
+import { basename } from 'node:path';
+import { EMPTY_BYTES, type KeyText } from '../../../base/bytes.js';
+import type { CleanupStack } from '../../../base/cleanup-stack.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import type { RangeBounds } from '../../../base/range-bounds.js';
+import { boundsOf, isOneKey, isWithin } from '../../../base/range-bounds.js';
+import { shellWord } from '../../../base/shell-word.js';
+import { lastSoundIndex, termAt } from '../../logs/log-coverage.js';
+import { LogReader } from '../../logs/log-reader.js';
+import { type EntryLog, mergeLogs } from '../../logs/merged-log.js';
+import type { OpenMember } from '../../replay/examination/examine-member.js';
+import { startOfLog } from '../../replay/examination/start-of-log.js';
+import {
+  forEachOperation,
+  loggedRequestOf,
+  operationOf,
+} from '../../replay/outcomes/logged-request.js';
+import type { InexactReplay } from './inexact-replay.js';
+import type { Losses } from './losses.js';
+
+/** Entries that a start has cut off a log at some damage, although they had been committed. */
+export interface CutEntries {
+  readonly log: EntryLog;
+  readonly from: number;
+  readonly paths: readonly string[];
+}
+
+/** Reads the `.broken` copies that starts have kept. Those that add nothing go into `unused`. */
+export async function findCutEntries(
+  fs: Fs,
+  members: readonly OpenMember[],
+  live: EntryLog | undefined,
+  unused: string[],
+  cleanups: CleanupStack,
+): Promise<CutEntries | undefined> {
+  const found: { copy: LogReader; path: string; from: number }[] = [];
+  for (const { reader } of members) {
+    for (const path of reader?.files.brokenCopies.filter((each) => each.endsWith('.wal.broken')) ??
+      []) {
+      const copy = await LogReader.open(fs, path);
+      cleanups.add(() => copy.close());
+      const { runs, damage, lastIndex, lastTerm } = copy.outline;
+      const cut = damage[0]?.offset ?? Number.POSITIVE_INFINITY;
+      const from = (runs.findLast(({ offset }) => offset < cut)?.lastIndex ?? 0) + 1;
+      if (lastIndex < from || !(await isRefused(fs, copy.files.directory, path))) {
+        unused.push(`${path} ends with a torn write, which no client was told of`);
+      } else if (live !== undefined && termAt(live.outline, lastIndex) === lastTerm) {
+        unused.push(`${path} has entries that the log has got again`);
+      } else found.push({ copy, path, from });
+    }
+  }
+  const log = mergeLogs(found.map(({ copy }) => copy));
+  return (
+    log && {
+      log,
+      from: Math.min(...found.map(({ from }) => from)),
+      paths: found.map(({ path }) => path),
+    }
+  );
+}
+
+/** Whether the server would find lost entries in the log as it was when the copy was made. */
+async function isRefused(fs: Fs, directory: string, copy: string): Promise<boolean> {
+  const name = basename(copy, '.broken');
+  const names = (await fs.readDirectory(directory)).filter((each) => each < name);
+  const open: Fs['open'] = (path, options) =>
+    fs.open(basename(path) === name ? copy : path, options);
+  const view: Fs = Object.assign(Object.create(fs), {
+    open,
+    readDirectory: async () => [...names, name],
+  });
+  return (await startOfLog(view, directory)) instanceof Error;
+}
+
+/** Applies cut entries to the keys that the log has not written since. */
+export async function applyCutEntries(
+  { log, from, paths }: CutEntries,
+  live: EntryLog,
+  inexact: InexactReplay,
+  losses: Losses,
+): Promise<void> {
+  const keys = new Map<KeyText, number>();
+  await eachWrite(log, from, (range) => isOneKey(range) && keys.set(range.start, from));
+  await eachWrite(live, from, (range) => {
+    for (const key of isOneKey(range) ? [range.start] : keys.keys()) {
+      if (isWithin(key, range)) keys.delete(key);
+    }
+  });
+  const isKnown = lastSoundIndex(live.outline, from - 1) >= live.outline.lastIndex;
+  const fate = isKnown
+    ? 'Their writes are made again for single keys that were not written since'
+    : 'They are left out, because the log does not tell what was written since';
+  for (const path of paths) {
+    const text = `a start has cut committed entries off the log, from ${from} on. ${fate}; "etcdkit wal grep ${shellWord(path)}" shows them`;
+    losses.add('entries', text, 0);
+  }
+  if (!isKnown) return;
+  await log.entries((entry) => inexact.applyTo(keys, entry.index, loggedRequestOf(entry)), {
+    from,
+  });
+}
+
+function eachWrite(
+  log: EntryLog,
+  from: number,
+  take: (keys: RangeBounds) => unknown,
+): Promise<void> {
+  return log.entries(
+    (entry) =>
+      forEachOperation(operationOf(loggedRequestOf(entry)), ({ $case, value }) => {
+        if ($case === 'requestPut') take(boundsOf({ key: value.key, rangeEnd: EMPTY_BYTES }));
+        if ($case === 'requestDeleteRange') take(boundsOf(value));
+      }),
+    { from },
+  );
+}

@@ -1,0 +1,48 @@
+import { SEGMENT_BYTES } from '../../../storage/wal/writer.js';
+import type { LogOutline } from '../../logs/log-outline.js';
+import type { Examination } from '../../replay/examination/examine-member.js';
+import { isOfDatabase } from '../../replay/examination/finding.js';
+
+/** Says why a member may have written entries after the last one in its log. */
+export function endDoubtOf({ log, findings, database }: Examination): string | undefined {
+  if (log instanceof Error) return log.message;
+  const trace = findings.find(({ kind }) => kind === 'log-end-lost');
+  if (trace !== undefined) return trace.text;
+  const { torn, lastIndex, segments } = log.outline;
+  if (isEndDamaged(log.outline)) return 'the end of the log is damaged';
+  // A crash tears only a write that was not acknowledged. But a disk that has lost the database may
+  // have lost more of the log too, and no crash cuts a file, which has its length from the start.
+  const isBehind = (database?.position?.appliedIndex ?? 0) < lastIndex;
+  if (torn !== undefined && (findings.some(isOfDatabase) || (torn.kind === 'cut' && isBehind))) {
+    return 'the log ends within a record, and the database does not confirm that end';
+  }
+  // A server cuts the unused space off a full file just before it begins the next one.
+  const { bytes = 0, usedBytes } = segments.at(-1) ?? {};
+  const isFull = bytes >= SEGMENT_BYTES && bytes === usedBytes;
+  return isFull ? 'the last file of the log is full, and the next one is missing' : undefined;
+}
+
+/** Whether damage follows the last entry, so that it may have destroyed later ones. */
+function isEndDamaged({ runs, damage }: LogOutline): boolean {
+  const last = runs.at(-1);
+  if (last === undefined) return damage.length > 0;
+  const { name } = last.file;
+  return (
+    !last.isVerified ||
+    damage.some(({ file, offset }) => file > name || (file === name && offset > last.offset))
+  );
+}
+
+/**
+ * Whether some voters have every committed entry among them, because each majority of the cluster
+ * includes one of them. One directory of a larger cluster may just be an old copy.
+ * @param members as the most up-to-date one knows them
+ */
+export function meetsEveryMajority(
+  given: readonly Examination[],
+  members: Examination['members'],
+): boolean {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const { length } = voters.filter(({ id }) => given.some(({ self }) => self?.id === id));
+  return length > 0 && 2 * length >= voters.length && (length > 1 || voters.length === 1);
+}

@@ -1,0 +1,152 @@
+import { crc32c } from '../../../base/crc32c.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { formatId } from '../../../member/membership/member.js';
+import { lastSoundIndex, restoreOf } from '../../logs/log-coverage.js';
+import type { EntryLog } from '../../logs/merged-log.js';
+import { compareDatabases, type Difference, differenceText } from '../state/row-comparison.js';
+import type { ExaminedDatabase } from './examine-database.js';
+import type { OpenMember } from './examine-member.js';
+
+/** Number of common entries that are compared byte by byte. */
+const COMPARED_ENTRIES = 20;
+
+/** A database, and what the user calls it. */
+export interface NamedDatabase {
+  readonly fs: Fs;
+  readonly name: string;
+  readonly examined: ExaminedDatabase;
+}
+
+export interface DatabasePair extends Difference {
+  readonly sides: readonly [NamedDatabase, NamedDatabase];
+}
+
+export function indexOf({ examined }: Pick<NamedDatabase, 'examined'>): number {
+  return examined.position?.appliedIndex ?? 0;
+}
+
+export function revisionOf({ verdict }: ExaminedDatabase): number {
+  return verdict?.isSound === true ? verdict.checked.revision : 0;
+}
+
+/** Compares the content of each two databases whose rows can all be read. */
+export async function comparePairs(databases: readonly NamedDatabase[]): Promise<DatabasePair[]> {
+  const readable = databases.filter(
+    ({ examined }) => examined.verdict?.isSound && examined.position,
+  );
+  const view = ({ fs, examined }: NamedDatabase) => ({ fs, path: examined.path });
+  const pairs: DatabasePair[] = [];
+  for (const [at, a] of readable.entries()) {
+    for (const b of readable.slice(at + 1)) {
+      const difference = await compareDatabases(view(a), view(b), indexOf(a) - indexOf(b));
+      pairs.push({ ...difference, sides: [a, b] });
+    }
+  }
+  return pairs;
+}
+
+export function pairText(pair: DatabasePair): string {
+  return `${pair.sides[0].name} and ${pair.sides[1].name} differ ${differenceText(pair)}`;
+}
+
+/** Returns the differences in which neither its log nor a third member proves a database right. */
+export function disputesOf(own: NamedDatabase, pairs: readonly DatabasePair[]): DatabasePair[] {
+  const mine = pairs.filter(({ sides }) => sides.includes(own));
+  return mine.filter(({ sides, revision }) => {
+    const other = sides[0] === own ? sides[1] : sides[0];
+    if (revision === undefined || other.examined.fault !== undefined) return false;
+    const isProved = ({ examined }: NamedDatabase) =>
+      examined.fault === undefined && (examined.agreement?.uncheckedRevision ?? 0) < revision;
+    if (isProved(own) !== isProved(other)) return isProved(other);
+    return !mine.some((third) => third.revision === undefined && third.confirmed >= revision);
+  });
+}
+
+/** Says why members do not share one history; undefined if nothing shows that. */
+export async function mismatchOf(members: readonly OpenMember[]): Promise<string | undefined> {
+  const ids = new Set(members.flatMap(({ reader }) => reader?.outline.identity.clusterId || []));
+  if (ids.size > 1) {
+    return `the directories belong to different clusters: ${[...ids].map(formatId).join(', ')}`;
+  }
+  for (const a of members) {
+    for (const b of members.filter((each) => each !== a)) {
+      const both = `${a.files.dataDirectory} and ${b.files.dataDirectory}`;
+      if (isStranger(a, b)) return `${both} belong to different clusters`;
+      if (
+        isRestoredSince(a, b) ||
+        (a.reader && b.reader && (await haveForked(a.reader, b.reader)))
+      ) {
+        return `${both} have different histories, as before and after a restore of their cluster`;
+      }
+    }
+  }
+  return undefined;
+}
+
+/** Without a log, only the members in a database tell its cluster. */
+function isStranger({ reader, members }: OpenMember, other: OpenMember): boolean {
+  const known = [...other.loggedIds, ...other.members.map(({ id }) => id)];
+  if (reader?.outline.identity.clusterId || members.length === 0 || known.length === 0)
+    return false;
+  return !members.some(({ id }) => known.includes(id));
+}
+
+/** A restore with the same flags keeps all ids, and numbers the entries anew. */
+function isRestoredSince(a: OpenMember, b: OpenMember): boolean {
+  if (a.reader === undefined || restoreOf(a.reader.outline) === undefined) return false;
+  if (b.reader?.outline.beginsEmpty && b.reader.outline.lastTerm > 1) return true;
+  const [one, other] = [a.database, b.database];
+  const overlaps =
+    (b.reader?.outline.firstIndex || Number.POSITIVE_INFINITY) <= a.reader.outline.lastIndex;
+  if (overlaps || !one || !other || one.fault || other.fault) return false;
+  return (
+    indexOf({ examined: one }) < indexOf({ examined: other }) && revisionOf(one) > revisionOf(other)
+  );
+}
+
+/** Whether two logs differ in the last entries that both call committed. */
+async function haveForked(a: EntryLog, b: EntryLog): Promise<boolean> {
+  const ends = [a, b].flatMap(({ outline }) => [outline.hardState.commit, outline.lastIndex]);
+  const to = Math.min(...ends);
+  const prints = new Map<number, number>();
+  let hasForked = false;
+  for (const log of [a, b]) {
+    await log.entries(
+      ({ index, term, data, isVerified, status }) => {
+        // Each member writes the entries of term 1 by itself.
+        if (!isVerified || status !== 'committed' || term === 1) return;
+        const print = crc32c(data, term);
+        hasForked ||= (prints.get(index) ?? print) !== print;
+        prints.set(index, print);
+      },
+      { from: to - COMPARED_ENTRIES, to },
+    );
+  }
+  return hasForked;
+}
+
+/** Compares the databases that a start of each member would use. */
+export async function compareMembers(
+  fs: Fs,
+  members: readonly OpenMember[],
+): Promise<{ readonly differences: DatabasePair[]; readonly disputed: string[] }> {
+  const named = members.flatMap(({ files, database: examined, isDatabaseForeign }) =>
+    examined && !isDatabaseForeign && !files.isInUse
+      ? { fs, name: files.dataDirectory, examined }
+      : [],
+  );
+  const pairs = await comparePairs(named);
+  return {
+    differences: pairs.filter(({ revision }) => revision !== undefined),
+    disputed: named.filter((each) => disputesOf(each, pairs).length > 0).map(({ name }) => name),
+  };
+}
+
+/** Returns the last entry up to which a member's own files give the whole state. */
+export function reachOf({ database, isDatabaseForeign, reader }: OpenMember): number {
+  const isUsable = database !== undefined && database.fault === undefined && !isDatabaseForeign;
+  const index = isUsable ? indexOf({ examined: database }) : 0;
+  return reader && (index > 0 || reader.outline.beginsEmpty)
+    ? lastSoundIndex(reader.outline, index)
+    : index;
+}

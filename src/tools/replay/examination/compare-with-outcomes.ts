@@ -1,0 +1,271 @@
+import { type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
+import { shownKey } from '../../../base/shown-key.js';
+import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { readDatabase } from '../../files/database/database.js';
+import { openKeyspace } from '../../files/database/keyspace.js';
+import type { EntryLog } from '../../logs/merged-log.js';
+import { LogOutcomes } from '../outcomes/log-outcomes.js';
+import { loggedRequestOf } from '../outcomes/logged-request.js';
+import type { Bounds } from '../outcomes/outcome.js';
+import { isOpaque } from '../outcomes/outcome-pass.js';
+import { factsOf, type StoredFacts } from '../outcomes/stored-facts.js';
+import type { DatabaseView } from '../state/replayed-file.js';
+import { LastWrites, type LoggedWrite } from './last-writes.js';
+
+/** Maximum number of changes that wait for the change before them to be found. */
+const MAX_AWAITED = 500_000;
+const MAX_FAULTS = 10_000;
+
+/** What is known to be wrong with a database. */
+export interface KnownDamage {
+  /** Revisions of which rows may be missing. */
+  readonly lost?: readonly Bounds[];
+  /** Whether its revision may not be the one after its last entry. */
+  readonly hasSlipped?: boolean;
+  /** Whether its users and leases may not be those after its last entry. */
+  readonly lacksGuards?: boolean;
+}
+
+interface RowFault {
+  readonly revision: number;
+  readonly reason: string;
+  /** Set if the fault is in a row, and not that one is missing. */
+  readonly row?: { readonly rowKey: Buffer; readonly key: KeyText };
+}
+
+/**
+ * Compares a database with what became of the requests in a log that lacks older ones. A fault needs
+ * proof: no course of the requests leads to the database, no request can have made a row that one
+ * of them must have made, or a key lacks a write that was made for certain.
+ * @param index the last entry that the database has
+ */
+export function compareWithOutcomes(
+  { fs, path }: DatabaseView,
+  log: EntryLog | undefined,
+  index: number,
+  damage: KnownDamage = {},
+): Promise<OutcomeComparison> {
+  return readDatabase(fs, path, async (database) => {
+    const facts = { ...(await factsOf(database)), appliedIndex: index };
+    const solve = (trusted: StoredFacts['trusted']) =>
+      log && !damage.lacksGuards ? LogOutcomes.given(fs, log, { ...facts, trusted }) : undefined;
+    const fitting = damage.hasSlipped ? undefined : await solve('logged-rows');
+    const outcomes =
+      fitting ?? (await solve('guards')) ?? (log && (await LogOutcomes.find(fs, log, undefined)));
+    const comparison = new OutcomeComparison(facts, outcomes, outcomes === fitting, damage.lost);
+    await comparison.readLog(log);
+    const { bucket } = await openKeyspace(database);
+    for await (const rows of bucket?.rows({ reverse: true, reuses: true }) ?? []) {
+      // A restore that bumps the revision leaves a row with an empty value.
+      for (const [key, row] of rows) if (row.length > 0) comparison.take(key, KeyValue.decode(row));
+    }
+    comparison.finish();
+    return comparison;
+  });
+}
+
+/** Takes the rows from the newest to the oldest. See `Agreement` for the common fields. */
+export class OutcomeComparison {
+  readonly faults: RowFault[] = [];
+  /** Keys whose last change the database may lack, each with the first entry that it may lack. */
+  readonly lacking = new Map<KeyText, number>();
+  readonly writes = new LastWrites();
+  readonly outcomes: LogOutcomes | undefined;
+  fault: string | undefined;
+  hasSlipped: boolean;
+  uncheckedRevision: number;
+  isUnrelated = false;
+  /** The last entry that is found to have made a row. */
+  lastIndex = 0;
+  readonly #facts: StoredFacts;
+  readonly #fits: boolean;
+  readonly #lost: Bounds[];
+  readonly #history: HistoryCheck;
+  /** The revisions that entries of the log have made. */
+  readonly #covered: { from: number; low: number; high: number }[] = [];
+  readonly #seen = new Set<KeyText>();
+  /** The first entry from which the log has all up to the database's last. */
+  #unbrokenFrom = Number.POSITIVE_INFINITY;
+  #lastRevision = 0;
+  #omission: string | undefined;
+
+  /** @param fits whether the outcomes lead to the database's revision */
+  constructor(
+    facts: StoredFacts,
+    outcomes: LogOutcomes | undefined,
+    fits: boolean,
+    lost: readonly Bounds[] = [],
+  ) {
+    this.#facts = facts;
+    this.#fits = fits;
+    this.#lost = [...lost];
+    this.#history = new HistoryCheck(facts.compacted);
+    this.outcomes = outcomes;
+    this.hasSlipped = !fits;
+    this.uncheckedRevision = facts.revision;
+  }
+
+  async readLog(log: EntryLog | undefined): Promise<void> {
+    const { appliedIndex: to } = this.#facts;
+    let [first, last, span] = [0, -1, { from: 0, low: 0, high: 0 }];
+    await log?.entries(
+      (entry) => {
+        const { index } = entry;
+        const [before, after] = this.outcomes?.revisionsAround(index) ?? [];
+        const logged = loggedRequestOf(entry);
+        if (!this.outcomes || !before || !after || isOpaque(logged)) return;
+        if (index > last + 1) {
+          [first, span] = [index, { from: index, low: before.high + 1, high: 0 }];
+          if (this.#fits) this.#covered.push(span);
+        }
+        [last, span.high] = [index, after.low];
+        this.writes.take(index, logged, this.outcomes.of(entry), after);
+      },
+      { to },
+    );
+    this.isUnrelated = this.writes.puts.size > 0;
+    if (last !== to) return;
+    this.#unbrokenFrom = first;
+    if (this.#fits) this.uncheckedRevision = Math.min(this.uncheckedRevision, span.low - 1);
+  }
+
+  take(rowKey: Buffer, keyValue: KeyValue): void {
+    const [revision, key] = [mainRevisionOf(rowKey), keyText(keyValue.key)];
+    const stored = isTombstoneKey(rowKey) ? undefined : keyValue;
+    const missing = Math.max(revision, this.#facts.compacted) + 1;
+    if (missing < this.#lastRevision && this.#isCovered(missing)) {
+      this.#fail(
+        { revision: missing, reason: `revision ${missing} is missing` },
+        this.#lastRevision,
+      );
+    }
+    this.#lastRevision = revision;
+    this.#history.take(rowKey, keyValue);
+    if (stored !== undefined && (this.isUnrelated || this.#isCovered(revision))) {
+      if (this.writes.isLogged(stored)) this.isUnrelated = false;
+      else if (this.#isCovered(revision)) {
+        const reason = `the key ${shownKey(stored.key)} at revision ${revision} is not what the log says`;
+        this.#fail({ revision, reason, row: { rowKey: Buffer.from(rowKey), key } }, revision);
+        return;
+      }
+    }
+    this.#judge(key, stored, revision);
+  }
+
+  finish(): void {
+    const { keys, leases } = this.writes;
+    for (const cursor = keys.cursor(''); cursor.key !== undefined; cursor.advance()) {
+      this.#judge(cursor.key, undefined, 0);
+    }
+    const { isIndexExact, hasAllLeases, leases: stored, appliedIndex } = this.#facts;
+    for (const [id, { index, isMade, seconds }] of isIndexExact && hasAllLeases ? leases : []) {
+      if (!isMade || index < this.#unbrokenFrom || stored.has(id) === (seconds !== undefined))
+        continue;
+      this.hasSlipped = true;
+      this.#omission ??= `it lacks what entry ${index} did to the lease ${id.toString(16)}`;
+    }
+    const misfit = `its revisions do not follow from the entries up to ${appliedIndex}, which it claims to have`;
+
+    this.fault = this.faults[0]?.reason ?? this.#omission ?? this.#history.finish();
+    if (!this.#fits) this.fault ??= misfit;
+    if (this.uncheckedRevision <= 1) this.uncheckedRevision = 0;
+  }
+
+  /** Compares the newest row of a key, which has `revision`, with the last writes of that key. */
+  #judge(key: KeyText, stored: KeyValue | undefined, revision: number): void {
+    const all = this.writes.of(key);
+    if (all.length === 0 || this.#seen.has(key)) return;
+    this.#seen.add(key);
+    const found = all.findLastIndex(
+      (write) =>
+        (write.isMade !== false || (!this.#fits && stored)) && this.writes.explains(write, stored),
+    );
+    if (stored !== undefined) this.lastIndex = Math.max(this.lastIndex, all[found]?.index ?? 0);
+    // A request cannot have failed for a mod revision that the key had then, and still has.
+    const isUnchanged = ({ demanded, revision: { low } }: LoggedWrite): boolean =>
+      demanded === revision &&
+      (stored ? revision <= low : revision === 0 && low > this.#facts.compacted);
+    // Entries that the log lacks would have left a later row, unless a compaction has removed it.
+    const latest = stored ? revision : Math.max(revision, this.#facts.compacted);
+    const isFinal = ({ index }: LoggedWrite): boolean =>
+      index >= this.#unbrokenFrom ||
+      latest <= (this.#covered.findLast(({ from }) => from <= index)?.high ?? -1);
+    const isInLoss = ({ revision: { low, high } }: LoggedWrite): boolean =>
+      this.#lost.some((lost) => lost.low <= high && low <= lost.high);
+    const later = all.slice(found + 1);
+    const omitted = later.find((each) =>
+      each.isMade ? isFinal(each) : this.#fits && isUnchanged(each),
+    );
+    if (omitted !== undefined) {
+      this.hasSlipped ||= !later.some(isInLoss);
+      this.#omission ??= `it lacks what entry ${omitted.index} did to the key ${shownKey(keyBytes(key))}`;
+    }
+    const mayBeLost = (write: LoggedWrite): boolean => {
+      const isLater = isFinal(write) || found >= 0 || write.revision.low > revision;
+      return write.isMade !== false && isLater && (!this.#fits || isInLoss(write));
+    };
+    const first = later.find((each) => each === omitted || mayBeLost(each));
+    if (first !== undefined) this.lacking.set(key, first.index);
+  }
+
+  #isCovered(revision: number): boolean {
+    return this.#covered.some(({ low, high }) => low <= revision && revision <= high);
+  }
+
+  #fail(fault: RowFault, high: number): void {
+    if (this.faults.length === MAX_FAULTS) this.hasSlipped = true;
+    else {
+      this.faults.push(fault);
+      this.#lost.push({ low: fault.revision, high });
+    }
+  }
+}
+
+interface AwaitedChange {
+  readonly revision: number;
+  /** Undefined for a deletion, which may follow any put. */
+  readonly next: Pick<KeyValue, 'version' | 'createRevision'> | undefined;
+}
+
+/**
+ * Checks that each change since the last compaction follows from the key's change before it, which
+ * a compaction keeps. Takes rows from the newest to the oldest.
+ */
+class HistoryCheck {
+  readonly #compactRevision: number;
+  readonly #awaited = new Map<string, AwaitedChange>();
+  #broken: string | undefined;
+
+  constructor(compactRevision: number) {
+    this.#compactRevision = compactRevision;
+  }
+
+  take(rowKey: Buffer, { key, version, createRevision }: KeyValue): void {
+    const text = key.toString('latin1');
+    const revision = mainRevisionOf(rowKey);
+    const isDeletion = isTombstoneKey(rowKey);
+    const later = this.#awaited.get(text);
+    if (later !== undefined) {
+      this.#awaited.delete(text);
+      const { next } = later;
+      const follows = next?.version === version + 1 && next.createRevision === createRevision;
+      if (next !== undefined && !follows) this.#report(text, later);
+    }
+    if (revision <= this.#compactRevision || this.#awaited.size >= MAX_AWAITED) return;
+    if (isDeletion) this.#awaited.set(text, { revision, next: undefined });
+    else if (version !== 1 || createRevision !== revision) {
+      this.#awaited.set(text, { revision, next: { version, createRevision } });
+    }
+  }
+
+  finish(): string | undefined {
+    for (const [key, change] of this.#awaited) this.#report(key, change);
+    return this.#broken;
+  }
+
+  #report(key: string, { revision }: AwaitedChange): void {
+    const shown = () => shownKey(Buffer.from(key, 'latin1'));
+    this.#broken ??= `the change of the key ${shown()} at revision ${revision} does not follow from its earlier changes`;
+  }
+}

@@ -1,0 +1,63 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import {
+  Compare_CompareResult as CompareResult,
+  Compare_CompareTarget as CompareTarget,
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import { EntryType } from '../../../raft/types.js';
+import type { EntryLog } from '../../logs/merged-log.js';
+import { MAX_KEYS } from '../outcomes/known-keys.js';
+import { forEachOperation, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
+
+/** A higher number in a request is no revision that a client has seen. */
+const MAX_REVISION = 2 ** 50;
+
+/** What the entries of a log mention, whatever became of them. */
+export class LogContents {
+  static readonly #known = new WeakMap<EntryLog, LogContents>();
+  readonly memberEntries: EntryFields[] = [];
+  /** Keys whose stored value or lease decides what a request does; undefined if any key's may. */
+  valueKeys: Set<KeyText> | undefined = new Set();
+  /** The highest revision that a condition or a compaction names. */
+  namedRevision = 0;
+  hasV2Writes = false;
+  /** Whether rows were copied from another cluster, and not made by puts. */
+  isOfFollower = false;
+
+  /** Reads each log only once. */
+  static async of(given: EntryLog | undefined): Promise<LogContents> {
+    const log = given?.only ?? given;
+    const known = log && LogContents.#known.get(log);
+    if (known !== undefined) return known;
+    const contents = new LogContents();
+    await log?.entries((entry) => (entry.isVerified ? contents.#take(entry) : undefined));
+    if (log !== undefined) LogContents.#known.set(log, contents);
+    return contents;
+  }
+
+  #take(entry: EntryFields): void {
+    const logged = loggedRequestOf(entry);
+    if (entry.type !== EntryType.Normal || logged.kind === 'clusterMemberAttrSet') {
+      this.memberEntries.push({ ...entry, data: Buffer.from(entry.data) });
+    } else if (logged.kind === 'other') this.hasV2Writes = true;
+    else if (logged.kind === 'follow') [this.isOfFollower, this.valueKeys] = [true, undefined];
+    else if (logged.kind === 'compaction') this.#name(logged.request.revision);
+    forEachOperation(operationOf(logged), ({ $case, value }) => {
+      if ($case === 'requestPut' && (value.ignoreValue || value.ignoreLease)) this.#ask(value.key);
+      if ($case !== 'requestTxn') return;
+      for (const { key, rangeEnd, target, result, targetUnion } of value.compare) {
+        if (target >= CompareTarget.VALUE) this.#ask(key, rangeEnd.length > 0);
+        else if (result === CompareResult.EQUAL) this.#name(Number(targetUnion?.value));
+      }
+    });
+  }
+
+  #ask(key: Buffer, isRange = false): void {
+    if (isRange || this.valueKeys?.size === MAX_KEYS) this.valueKeys = undefined;
+    this.valueKeys?.add(keyText(key));
+  }
+
+  #name(revision: number): void {
+    if (revision > this.namedRevision && revision < MAX_REVISION) this.namedRevision = revision;
+  }
+}

@@ -1,0 +1,272 @@
+import { asBuffer, EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
+import { silentLogger } from '../../../base/logger.js';
+import { bcryptPasswordHasher } from '../../../base/platform/passwords/bcrypt-password-hasher.js';
+import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { finish } from '../../../base/steps.js';
+import { AlarmStore } from '../../../member/alarm/alarm-store.js';
+import { Quota } from '../../../member/alarm/quota.js';
+import { Applier } from '../../../member/apply/applier.js';
+import { encodeConfState } from '../../../member/apply/conf-state-json.js';
+import { ConsistentIndex } from '../../../member/apply/consistent-index.js';
+import {
+  ANSWERS_ONLY,
+  needsSteps,
+  type SmallKind,
+  type SteppedKind,
+} from '../../../member/apply/requests.js';
+import { AuthStore } from '../../../member/auth/auth-store.js';
+import { Authorizer } from '../../../member/auth/authorizer.js';
+import { noTokens } from '../../../member/auth/no-tokens.js';
+import { plainPasswordHasher } from '../../../member/auth/plain-password.js';
+import { FollowStore } from '../../../member/follow/follow-store.js';
+import { Lessor } from '../../../member/lease/lessor.js';
+import { Cluster } from '../../../member/membership/cluster.js';
+import { EtcdError } from '../../../protocol/proto/errors.js';
+import type { TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import { keyOf } from '../../../protocol/proto/hot/key-value.js';
+import { EMPTY_CONF_STATE } from '../../../raft/types.js';
+import { type Backend, BUCKETS, type Bucket, type Row } from '../../../storage/backend/backend.js';
+import { MemoryBackend } from '../../../storage/backend/memory.js';
+import type { DeferredRows } from '../../../storage/backend/sorted-rows.js';
+import { markScheduled, removeCompactionMarks } from '../../../storage/mvcc/compaction-marks.js';
+import { MvccStore } from '../../../storage/mvcc/store.js';
+import {
+  type Database,
+  findBucket,
+  type PageVisit,
+  rowsOf,
+} from '../../files/database/database.js';
+import { dependsOnRelease } from '../outcomes/guards.js';
+import { type AppliedRequest, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
+
+/** etcd's default, for the passwords that etcd 3.4 logs in plain text. */
+const BCRYPT_COST = 10;
+/** Rows are passed on when there are this many bytes of them. */
+const BATCH_BYTES = 256 * 1024;
+
+export const SMALL_BUCKETS = BUCKETS.filter((name) => name !== 'key');
+
+export interface ReplayOptions {
+  /** The state before the first entry; undefined for that of a new cluster. */
+  readonly base?: Database | undefined;
+  /** Rows of `base` to replace, or to drop. */
+  readonly corrections?: ReadonlyMap<KeyText, Buffer | undefined> | undefined;
+  /** Gets all rows of keys in their order, those of `base` first. It must not keep them. */
+  readonly onRows: (rows: readonly Row[]) => Promise<void>;
+  /** The keys whose values requests may ask for, or an empty backend that holds all rows. */
+  readonly kept: ReadonlySet<KeyText> | Backend;
+  /** Whether logins must work on the result. */
+  readonly hashesPasswords?: boolean;
+  readonly visit?: PageVisit | undefined;
+}
+
+/**
+ * The replicated state of a member, on the server's own code, without Raft or clients. It keeps the
+ * index of the keys and passes their rows on. A compaction is recorded, but removes no row.
+ */
+export class Replay {
+  readonly backend: Backend;
+  readonly store: MvccStore;
+  readonly auth: AuthStore;
+  /** The keys of the base whose lease does not exist. */
+  readonly orphans = new Map<KeyText, { readonly lease: bigint; readonly revision: number }>();
+  readonly #options: ReplayOptions;
+  readonly #parts: ConstructorParameters<typeof Applier>[0] & { consistentIndex: ConsistentIndex };
+  readonly #applier: Applier;
+
+  private constructor(options: ReplayOptions, backend: Backend, store: MvccStore, lessor: Lessor) {
+    const hashPlainPassword = options.hashesPasswords
+      ? plainPasswordHasher(bcryptPasswordHasher, BCRYPT_COST)
+      : () => '';
+    const auth = new AuthStore({ backend, tokens: noTokens, hashPlainPassword });
+    [this.backend, this.store, this.auth] = [backend, store, auth];
+    this.#options = options;
+    this.#parts = {
+      ...{ backend, store, lessor, auth },
+      consistentIndex: new ConsistentIndex(backend),
+      alarms: new AlarmStore(backend),
+      following: new FollowStore(backend, store),
+      cluster: new Cluster(0n, 0n, backend),
+      quota: new Quota(-1, () => 0),
+      authorizer: new Authorizer(auth, lessor),
+    };
+    this.#applier = new Applier(this.#parts, silentLogger);
+  }
+
+  static async open(options: ReplayOptions): Promise<Replay> {
+    const backend = 'has' in options.kept ? new PassingBackend(options.kept) : options.kept;
+    const shared = { backend, clock: nodeClock, logger: silentLogger };
+    const limits = { minimumTtlSeconds: 1, retryMillis: 1_000, persistsCheckpoints: () => true };
+    const leases = new Lessor({ ...shared, ...limits });
+    // Only a compaction calls `onFatal`, and none runs.
+    const store = await MvccStore.open({ ...shared, leases, onFatal: () => {} });
+    const replay = new Replay(options, backend, store, leases);
+    await replay.#load();
+    return replay;
+  }
+
+  /** Such as `3.5.0`; empty if unknown. */
+  get version(): string {
+    return this.backend.get('cluster', keyBytes('clusterVersion'))?.toString() ?? '';
+  }
+
+  /** Applies an entry. Returns false, and changes nothing, if its effect cannot be known. */
+  apply(entry: EntryFields, logged = loggedRequestOf(entry)): boolean {
+    const { consistentIndex, authorizer } = this.#parts;
+    consistentIndex.advance(entry.index, entry.term, entry.data.length > 0);
+    // A result gets its members when it is restored.
+    if (logged.kind === 'conf') consistentIndex.setConfState(encodeConfState(EMPTY_CONF_STATE));
+    if (!('caller' in logged)) return logged.kind !== 'unreadable';
+    if (dependsOnRelease(this.version, authorizer, logged)) return false;
+    // Roles and copied rows keep bytes of their request, whose memory the log's reader reuses.
+    const copy = () => loggedRequestOf({ ...entry, data: Buffer.from(entry.data) });
+    this.#carryOut(operationOf(logged) ? logged : (copy() as AppliedRequest));
+    return true;
+  }
+
+  /** Applies a transaction that is in no entry, with the permissions that a user has now. */
+  write(request: TxnRequest, username: string): void {
+    const caller = { username, authRevision: this.auth.revision };
+    this.#carryOut({ kind: 'txn', request, caller, id: 0n });
+  }
+
+  /** Call it between entries. */
+  backpressure(): Promise<void> | undefined {
+    const { backend } = this;
+    if (!(backend instanceof PassingBackend)) return backend.backpressure();
+    return backend.bytes < BATCH_BYTES ? undefined : this.#options.onRows(backend.takeRows());
+  }
+
+  /** Passes the last rows on. The small buckets are then complete. */
+  async finish(): Promise<void> {
+    const { backend } = this;
+    await backend.commit();
+    // Some patch releases of 3.4 conclude from this row that a later release wrote the data.
+    if (this.version.startsWith('3.4.')) backend.delete('meta', keyBytes('confState'));
+    if (backend instanceof PassingBackend) return this.#options.onRows(backend.takeRows());
+    const snapshot = await backend.snapshot();
+    try {
+      for (const row of snapshot.range('key', Buffer.alloc(1))) await this.#options.onRows([row]);
+    } finally {
+      snapshot.close();
+    }
+  }
+
+  /** Returns the revision of a key's last change, or 0 if the key does not exist. */
+  modRevisionOf(key: KeyText): number {
+    return this.store.reader.lookUp(key, this.store.currentRevision)?.main ?? 0;
+  }
+
+  /** Takes back the record of later compactions, whose rows are all still there. */
+  markCompacted(revision: number): void {
+    removeCompactionMarks(this.backend);
+    if (revision > 0) markScheduled(this.backend, revision);
+  }
+
+  rowsOf(bucket: Bucket): Row[] {
+    return [...this.backend.range(bucket, Buffer.alloc(1))];
+  }
+
+  async #load(): Promise<void> {
+    const { base, onRows, visit, corrections } = this.#options;
+    const { backend, store, lessor, auth, alarms, following } = this.#parts;
+    for (const name of SMALL_BUCKETS) {
+      for (const row of base ? await rowsOf(base, name) : []) backend.put(name, ...row);
+    }
+    const restorer = store.newRestorer();
+    const keys = base && (await findBucket(base, 'key'));
+    const reuses = backend instanceof PassingBackend;
+    const corrected = ([key, stored]: Row): Row[] => {
+      const value = corrections?.has(keyText(key)) ? corrections.get(keyText(key)) : stored;
+      return value === undefined ? [] : [[key, value]];
+    };
+    for await (const batch of keys?.rows({ visit, reuses }) ?? []) {
+      const rows = corrections?.size ? batch.flatMap(corrected) : batch;
+      for (const [key, value] of rows) {
+        restorer.add(key, value);
+        if (reuses) backend.keep(key, value);
+        else backend.put('key', key, value);
+      }
+      await (reuses ? onRows(rows) : backend.backpressure());
+    }
+    lessor.restore();
+    const { leases } = restorer.finish();
+    store.adopt(restorer);
+    for (const [key, lease] of leases) {
+      if (!lessor.has(lease)) this.orphans.set(key, { lease, revision: this.modRevisionOf(key) });
+    }
+    await store.stopCompactions();
+    for (const part of [auth, alarms, following]) part.restore();
+  }
+
+  #carryOut({ kind, request, caller }: AppliedRequest): void {
+    if (ANSWERS_ONLY.has(kind)) return;
+    try {
+      if (needsSteps(kind, request)) {
+        finish(this.#applier.applyInSteps(kind as SteppedKind, request as never, caller, false));
+      } else this.#applier.apply(kind as SmallKind, request as never, caller, false);
+    } catch (error) {
+      // The member has refused the request too.
+      if (!(error instanceof EtcdError)) throw error;
+    }
+    // A grant that is applied again gives the keys of the base their lease back.
+    for (const [key, { lease, revision }] of kind === 'leaseGrant' ? this.orphans : []) {
+      if (!this.store.hasLease(lease)) continue;
+      if (this.modRevisionOf(key) === revision) this.#parts.lessor.attach(lease, key);
+      this.orphans.delete(key);
+    }
+    // A new copy of the source begins with a new store.
+    if (kind === 'follow') void this.store.stopCompactions();
+  }
+}
+
+/** Holds the small buckets, and of the bucket `key` only the newest rows of some keys. */
+class PassingBackend extends MemoryBackend {
+  bytes = 0;
+  readonly #rows: Row[] = [];
+  readonly #keys: ReadonlySet<KeyText>;
+  readonly #newest = new Map<KeyText, KeyText>();
+  readonly #kept = new Map<KeyText, Buffer>();
+
+  constructor(keys: ReadonlySet<KeyText>) {
+    super();
+    this.#keys = keys;
+  }
+
+  /** The rows of other keys are read only for responses. */
+  override get(bucket: Bucket, key: Uint8Array): Buffer | undefined {
+    return bucket === 'key'
+      ? (this.#kept.get(keyText(key)) ?? EMPTY_BYTES)
+      : super.get(bucket, key);
+  }
+
+  override put(bucket: Bucket, key: Uint8Array | KeyText, value: Uint8Array): void {
+    if (bucket !== 'key') {
+      super.put(bucket, key, value);
+      return;
+    }
+    const row: Row = [typeof key === 'string' ? keyBytes(key) : Buffer.from(key), asBuffer(value)];
+    this.keep(...row);
+    this.#rows.push(row);
+    this.bytes += value.length;
+  }
+
+  override append(bucket: Bucket, rows: DeferredRows<Buffer>): void {
+    const { keys, values } = rows.createRows();
+    for (const [at, key] of keys.entries()) this.put(bucket, key, values[at] as Buffer);
+  }
+
+  keep(rowKey: Buffer, value: Buffer): void {
+    const key = this.#keys.size === 0 ? '' : keyText(keyOf(value));
+    if (!this.#keys.has(key)) return;
+    this.#kept.delete(this.#newest.get(key) ?? '');
+    this.#newest.set(key, keyText(rowKey));
+    this.#kept.set(keyText(rowKey), Buffer.from(value));
+  }
+
+  takeRows(): readonly Row[] {
+    this.bytes = 0;
+    return this.#rows.splice(0);
+  }
+}
