@@ -2,10 +2,11 @@ import { valueFlag } from '../../base/flags/declaration.js';
 import { realPathOf } from '../../base/platform/files/ownership.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
 import { badArguments, CommandFailure, ExitCode } from '../exit.js';
+import { LOCATIONS } from '../sources/source-flags.js';
 
 export const WAL_DIRS_FLAG = {
   'wal-dir': valueFlag(
-    'strings',
+    LOCATIONS,
     '',
     'directory of the write-ahead log, if it is outside the data directory; with several members, repeat it in their order, or as DATA_DIR=WAL_DIR',
   ),

@@ -63,7 +63,8 @@ function chosenRuns(logs: readonly EntryLog[], committed: number): MemberRun[] {
   const ends = [...new Set(edges)].sort((a, b) => b - a);
   const chosen: MemberRun[] = [];
   let term = Math.max(...stacks.map((runs) => runs.at(-1)?.term ?? 0));
-  const isLastTerm = logs.every(({ outline }) => outline.hardState.term <= term);
+  // The leader of a later term may have committed other entries in place of the last ones.
+  let isCertain = logs.every(({ outline }) => outline.hardState.term <= term);
   let holders: readonly EntryLog[] = [];
   for (const [at, lastIndex] of ends.entries()) {
     const next = chosen.at(-1);
@@ -73,20 +74,22 @@ function chosenRuns(logs: readonly EntryLog[], committed: number): MemberRun[] {
     });
     found.sort((a, b) => b.term - a.term || +(b.log === next?.log) - +(a.log === next?.log));
     const known = found.find((run) => lastIndex <= commitOf(run));
-    const linked = found.find(
-      (run) => run.term === term || (holders.includes(run.log) && lastIndex <= run.certainIndex),
-    );
-    const run = known ?? linked ?? (next && found.find((each) => each.term < term));
-    holders = found.filter((each) => each.term === run?.term).map(({ log }) => log);
+    const linked =
+      known ??
+      found.find(
+        (run) => run.term === term || (holders.includes(run.log) && lastIndex <= run.certainIndex),
+      );
+    const run = linked ?? (next && found.find((each) => each.term < term));
+    holders = found.filter((each) => each.term === linked?.term).map(({ log }) => log);
     if (run === undefined) continue;
-    const isNextCertain = next ? next.certainIndex > 0 : isLastTerm || lastIndex > committed;
-    const certainIndex = known || (linked && isNextCertain) ? Number.POSITIVE_INFINITY : 0;
+    isCertain ||= known !== undefined || lastIndex > committed;
+    const certainIndex = linked && isCertain ? Number.POSITIVE_INFINITY : 0;
     chosen.push({ ...run, firstIndex: (ends[at + 1] ?? 0) + 1, lastIndex, certainIndex });
-    term = run.term;
+    term = linked?.term ?? term;
   }
   // Terms never fall, so a later leader has replaced such entries.
+  term = 0;
   return chosen.reverse().filter((run) => {
-    if (run === chosen[0]) term = 0;
     if (run.certainIndex > 0) term = Math.max(term, run.term);
     return run.term >= term;
   });

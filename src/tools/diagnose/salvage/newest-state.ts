@@ -156,7 +156,9 @@ async function damagedStart(
   );
   if (pages.revision <= (older?.revision ?? 1) && !hasForked) return undefined;
   const { comparison } = pages;
-  const wrong = comparison.faults.flatMap(({ row }) => (row ? keyText(row.rowKey) : []));
+  // Unless the log has a write to put in its place, a wrong row may just be older than it seems.
+  const faults = comparison.lacking.size > 0 ? comparison.faults : [];
+  const wrong = faults.flatMap(({ row }) => (row ? keyText(row.rowKey) : []));
   return {
     ...pages,
     base: pages,

@@ -172,8 +172,8 @@ export class LogOutcomes {
     let known = -1;
     for (let pass = 1; pass <= MAX_PASSES; pass++) {
       const open = await this.#pass();
-      if (open === 0) return;
       bounds.narrow();
+      if (open === 0) return;
       if (facts !== undefined && pass === (this.beginsEmpty ? 2 : 1)) await this.#trace(fs, facts);
       if (pass > 1 && bounds.progress + this.#proofs.size === known) return;
       known = bounds.progress + this.#proofs.size;

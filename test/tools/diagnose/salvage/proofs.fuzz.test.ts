@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { cp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, it } from 'vitest';
+import { afterAll, it, onTestFinished, vi } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
+import { bcryptPasswordHasher } from '../../../../src/base/platform/passwords/bcrypt-password-hasher.js';
 import type { Random } from '../../../../src/base/platform/random/random.js';
 import Salvage from '../../../../src/commands/salvage.js';
 import { appliedIndexOf } from '../../../../src/tools/files/database/applied-index.js';
@@ -52,6 +53,9 @@ afterAll(() =>
 it.skipIf(SERVERS.length === 0).each(Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at))(
   'what salvage calls proved is what the clients were told (seed %i)',
   async (seed) => {
+    // Hashing the plain passwords in a log of 3.4 would take most of the time. Nobody logs in here.
+    const hashing = vi.spyOn(bcryptPasswordHasher, 'hashWithSalt').mockReturnValue('hash');
+    onTestFinished(() => hashing.mockRestore());
     const random = seededRandom(seed);
     const shape = SHAPES[seed % SHAPES.length] ?? 'whole';
     const original = await agedDirectory(SERVERS[seed % SERVERS.length] ?? 'etcd-3.7', shape);

@@ -1,0 +1,85 @@
+import { execFileSync } from 'node:child_process';
+import { chown, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import Doctor from '../../src/commands/doctor.js';
+import PickSurvivor from '../../src/commands/pick-survivor.js';
+import Salvage from '../../src/commands/salvage.js';
+import WalGrep from '../../src/commands/wal/grep.js';
+//use AGED_SERVERS AGING_MILLIS agedDirectory copyAged keysAt@aged startAgedMember startRealEtcd realRelease hasRealEtcd runCommand@support tempDir hashOfFiles keysIn@salvage servedKeys writeMember
+
+const OPTIONS = { timeout: AGING_MILLIS };
+const NOBODY = 65534;
+const isRoot = process.geteuid?.() === 0;
+const sh = (command: string) => execFileSync('sh', ['-c', command], { stdio: 'pipe' }).toString();
+const json = async (command: Parameters<typeof runCommand>[0], ...words: string[]) =>
+  JSON.parse((await runCommand(command, [...words, '-w=json'])).stdout);
+
+it.each(AGED_SERVERS.filter((server) => server !== 'etcdkit'))(
+  'the printed step lets %s serve from its old directories, and keeps the original',
+  OPTIONS,
+  async (server) => {
+    const aged = await copyAged(await agedDirectory(server, 'wal-dir'), await tempDir());
+    const { dataDirectory: data, walDirectory: wal } = aged.members[0];
+    await writeFile(join(data, 'config'), '');
+    if (isRoot) sh(`chown -R ${NOBODY} ${data} ${wal}`);
+    const inodes = () => Promise.all([data, wal].map(async (path) => (await stat(path)).ino));
+    const before = [await hashOfFiles(join(data, 'member', 'snap'), wal), await inodes()];
+    const { install_command } = await json(Salvage, data, '--wal-dir', wal, '--to', `${data} new`);
+    sh(install_command);
+    expect(() => sh(install_command)).toThrow();
+    const kept = ['snap', 'wal'].map((name) => join(data, 'before-repair', 'member', name));
+    expect([await hashOfFiles(...kept), await inodes()]).toEqual(before);
+    expect(sh(`find ${data}/config ${data}/member ${wal} ! -user ${(await stat(data)).uid}`)).toBe('');
+    const member = await startAgedMember(aged);
+    onTestFinished(() => member.stop());
+    expect(await servedKeys(member.endpoint, aged.root)).toEqual(keysAt(aged.record));
+  },
+);
+
+it.skipIf(!isRoot)('the doctor finds a database that belongs to another user', async () => {
+  const { path, database } = await writeMember(['put /a a']);
+  sh(`chown -R ${NOBODY}:${NOBODY} ${path}`);
+  await chown(database, 0, 0);
+  const { verdicts } = await json(Doctor, path);
+  expect(verdicts).toMatchObject([{ id: 'wrong-owner' }]);
+  sh(verdicts[0].next[0].command);
+  expect(await json(Doctor, path)).toMatchObject({ healthy: true });
+});
+
+it.skipIf(!hasRealEtcd)('the advice of pick-survivor leaves a directory for etcd', OPTIONS, async () => {
+  const { path } = await writeMember(['put /a a', 'put /b b'], { voters: 3, commit: 11 });
+  const { command } = await json(PickSurvivor, path);
+  expect(command).toBe(`etcdkit salvage ${path} --to ${path}.new`);
+  sh((await json(Salvage, ...command.split(' ').slice(2))).install_command);
+  const etcd = await startRealEtcd({ dataDir: path });
+  onTestFinished(() => etcd.kill());
+  expect([...(await servedKeys(etcd.endpoint, undefined)).keys()]).toEqual(['/a', '/b']);
+});
+
+it.skipIf(realRelease(4) === undefined)('a transaction that only old releases permit, and v2 keys, are named', OPTIONS, async () => {
+  const etcd = await startRealEtcd({ release: realRelease(4), flags: ['--enable-v2', '--bcrypt-cost=4'] });
+  onTestFinished(() => etcd.stop());
+  const ctl = (line: string, input?: string) => etcd.ctl([...line.split(' '), '--command-timeout=60s', '--dial-timeout=60s'], input).toString();
+  await fetch(`http://${etcd.endpoint}/v2/keys/network?value=overlay`, { method: 'PUT' });
+  const [, lease] = ctl('lease grant 3600').split(' ');
+  ctl(`put /jobs/owner x --lease=${lease}`);
+  for (const name of ['app', 'root']) {
+    for (const line of [`role add ${name}`, `user add ${name}:pw`, `user grant-role ${name} ${name}`]) ctl(line);
+  }
+  ctl('role grant-permission app readwrite /app/ --prefix');
+  ctl('auth enable');
+  ctl('--user app:pw txn', `\nput /app/worker busy --lease=${lease}\n\n\n`);
+  await etcd.terminate();
+  const outcome = async () => (await runCommand(WalGrep, [etcd.dataDir, '--key=/app/worker'])).stdout;
+  expect(await json(Doctor, etcd.dataDir)).toMatchObject({ healthy: true });
+  expect(await outcome()).toContain('applied');
+  await rm(join(etcd.dataDir, 'member', 'snap', 'db'));
+  expect(await outcome()).toContain('unknown');
+  const to = join(await tempDir(), 'new');
+  expect(await json(Salvage, etcd.dataDir, '--to', to)).toMatchObject({
+    losses: [{ id: 'entries' }, { id: 'v2-store' }],
+    uncertain_keys: [btoa('/app/worker')],
+  });
+  expect((await keysIn(to)).get('/app/worker')).toBe('busy');
+});

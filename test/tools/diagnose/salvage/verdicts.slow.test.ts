@@ -1,0 +1,421 @@
+import { cp, rm, symlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
+import Doctor from '../../../../src/commands/doctor.js';
+import History from '../../../../src/commands/history.js';
+import PickSurvivor from '../../../../src/commands/pick-survivor.js';
+import Salvage from '../../../../src/commands/salvage.js';
+import { readDatabase, rowsOf } from '../../../../src/tools/files/database/database.js';
+import { runCommand } from '../../../support/run-command.js';
+import { tempDir } from '../../../support/temp-dir.js';
+import {
+  edit,
+  flip,
+  type MemberPlan,
+  type WrittenMember,
+  writeMember,
+  zeroPage,
+} from '../../replay/written-member.js';
+import { hashOfFiles, keysIn, type SalvageJson } from './support.js';
+
+async function salvage(members: readonly WrittenMember[], ...flags: string[]) {
+  const to = join(await tempDir(), 'new');
+  const words = [...members.map(({ path }) => path), '--to', to, '-w=json', ...flags];
+  const { stdout, stderr, exitCode } = await runCommand(Salvage, words);
+  if (stdout === '') throw new Error(`${exitCode} ${stderr}`);
+  const report: SalvageJson = JSON.parse(stdout);
+  expect(exitCode).toBe(report.losses.length === 0 ? 0 : 7);
+  const values = [...(await keysIn(to))]
+    .sort()
+    .map(([, value]) => value.replace(/\.+$/, ''))
+    .join(' ');
+  const rows = (bucket: string) => readDatabase(nodeFs, to, (database) => rowsOf(database, bucket));
+  const [ids, text] = [report.losses.map(({ id }) => id), JSON.stringify(report.losses)];
+  return { ...report, values, ids, text, uncertain: report.uncertain_keys.map(atob), rows, to };
+}
+
+/** Entries 11 to 16, and revisions 2 to 7. Two values fill a page, and each some sectors. */
+const PUTS = [1, 2, 3, 4, 5, 6].map((n) => `put /${n} v${n}${'.'.repeat(1700)}`);
+const ALL = 'v1 v2 v3 v4 v5 v6';
+const PROVED = { verdict: 'proved', values: ALL, start_revision: 7, unchecked_revision: 0 };
+const alone = async (requests: readonly string[], plan: MemberPlan) =>
+  salvage([await writeMember(requests, plan)]);
+const zeroSector = (path: string, text: string) =>
+  edit(path, text, (bytes, at) => bytes.fill(0, at + 10, at + 1100));
+
+describe('a lone member', () => {
+  it.each([
+    {},
+    { applied: 0 },
+    { applied: 13 },
+    { applied: 13, commit: 14 },
+    { skipped: [15, 16] },
+  ])('is proved by its whole log: %j', async (plan) => {
+    expect(await alone(PUTS, plan)).toMatchObject({ ...PROVED, keys: 6, notes: [], uncertain: [] });
+  });
+
+  it('is unchecked before its log, and is not called exact then', async () => {
+    const member = await writeMember(PUTS, { logFrom: 13, applied: 14 });
+    const proved = [
+      `${member.database}: its keys agree with the log after revision 3`,
+      'entries 15 to 16: the checksums are right, and none is missing',
+    ];
+    expect(await salvage([member])).toMatchObject({
+      ...PROVED,
+      verdict: 'unchecked',
+      unchecked_revision: 3,
+      proved,
+    });
+    const { stdout } = await runCommand(Salvage, [member.path, '--to', `${member.path}.new`]);
+    expect(stdout).toContain('keep the original');
+    expect(stdout).not.toContain('nothing is lost');
+  });
+
+  it('goes on with the values and leases of its database, and drops what is compacted', async () => {
+    const requests = [
+      'put /a 1',
+      'grant 5',
+      'put /l l 5',
+      'was 1 /a 2',
+      'was 1 /a no',
+      'was 2 /a 3',
+      'revoke 5',
+      'put /b b',
+      'compact 7',
+    ];
+    const report = await alone(requests, { applied: 13 });
+    expect(report).toMatchObject({ verdict: 'proved', values: '3 b', revision: 7 });
+    expect(await report.rows('key')).toHaveLength(2);
+  });
+
+  it.each([1, 12])(
+    'gets skipped writes back, and keeps later updates (log from %i)',
+    async (logFrom) => {
+      const requests = [
+        'put /gone x',
+        'put /a a',
+        'put /b b',
+        'del /gone',
+        'put /c old',
+        'if 4 /c c',
+      ];
+      const report = await alone(requests, { logFrom, skipped: [13, 14] });
+      expect(report).toMatchObject({
+        values: 'a b c',
+        ids: ['entries'],
+        exact_revision: 0,
+        uncertain: ['/b', '/gone'],
+      });
+    },
+  );
+
+  it('is not proved if its clients have seen other revisions than the log leads to', async () => {
+    const updates = (first: number, count: number) => [
+      'put /a 0',
+      ...Array.from({ length: count }, (_, n) => `if ${first + n} /a ${n + 1}`),
+    ];
+    expect(await alone(updates(2, 9), { applied: 0 })).toMatchObject({
+      verdict: 'proved',
+      values: '9',
+    });
+    expect(await alone(updates(3, 8), { applied: 0 })).toMatchObject({
+      verdict: 'unchecked',
+      values: '0',
+    });
+    expect(await alone(updates(3, 9), { applied: 0 })).toMatchObject({
+      ids: ['entries'],
+      values: '9',
+    });
+    const madeUp = [...updates(50, 8), 'put /a x', 'if 3 /a y', 'if 99 /a z'];
+    expect(await alone(madeUp, { applied: 0 })).toMatchObject({
+      verdict: 'unchecked',
+      values: 'y',
+    });
+  });
+
+  it('loses a damaged entry only if its database lacks it', async () => {
+    const [behind, ahead] = [
+      await writeMember(PUTS, { applied: 12 }),
+      await writeMember(PUTS, { applied: 14 }),
+    ];
+    for (const { log } of [behind, ahead]) await flip(log, 'v4.');
+    expect(await salvage([behind])).toMatchObject({
+      values: 'v1 v2 v3 v5 v6',
+      exact_revision: 4,
+      uncertain: ['/5', '/6'],
+      text: expect.stringContaining('entry 14 of'),
+      proved: [expect.any(String)],
+    });
+    expect(await salvage([ahead])).toMatchObject({ values: ALL, ids: [] });
+  });
+
+  it('gets the rows of a lost page from its log', async () => {
+    const member = await writeMember([...PUTS, 'del /3'], { logFrom: 12 });
+    await zeroPage(member.database, 'v4.');
+    expect(await salvage([member])).toMatchObject({
+      values: 'v1 v2 v4 v5 v6',
+      ids: ['revisions'],
+      exact_revision: 2,
+      uncertain: ['/4'],
+    });
+  });
+
+  it('gets a changed key back from its log', async () => {
+    const member = await writeMember([...PUTS, 'put /key v7', 'put /z v8'], { logFrom: 12 });
+    await flip(member.database, '/key');
+    expect(await salvage([member])).toMatchObject({
+      values: `${ALL} v7 v8`,
+      exact_revision: 7,
+      uncertain: ['!key', '/key'],
+    });
+  });
+
+  it('keeps its leases without the first pages, and else names the keys that never expire', async () => {
+    const member = await writeMember(
+      ['grant 4', 'put /old o 4', 'grant 5', 'put /lock l 5', ...PUTS],
+      { logFrom: 13 },
+    );
+    await edit(member.database, '', (bytes) => bytes.fill(0, 0, 8192));
+    const report = await salvage([member]);
+    expect([report.values, (await report.rows('lease')).length]).toEqual([`${ALL} l o`, 2]);
+    await zeroPage(member.database, 'consistent_index');
+    const { text, rows } = await salvage([member]);
+    expect([text.match(/\S+ has lost its lease/g), (await rows('lease')).length]).toEqual([
+      ['/old has lost its lease'],
+      1,
+    ]);
+  });
+
+  it('starts above the revisions that its log names, or says that it may not', async () => {
+    const plan = { applied: 0, isRestored: true };
+    for (const request of ['compact 2000000005', 'if 2000000005 /1 x']) {
+      expect((await alone([...PUTS, request], plan)).start_revision).toBeGreaterThan(3e9);
+    }
+    expect(await alone(PUTS, plan)).toMatchObject({
+      values: ALL,
+      exact_revision: 0,
+      notes: [expect.stringContaining('--bump-revision')],
+    });
+  });
+
+  it('takes the acknowledged writes from a .broken file, but not over later ones', async () => {
+    const before = await writeMember(PUTS);
+    await zeroSector(before.log, 'v3.');
+    const member = await writeMember([...PUTS.slice(0, 2), 'term 3', 'put /5 later']);
+    await cp(before.log, `${member.log}.broken`);
+    expect(await salvage([member])).toMatchObject({
+      values: 'v1 v2 v4 later v6',
+      text: expect.stringContaining('.broken'),
+    });
+    expect((await runCommand(Doctor, [member.path])).stdout).toContain('.broken');
+    await edit(`${member.log}.broken`, 'v3.', (bytes, at) => bytes.fill(0, at));
+    expect(await salvage([member])).toMatchObject({
+      verdict: 'proved',
+      faults: [expect.stringContaining('torn write')],
+    });
+  });
+
+  it('shows in its history what only a named log has', async () => {
+    const { path, log } = await writeMember(['put /a green', 'put /a purple'], { applied: 11 });
+    const { stdout } = await runCommand(History, ['/a', path, '--wal-dir', dirname(log)]);
+    expect(stdout).toMatch(/green.*purple/s);
+  });
+});
+
+describe('the end of a log', () => {
+  const tear = (bytes: Buffer, at: number) => bytes.fill(0, at);
+  const cut = (bytes: Buffer, at: number) => bytes.subarray(0, at);
+  const change = (bytes: Buffer, at: number) => bytes.fill('!', at, at + 1);
+  it.each([
+    ['a torn write', 14, tear, undefined],
+    ['a torn write and no database', 0, tear, 'ends within a record'],
+    ['a torn write that the database has', 16, tear, 'the database has all up to 16'],
+    ['a cut that the database confirms', 15, cut, undefined],
+    ['a cut that it does not', 14, cut, 'ends within a record'],
+    ['a wrong checksum', 15, change, 'the end of the log is damaged'],
+  ])('with %s', async (_, applied, damage, reason) => {
+    const member = await writeMember(PUTS, { applied, commit: 15 });
+    await edit(member.log, 'v6.', damage);
+    const { ids, text, revision, start_revision } = await salvage([member]);
+    expect([ids, start_revision > revision]).toEqual(
+      reason ? [['later-writes'], true] : [[], false],
+    );
+    expect(text).toContain(reason ?? '[]');
+  });
+
+  it('is doubted if a backup has later entries', async () => {
+    const [member, backup] = [await writeMember(PUTS.slice(0, 5)), await writeMember(PUTS)];
+    expect(await salvage([member], '--backup', backup.database)).toMatchObject({
+      values: ALL,
+      ids: ['later-writes'],
+    });
+  });
+});
+
+describe('several members', () => {
+  const write = (id: number, plan: MemberPlan = {}, requests = PUTS) =>
+    writeMember(requests, { id, voters: 3, ...plan });
+  const three = async (plan: MemberPlan, requests = PUTS) =>
+    [
+      await write(1, plan, requests),
+      await write(2, plan, requests),
+      await write(3, plan, requests),
+    ] as const;
+  const paths = (members: readonly WrittenMember[]) => members.map(({ path }) => path);
+
+  it('give each entry from whichever has it', async () => {
+    const [a, b] = [await write(1, { applied: 0 }), await write(2, { applied: 11 })];
+    await flip(a.log, 'v5.');
+    await flip(b.log, 'v3.');
+    const from = (range: string, { log }: WrittenMember) =>
+      `${range} of the log in ${dirname(log)}`;
+    const used = [
+      `${b.database}, up to entry 11`,
+      from('entries 12 to 13', a),
+      from('entries 14 to 15', b),
+      from('entry 16', a),
+    ];
+    expect(await salvage([a, b])).toMatchObject({ ...PROVED, used });
+  });
+
+  it('prove the end only if every majority has a sound end among them', async () => {
+    const [a, b, c] = await three({ applied: 12, commit: 15 });
+    expect((await salvage([a])).ids).toEqual(['entries', 'peers']);
+    await flip(a.log, 'v6.');
+    expect(await salvage([a, b, c])).toMatchObject(PROVED);
+    expect(await salvage([a, b])).toMatchObject({
+      ids: ['entries', 'later-writes'],
+      exact_revision: 6,
+      values: ALL,
+    });
+    expect((await salvage([await write(1, { applied: 0, logTo: 3 }), b])).ids).toContain('peers');
+    const of = async (voters: number) =>
+      salvage([await write(1, { voters }), await write(2, { voters })]);
+    expect([(await of(4)).ids, (await of(5)).ids]).toEqual([[], ['peers']]);
+    expect((await alone(PUTS, { voters: 2 })).ids).toEqual(['peers']);
+  });
+
+  it.each([11, 14])('leave out what a later leader has replaced (commit %i)', async (commit) => {
+    const stale = await write(1, { applied: 11, commit: 11 }, [
+      'put /a a',
+      'term 3',
+      'put /x x',
+      'put /y y',
+      'put /z z',
+    ]);
+    const leader = await write(2, { applied: 0, commit }, [
+      'put /a a',
+      'put /b bbb',
+      'term 4',
+      'put /c ccc',
+      'put /d d',
+    ]);
+    expect(await salvage([stale, leader])).toMatchObject({
+      verdict: 'proved',
+      values: 'a bbb ccc d',
+    });
+    await flip(leader.log, 'bbb');
+    expect(await salvage([stale, leader])).toMatchObject({ ids: ['entries'], exact_revision: 2 });
+    await flip(leader.log, 'ccc');
+    expect((await salvage([stale, leader])).values).toBe('a d');
+  });
+
+  it('confirm, outvote or dispute values that are older than the logs', async () => {
+    const [a, b, c] = await three({ logFrom: 16 });
+    await flip(a.database, 'v1.');
+    expect(await salvage([a, b, c])).toMatchObject(PROVED);
+    expect(await salvage([a, b])).toMatchObject({
+      ids: ['revisions'],
+      uncertain: ['/1'],
+      exact_revision: 1,
+      proved: [],
+    });
+    await flip(b.database, 'v2.');
+    expect(await salvage([a, b, c])).toMatchObject({ verdict: 'incomplete', values: ALL });
+  });
+
+  it('give each other the pages that they have lost', async () => {
+    const [a, b, c] = await three({ logFrom: 16 });
+    await zeroPage(a.database, 'v1.');
+    await zeroPage(b.database, 'v5.');
+    await zeroPage(c.database, 'v1.');
+    expect(await salvage([a, b])).toMatchObject({ ids: [], values: ALL });
+    expect(await salvage([b, a])).toMatchObject({ ids: [], values: ALL });
+    expect(await salvage([a, c])).toMatchObject({ ids: ['revisions'], values: 'v3 v4 v5 v6' });
+  });
+
+  it.each([1, 16])(
+    'are not continued from one that has diverged (log from %i)',
+    async (logFrom) => {
+      const members = [
+        await write(1, { logFrom, skipped: [12] }),
+        await write(2, { logFrom }),
+        await write(3, { logFrom }),
+      ];
+      const picked = JSON.parse(
+        (await runCommand(PickSurvivor, [...paths(members), '-w=json'])).stdout,
+      );
+      expect([picked.best, picked.differences[0]]).toMatchObject([
+        members[1]?.path,
+        { revision: 3, keys: [btoa('/2')] },
+      ]);
+      const { stdout } = await runCommand(Doctor, paths(members));
+      expect(stdout).toMatch(/differ from revision 3 on, in the key \/2.*member remove 1 /s);
+      expect(stdout).not.toMatch(/^2\. /m);
+      expect(await salvage(members)).toMatchObject(PROVED);
+    },
+  );
+
+  it('that are all damaged are salvaged together, for the one that has the most', async () => {
+    const [a, b, c] = await three({ logFrom: 13 });
+    await rm(a.database);
+    for (const { log } of [b, c]) await flip(log, 'v4.');
+    for (const command of [Doctor, PickSurvivor]) {
+      const { stdout, stderr } = await runCommand(command, paths([a, b, c]));
+      expect(stdout + stderr).toContain(`etcdkit salvage ${paths([b, c, a]).join(' ')} --to`);
+    }
+    expect(await salvage([b, c, a])).toMatchObject(PROVED);
+  });
+
+  it('tell that one was emptied, but not that all are new', async () => {
+    const blank = await three({ applied: 3, logTo: 3 });
+    expect((await runCommand(Doctor, paths([blank[0], await write(2)]))).stdout).toMatch(
+      /m1 has lost its data.*member remove 1 /s,
+    );
+    expect((await runCommand(Doctor, paths(blank))).exitCode).toBe(0);
+  });
+
+  it('give a member without its log a peer URL of the cluster', async () => {
+    const member = await write(2);
+    await rm(member.log);
+    expect((await salvage([member])).notes.join()).toContain('with --name');
+    const { notes, rows } = await salvage([member], '--name=m2');
+    expect([notes, `${await rows('members')}`]).toEqual([
+      [],
+      expect.stringContaining('127.0.0.1:2"'),
+    ]);
+    await expect(salvage([member], '--name=m9')).rejects.toThrow(
+      '128 Error: the cluster has no member m9',
+    );
+  });
+
+  it('are refused if they do not belong together', async () => {
+    const [a, b] = await three({});
+    const before = await hashOfFiles(a.path);
+    await symlink(a.path, `${b.path}.link`);
+    const refusals = [
+      [{ ...a, path: `${b.path}.link` }, 'given twice'],
+      [await write(1), 'the same member'],
+      [await write(2, { cluster: 8 }), 'different clusters'],
+      [await write(2, { isRestored: true }), 'before and after a restore'],
+    ] as const;
+    for (const [other, text] of refusals)
+      await expect(salvage([a, other])).rejects.toThrow(new RegExp(`^128 .*${text}`));
+    await expect(salvage([a, b], `--wal-dir=${dirname(b.log)}`)).rejects.toThrow(
+      'DATA_DIR=WAL_DIR',
+    );
+    expect(await salvage([a, b], `--wal-dir=${b.path}=${dirname(b.log)}`)).toMatchObject(PROVED);
+    expect(await hashOfFiles(a.path)).toBe(before);
+  });
+});
