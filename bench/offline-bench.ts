@@ -28,7 +28,17 @@ interface Step {
   readonly ours: (place: Place) => readonly string[];
   /** Arguments of the most similar etcdutl command; undefined if there is none. */
   readonly etcd?: (place: Place) => readonly string[];
+  readonly target?: Figure['target'];
+  readonly memoryTarget?: Figure['target'];
 }
+
+const SALVAGE: Step = {
+  title: 'salvage, beside snapshot restore',
+  ours: ({ data, scratch }) => ['salvage', data, `--to=${scratch}`],
+  etcd: ({ snapshot, scratch }) => ['snapshot', 'restore', snapshot, `--data-dir=${scratch}`],
+  target: { most: 3 },
+  memoryTarget: { ceiling: Math.floor(300e6 / MEBIBYTE) },
+};
 
 const STEPS: readonly Step[] = [
   {
@@ -52,6 +62,7 @@ const STEPS: readonly Step[] = [
   { title: 'wal stat', ours: ({ data }) => ['wal', 'stat', data] },
   { title: 'wal grep', ours: ({ data }) => ['wal', 'grep', data, `--key=${KEY}`] },
   { title: 'export for etcd', ours: ({ data, scratch }) => ['export', data, scratch] },
+  SALVAGE,
 ];
 
 /** Measures the commands that read files, on a gigabyte of values that our server wrote. */
@@ -83,12 +94,24 @@ export class OfflineBench {
       cpSync(place.snapshot, place.copy);
       for (const step of STEPS) figures.push(...(await this.#step(step, place)));
       await end(server);
+      if (options.servers.includes('etcd')) {
+        const etcd = await create('etcd', 'offline');
+        await etcd.start();
+        await fillGigabyte(etcd.port, options.manyKeys);
+        await etcd.stop();
+        const step = { ...SALVAGE, title: 'salvage of a member of etcd' };
+        figures.push(...(await this.#step(step, { ...place, data: join(etcd.directory, 'data') })));
+        await end(etcd);
+      }
       rmSync(root, { recursive: true });
     });
     return figures;
   }
 
-  async #step({ title, ours, etcd }: Step, place: Place): Promise<readonly Figure[]> {
+  async #step(
+    { title, ours, etcd, target, memoryTarget }: Step,
+    place: Place,
+  ): Promise<readonly Figure[]> {
     const { options, attempt, progress, tool } = this.#parts;
     const results = new Map<ServerKind, ToolRun[]>();
     for (const kind of options.servers) {
@@ -107,6 +130,6 @@ export class OfflineBench {
         progress(`${title}: ${kind} ${told.join(', ')}`);
       });
     }
-    return toolFigures({ workload: 'offline', title, target: undefined }, results);
+    return toolFigures({ workload: 'offline', title, target }, results, memoryTarget);
   }
 }

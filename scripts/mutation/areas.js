@@ -14,6 +14,15 @@ export const AREAS = {
       'test/commands/{edit,time/revert,time/merge,kubernetes-restore/plan}.test.ts',
     ],
   },
+  sound: {
+    sources: [
+      'src/tools/diagnose/salvage/{log-end,named-revisions,newest-state}.ts',
+      'src/tools/logs/merged-log.ts',
+      'src/tools/replay/examination/{agreement,compare-members,compare-with-outcomes,last-writes}.ts',
+      'src/tools/replay/state/row-comparison.ts',
+    ],
+    tests: ['test/tools/replay/agreement.test.ts', 'test/tools/diagnose/salvage/verdicts.slow.test.ts'],
+  },
   synced: {
     sources: [
       'src/base/platform/files/{whole-file,writeback}.ts',

@@ -47,11 +47,10 @@ const FLAGS = {
 export default class Salvage extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Saves the newest state that the files of a damaged member support';
   static override description =
-    "Builds a new data directory or a snapshot from a stopped member's database or its sound pages, from snapshots that it has received or an older backup, and from its log. Of several members of one cluster, it takes the best database, and each entry from whichever has it. Never changes their files. Says what it used, and what is proved, unchecked and lost; exits with 0 only if no loss was found. If other members of the cluster are healthy, replace the member instead.";
+    "Builds a new data directory or a snapshot from a stopped member's database or its sound pages, from snapshots that it has received or an older backup, and from its log. Given several members of one cluster, it takes the best database, and each entry from whichever has it. Never changes their files. Says what it used, and what is proved, unchecked and lost; exits with 0 only if no loss was found. If other members of the cluster are healthy, replace the member instead.";
   static override usage = 'salvage <data dir>... --to <new data dir or file>';
   static override examples = [
     '<%= config.bin %> salvage default.etcd --to salvaged.etcd',
-    '# All members are damaged\n<%= config.bin %> salvage infra1.etcd infra2.etcd --to joined.etcd',
     '# With an older backup, into a snapshot\n<%= config.bin %> salvage default.etcd --backup backup.db --to salvaged.db',
   ];
   static override section: Section = 'Cluster maintenance commands';

@@ -6,7 +6,20 @@ import Doctor from '../../src/commands/doctor.js';
 import PickSurvivor from '../../src/commands/pick-survivor.js';
 import Salvage from '../../src/commands/salvage.js';
 import WalGrep from '../../src/commands/wal/grep.js';
-//use AGED_SERVERS AGING_MILLIS agedDirectory copyAged keysAt@aged startAgedMember startRealEtcd realRelease hasRealEtcd runCommand@support tempDir hashOfFiles keysIn@salvage servedKeys writeMember
+import {
+  AGED_SERVERS,
+  AGING_MILLIS,
+  agedDirectory,
+  copyAged,
+} from '../support/aged/aged-directory.js';
+import { startAgedMember } from '../support/aged/aged-member.js';
+import { keysAt } from '../support/aged/record.js';
+import { startRealEtcd } from '../support/real-etcd.js';
+import { hasRealEtcd, realRelease } from '../support/real-programs.js';
+import { runCommand } from '../support/run-command.js';
+import { tempDir } from '../support/temp-dir.js';
+import { hashOfFiles, keysIn, servedKeys } from '../tools/diagnose/salvage/support.js';
+import { writeMember } from '../tools/replay/written-member.js';
 
 const OPTIONS = { timeout: AGING_MILLIS };
 const NOBODY = 65534;
@@ -30,7 +43,9 @@ it.each(AGED_SERVERS.filter((server) => server !== 'etcdkit'))(
     expect(() => sh(install_command)).toThrow();
     const kept = ['snap', 'wal'].map((name) => join(data, 'before-repair', 'member', name));
     expect([await hashOfFiles(...kept), await inodes()]).toEqual(before);
-    expect(sh(`find ${data}/config ${data}/member ${wal} ! -user ${(await stat(data)).uid}`)).toBe('');
+    expect(sh(`find ${data}/config ${data}/member ${wal} ! -user ${(await stat(data)).uid}`)).toBe(
+      '',
+    );
     const member = await startAgedMember(aged);
     onTestFinished(() => member.stop());
     expect(await servedKeys(member.endpoint, aged.root)).toEqual(keysAt(aged.record));
@@ -47,39 +62,59 @@ it.skipIf(!isRoot)('the doctor finds a database that belongs to another user', a
   expect(await json(Doctor, path)).toMatchObject({ healthy: true });
 });
 
-it.skipIf(!hasRealEtcd)('the advice of pick-survivor leaves a directory for etcd', OPTIONS, async () => {
-  const { path } = await writeMember(['put /a a', 'put /b b'], { voters: 3, commit: 11 });
-  const { command } = await json(PickSurvivor, path);
-  expect(command).toBe(`etcdkit salvage ${path} --to ${path}.new`);
-  sh((await json(Salvage, ...command.split(' ').slice(2))).install_command);
-  const etcd = await startRealEtcd({ dataDir: path });
-  onTestFinished(() => etcd.kill());
-  expect([...(await servedKeys(etcd.endpoint, undefined)).keys()]).toEqual(['/a', '/b']);
-});
+it.skipIf(!hasRealEtcd)(
+  'the advice of pick-survivor leaves a directory for etcd',
+  OPTIONS,
+  async () => {
+    const { path } = await writeMember(['put /a a', 'put /b b'], { voters: 3, commit: 11 });
+    const { command } = await json(PickSurvivor, path);
+    expect(command).toBe(`etcdkit salvage ${path} --to ${path}.new`);
+    sh((await json(Salvage, ...command.split(' ').slice(2))).install_command);
+    const etcd = await startRealEtcd({ dataDir: path });
+    onTestFinished(() => etcd.kill());
+    expect([...(await servedKeys(etcd.endpoint, undefined)).keys()]).toEqual(['/a', '/b']);
+  },
+);
 
-it.skipIf(realRelease(4) === undefined)('a transaction that only old releases permit, and v2 keys, are named', OPTIONS, async () => {
-  const etcd = await startRealEtcd({ release: realRelease(4), flags: ['--enable-v2', '--bcrypt-cost=4'] });
-  onTestFinished(() => etcd.stop());
-  const ctl = (line: string, input?: string) => etcd.ctl([...line.split(' '), '--command-timeout=60s', '--dial-timeout=60s'], input).toString();
-  await fetch(`http://${etcd.endpoint}/v2/keys/network?value=overlay`, { method: 'PUT' });
-  const [, lease] = ctl('lease grant 3600').split(' ');
-  ctl(`put /jobs/owner x --lease=${lease}`);
-  for (const name of ['app', 'root']) {
-    for (const line of [`role add ${name}`, `user add ${name}:pw`, `user grant-role ${name} ${name}`]) ctl(line);
-  }
-  ctl('role grant-permission app readwrite /app/ --prefix');
-  ctl('auth enable');
-  ctl('--user app:pw txn', `\nput /app/worker busy --lease=${lease}\n\n\n`);
-  await etcd.terminate();
-  const outcome = async () => (await runCommand(WalGrep, [etcd.dataDir, '--key=/app/worker'])).stdout;
-  expect(await json(Doctor, etcd.dataDir)).toMatchObject({ healthy: true });
-  expect(await outcome()).toContain('applied');
-  await rm(join(etcd.dataDir, 'member', 'snap', 'db'));
-  expect(await outcome()).toContain('unknown');
-  const to = join(await tempDir(), 'new');
-  expect(await json(Salvage, etcd.dataDir, '--to', to)).toMatchObject({
-    losses: [{ id: 'entries' }, { id: 'v2-store' }],
-    uncertain_keys: [btoa('/app/worker')],
-  });
-  expect((await keysIn(to)).get('/app/worker')).toBe('busy');
-});
+it.skipIf(realRelease(4) === undefined)(
+  'a transaction that only old releases permit, and v2 keys, are named',
+  OPTIONS,
+  async () => {
+    const etcd = await startRealEtcd({
+      release: realRelease(4),
+      flags: ['--enable-v2', '--bcrypt-cost=4'],
+    });
+    onTestFinished(() => etcd.stop());
+    const ctl = (line: string, input?: string) =>
+      etcd
+        .ctl([...line.split(' '), '--command-timeout=60s', '--dial-timeout=60s'], input)
+        .toString();
+    await fetch(`http://${etcd.endpoint}/v2/keys/network?value=overlay`, { method: 'PUT' });
+    const [, lease] = ctl('lease grant 3600').split(' ');
+    ctl(`put /jobs/owner x --lease=${lease}`);
+    for (const name of ['app', 'root']) {
+      for (const line of [
+        `role add ${name}`,
+        `user add ${name}:pw`,
+        `user grant-role ${name} ${name}`,
+      ])
+        ctl(line);
+    }
+    ctl('role grant-permission app readwrite /app/ --prefix');
+    ctl('auth enable');
+    ctl('--user app:pw txn', `\nput /app/worker busy --lease=${lease}\n\n\n`);
+    await etcd.terminate();
+    const outcome = async () =>
+      (await runCommand(WalGrep, [etcd.dataDir, '--key=/app/worker'])).stdout;
+    expect(await json(Doctor, etcd.dataDir)).toMatchObject({ healthy: true });
+    expect(await outcome()).toContain('applied');
+    await rm(join(etcd.dataDir, 'member', 'snap', 'db'));
+    expect(await outcome()).toContain('unknown');
+    const to = join(await tempDir(), 'new');
+    expect(await json(Salvage, etcd.dataDir, '--to', to)).toMatchObject({
+      losses: [{ id: 'entries' }, { id: 'v2-store' }],
+      uncertain_keys: [btoa('/app/worker')],
+    });
+    expect((await keysIn(to)).get('/app/worker')).toBe('busy');
+  },
+);
