@@ -25,8 +25,8 @@ describe.each([
   it.each([
     [['put /b b', 'if 0 /a default', 'if 3 /a stale', 'put /c refused 9', 'del /none']],
     [['put /b b', 'if 2 /a new', 'if 2 /a stale', 'was new /a newer', 'was new /a stale']],
-    [['put /b b 5', 'revoke 5', 'del /d/', 'put /d/2 again', 'grant 6']],
-    [['put /b b', 'if 0 /a default', 'del /a', 'put /c c', 'compact 7']],
+    [['put /c c', 'put /b b 5', 'revoke 5', 'del /d/', 'put /d/2 again', 'grant 6']],
+    [['put /b b', 'put /e e', 'if 0 /a default', 'del /a', 'put /c c', 'compact 7']],
     [['put /b b', 'put /d/2 x', 'if 0 /d/2 y', 'del /d/', 'if 0 /d/2 z', 'compact 8']],
   ])('a sound database agrees: %j', async (requests) => {
     const sound = { fault: undefined, hasSlipped: false, uncheckedRevision, isUnrelated: false };

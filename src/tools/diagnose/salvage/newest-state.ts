@@ -218,7 +218,7 @@ async function advance(options: StateOptions, start: Start, upTo?: number): Prom
     );
     await fs.remove(base.path);
   }
-  for (const [key, { revision }] of replay.orphans) {
+  for (const [key, { revision }] of comparison ? replay.orphans : []) {
     if (replay.modRevisionOf(key) !== revision) continue;
     losses.add(
       'leases',

@@ -17,7 +17,7 @@ export async function directoryPlace(fs: Fs, files: MemberFiles): Promise<Direct
   const paths = [
     ...[join(dataDirectory, 'member'), snapDirectory, walDirectory],
     ...snapNames
-      .filter((name) => /^db(\.lmdb)?$|\.snap$/.test(name))
+      .filter((name) => /^db(\.lmdb)?$/.test(name))
       .map((name) => join(snapDirectory, name)),
     ...segments.filter((name) => name.endsWith('.wal')).map((name) => join(walDirectory, name)),
   ];

@@ -104,7 +104,7 @@ export async function withAgreement(
   log: EntryLog | undefined,
 ): Promise<ExaminedDatabase> {
   const { path, fault, position } = examined;
-  if (fault !== undefined || position?.kind !== 'bbolt') return examined;
+  if (fault !== undefined || position?.kind !== 'bbolt' || position.versionFault) return examined;
   const found = await agreementOf({ fs, path }, position, log);
   // The comparison itself holds every key of the log.
   const { fault: reason, hasSlipped, uncheckedRevision, isUnrelated } = found;

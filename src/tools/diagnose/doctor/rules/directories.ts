@@ -86,7 +86,12 @@ export const damagedDirectories: Rule = (facts) =>
         id: 'wrong-owner',
         title: `The owner of ${path} cannot open some of its files`,
         evidence: foreignFiles.map((file) => `${file} belongs to another user than ${user}`),
-        next: [{ text: 'As root, give them to that user, and start the member again', command }],
+        next: [
+          {
+            text: 'Unless the member runs as root, give them to that user and start it again',
+            command,
+          },
+        ],
       });
     }
     if (freeBytes < SEGMENT_BYTES) {
