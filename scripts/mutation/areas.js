@@ -11,7 +11,7 @@ export const AREAS = {
     ],
     tests: [
       'test/tools/write/{apply-plan,*.slow}.test.ts',
-      'test/commands/{edit,time/revert,time/merge,kubernetes-restore/plan}.test.ts',
+      'test/commands/{edit,time/revert,time/merge,kubernetes-restore/{plan,existing}}.test.ts',
     ],
   },
   sound: {

@@ -8,6 +8,7 @@ import {
   deletionOrder,
   refusedDeletions,
 } from '../kubernetes/objects/deletion-check.js';
+import { HarmCheck } from '../kubernetes/objects/harm-check.js';
 import { ObjectSet } from '../kubernetes/objects/object-set.js';
 import { directUpdate, refusalIfImmutable } from '../kubernetes/objects/object-update.js';
 import { Registry } from '../kubernetes/objects/registry.js';
@@ -17,6 +18,7 @@ import {
   isRemade,
   isSameObject,
   isSameObjectContent,
+  kubectlCommand,
   type StoredObject,
 } from '../kubernetes/objects/stored-object.js';
 import type { KeySource } from '../sources/source.js';
@@ -46,6 +48,7 @@ export class ObjectWrites {
   readonly #options: Cluster;
   readonly #registries = new Map<string, Registry | undefined>();
   readonly #doomed = new Map<Registry, ObjectSet>();
+  readonly #checks = new Map<Registry, HarmCheck>();
 
   constructor(writer: KeyWriter, options: Cluster) {
     this.#writer = writer;
@@ -94,10 +97,16 @@ export class ObjectWrites {
     }
     const wanted = now.objectOf({ ...current.keyValue, ...content }, modRevision);
     const refused = (reason: string): KeyOutcome => ({ key, result: 'refused', reason });
-    if (wanted === undefined || wanted.fault !== undefined || !isSameObject(wanted, current))
+    if (wanted === undefined || wanted.fault !== undefined)
       return apiServer ? refused(NOT_SERVED) : write;
     // An edit of this very revision means every field, also in the status.
     if (isExact && apiServer === undefined) return write;
+    if (!isSameObject(wanted, current)) {
+      if (await this.#mayReplace(wanted, current, now)) return write;
+      return refused(
+        `is another object now; if that may go with all that it owns and stores, first run: ${kubectlCommand('delete', current)}`,
+      );
+    }
     const isSame = isSameObjectContent(wanted.keyValue, current.keyValue, decoding);
     if (
       isExact &&
@@ -128,6 +137,22 @@ export class ObjectWrites {
       });
     if (refusal !== undefined) return refused(`is not written: ${refusal}`);
     return { key, result: 'written', revision, ...(isDryRun && { change: 'replaced' }) };
+  }
+
+  /** Whether a put is all that it takes to give the key another UID. */
+  async #mayReplace(wanted: StoredObject, current: StoredObject, now: Registry): Promise<boolean> {
+    const check =
+      this.#checks.get(now) ??
+      new HarmCheck({
+        past: now,
+        now,
+        hasApiServer: false,
+        currentAt: (path) => now.get(path),
+        plannedAt: () => undefined,
+      });
+    this.#checks.set(now, check);
+    const verdicts = await check.judge(wanted, new Set([current.uid]));
+    return !verdicts.some(({ refusal, deletesFirst }) => refusal !== undefined || deletesFirst);
   }
 
   async #registryAmong(prefixes: readonly string[]): Promise<Registry | undefined> {

@@ -38,6 +38,8 @@ const BATCH_KEYS = 64;
 const MIN_RANGE_KEYS = 8;
 /** A conflict names at most this many fields. */
 const MAX_NAMED_FIELDS = 5;
+/** A larger value is not merged just to find out whether to advise that. */
+const MAX_TRIED_BYTES = 64 * 1024;
 const UNVALIDATED = 'no API server has validated the merged object; --kubeconfig does that';
 
 export interface RevertOptions extends ChosenChanges {
@@ -315,10 +317,12 @@ class Comparison {
       if (!current && earlier && successor && !isSameObject(earlier, successor))
         return { kind: 'write' };
     }
-    const merged = current && wanted && (await mergeChanges(current, touched, this.#options));
-    const again = `was changed again ${touched.isForeignNet ? 'by' : 'at'} revision ${foreign || current?.modRevision}`;
     // What Kubernetes has set meanwhile, such as the node of a pod, stays in any case.
-    if (!merges && foreign > 0) {
+    const mayMerge = merges || foreign === 0;
+    const isTried = current && wanted && (mayMerge || current.value.length <= MAX_TRIED_BYTES);
+    const merged = isTried ? await mergeChanges(current, touched, this.#options) : undefined;
+    const again = `was changed again ${touched.isForeignNet ? 'by' : 'at'} revision ${foreign || current?.modRevision}`;
+    if (!mayMerge) {
       const advice = merged?.conflicts.length === 0 ? ', in other fields; --merge keeps those' : '';
       return { kind: 'conflict', reason: again + advice };
     }

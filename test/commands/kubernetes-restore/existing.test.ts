@@ -170,6 +170,31 @@ it.each([
   },
 );
 
+it('import replaces another object only if that owns nothing', async () => {
+  const scene = await Scene.start();
+  await scene.put({ [WEB]: {}, [MAP]: {}, 'replicasets/shop/web-1': { owners: [WEB] } });
+  const stdin = [WEB, MAP]
+    .map((path) =>
+      JSON.stringify({
+        key: `/registry/${path}`,
+        value: objectAt(path, { metadata: { uid: 'old' } }),
+      }),
+    )
+    .join('\n');
+  const run = () =>
+    runCommand(Import, ['-', '--overwrite', `--endpoints=${scene.endpoint}`], { stdin });
+  const uids = () =>
+    Promise.all([WEB, MAP].map(async (path) => (await read(scene, path)).metadata.uid));
+  expect(await run()).toMatchObject({
+    exitCode: 7,
+    stderr: expect.stringContaining('kubectl delete deployments web'),
+  });
+  expect(await uids()).toEqual([`uid:${WEB}`, 'old']);
+  await scene.delete(WEB);
+  await output(run());
+  expect(await uids()).toEqual(['old', 'old']);
+});
+
 it('a deleted CronJob remembers its last run', async () => {
   const [scene, path] = [await Scene.start(), 'cronjobs/shop/web'];
   const cronJob = (schedule: string, lastScheduleTime: string) => ({

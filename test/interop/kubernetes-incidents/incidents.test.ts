@@ -13,6 +13,7 @@ import Import from '../../../src/commands/import.js';
 import Revert from '../../../src/commands/revert.js';
 import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import SnapshotSave from '../../../src/commands/snapshot/save.js';
+import Undelete from '../../../src/commands/undelete.js';
 import { startEtcd } from '../../../src/testing.js';
 import { parseSegment } from '../../../src/tools/backup/segments/segment.js';
 import { configFlag } from '../../commands/kubernetes/support.js';
@@ -305,6 +306,20 @@ describe.skipIf(!hasKubernetes || !hasRealEtcd)('on a real control plane', TIMEO
       /no objects to write.*the API server refuses: .*immutable/s,
     );
     expect((await api.get(`${at.claims}/web`)).spec?.volumeName).toBe('disk');
+  });
+
+  it('the printed helm rollback completes the reset of a release', async () => {
+    const { api, at, sh } = await createPlace('reset');
+    await sh('helm install web chart --disable-openapi-validation');
+    const line = `--release=web -n=reset --rev=${await revision()} --overwrite --settle=0 ${keysFlag}`;
+    await sh('helm upgrade web chart --disable-openapi-validation --set image=bad');
+    await sh(/helm rollback .*/.exec(await output(kit(Undelete, line), 7))?.[0] ?? 'false');
+    expect(JSON.parse(await sh('helm history web -o json'))).toMatchObject([
+      { status: 'superseded' },
+      { status: 'superseded' },
+      { status: 'deployed' },
+    ]);
+    expect(JSON.stringify((await api.get(`${at.deployments}/web`)).spec)).toContain('"good"');
   });
 
   it('a definition is changed in the version that is served', async () => {

@@ -228,7 +228,11 @@ function hunksOf(from: List, to: List): Hunk[] {
   }
   // In a list such as [0, 0, 1], the position tells more than the value.
   const repeats = [old, current].some((texts) => new Set(texts).size < texts.length);
-  if (repeats && old.length === current.length) hunks = [whole];
+  const edits = hunks.reduce((sum, { start, end, items }) => sum + end - start + items.length, 0);
+  const isInPlace =
+    old.length === current.length &&
+    old.filter((text, index) => text !== current[index]).length <= edits;
+  if (repeats && isInPlace) hunks = [whole];
   return hunks.flatMap(({ start, end, items }): Hunk[] => {
     if (items.length !== end - start) return [{ start, end, items }];
     return items

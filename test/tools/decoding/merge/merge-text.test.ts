@@ -70,6 +70,7 @@ it.each([
   ['an added item', '[a]', '[a, b]', '[z, a, b, c]', '[z, a, c]'],
   ['a removed item', '[a, b]', '[a]', '[a, c]', '[a, b, c]'],
   ['repeated items', '[0, 0, 0]', '[1, 0, 0]', '[1, 0, 5]', '[0, 0, 5]'],
+  ['shifted items', '[a,x,b,y,c,d]', '[a,x,b,x,c,d]', '[z,a,x,b,x,c]', '[z,a,x,b,y,c]'],
   [
     'one item without a name',
     '[{a: 1, b: 1}]',
