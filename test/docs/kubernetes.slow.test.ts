@@ -2,6 +2,7 @@ import { delimiter, dirname } from 'node:path';
 import { expect, it } from 'vitest';
 import { Scene, WEB } from '../commands/kubernetes-restore/scene.js';
 import { hasKubernetes, kubernetesProgram, startControlPlane } from '../support/control-plane.js';
+import { readDocument } from './markdown.js';
 import { PAGE_TIMEOUT_MILLIS, runBlocks } from './run-blocks.js';
 import { shellBlocks } from './shell-blocks.js';
 
@@ -41,6 +42,10 @@ it.skipIf(!hasKubernetes)(
       await plane.api.create('/api/v1/namespaces/shop/configmaps', {
         metadata: { name: 'settings' },
       });
+      // A second API server only for this file would double the time of the test.
+      const manifest = readDocument('docs/examples/etcd-follow.yaml');
+      const created = await plane.kubectl(['create', '--dry-run=server', '-f', '-'], manifest);
+      expect(created.stdout, created.stderr).toContain('etcd-follow created');
     } finally {
       await plane.stop();
     }

@@ -1,7 +1,7 @@
 import { Agent, request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest, Agent as SecureAgent } from 'node:https';
 import type { Readable } from 'node:stream';
-import { createSecureContext } from 'node:tls';
+import { createSecureContext, rootCertificates } from 'node:tls';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { HttpProxy } from '../endpoint.js';
 import { type Environment, proxyForUrl } from '../proxy.js';
@@ -41,7 +41,7 @@ export interface HttpTransportOptions {
   readonly clock: Clock;
   /** How long a connection may carry no data. */
   readonly timeoutMillis: number;
-  /** The certificate authorities to trust, in place of the default ones. */
+  /** The certificate authorities to trust, beside those that are built in. */
   readonly ca?: string[] | undefined;
 }
 
@@ -53,7 +53,7 @@ export function httpTransport(options: HttpTransportOptions): HttpTransport {
   // Parsing the authorities takes tens of milliseconds, so it is done once, and only for HTTPS.
   const secureOptions = () => ({
     ...AGENT_OPTIONS,
-    ...(ca && { secureContext: createSecureContext({ ca }) }),
+    ...(ca && { secureContext: createSecureContext({ ca: [...rootCertificates, ...ca] }) }),
   });
   let secure: SecureAgent | undefined;
   let tunnel: TunnelAgent | undefined;

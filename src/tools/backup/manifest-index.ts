@@ -21,7 +21,7 @@ const MIN_INDEXED = 3;
 const MAX_INDEX_BYTES = 64 * 1024 * 1024;
 
 /** The texts of manifests, by {@link indexKey}. */
-export type ManifestIndex = ReadonlyMap<string, string>;
+type ManifestIndex = ReadonlyMap<string, string>;
 
 export function indexKey({ name, bytes, version = '' }: StoredFile): string {
   return `${name} ${bytes} ${version}`;

@@ -100,7 +100,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     if (notice !== undefined) this.terminal.error(`${notice}\n`);
     if (!backup.hasOtherUsers) return;
     this.terminal.error(
-      `Warning: users, roles and passwords are restored as of ${backup.manifest?.startedAt}. They were changed around revision ${backup.revision}, so check them.\n`,
+      `Warning: users, roles and passwords are restored as of ${backup.manifest?.startedAt}. They may have been different at revision ${backup.revision}, so check them.\n`,
     );
   }
 

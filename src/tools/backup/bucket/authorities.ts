@@ -1,11 +1,10 @@
-import { rootCertificates } from 'node:tls';
 import { TextError } from '../../../base/decode-text.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import type { BucketOptions } from './bucket.js';
 
 /**
- * Returns the certificate authorities of Node.js together with those in `SSL_CERT_FILE` and, for
- * S3, `AWS_CA_BUNDLE`. Returns undefined if these add none.
+ * Returns the certificate authorities in `SSL_CERT_FILE` and, for S3, `AWS_CA_BUNDLE`; undefined if
+ * there are none.
  */
 export async function trustedAuthorities(
   location: string,
@@ -26,5 +25,6 @@ export async function trustedAuthorities(
   }
   own.push(...(await certificatesIn(environment.SSL_CERT_FILE)));
   if (own.length === 0) return undefined;
-  return [...rootCertificates, ...(await certificatesIn(environment.NODE_EXTRA_CA_CERTS)), ...own];
+  // A list of authorities replaces what Node.js has read from this variable.
+  return [...(await certificatesIn(environment.NODE_EXTRA_CA_CERTS)), ...own];
 }

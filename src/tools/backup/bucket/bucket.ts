@@ -16,7 +16,7 @@ export interface BucketOptions {
   readonly readText: (path: string) => Promise<string | undefined>;
   readonly clock: Clock;
   readonly random: Random;
-  /** The certificate authorities to trust. Default: those of Node.js. */
+  /** The certificate authorities to trust, beside those that are built in. */
   readonly ca?: string[] | undefined;
   /** Gets the settings that are passed over. */
   readonly onWarning?: ((warning: string) => void) | undefined;

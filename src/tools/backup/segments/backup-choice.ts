@@ -305,16 +305,18 @@ export class BackupChoice {
   }
 
   async #list(index?: 'update'): Promise<Inventory> {
-    const { clock, store, onRestorable } = this.#options;
+    const { clock, store } = this.#options;
     this.#searchedMillis = clock.monotonicMillis();
     const inventory = await readInventory(store, { index, nowMillis: clock.wallMillis() });
     this.#listed = inventory.entries.map(({ name }) => name);
-    onRestorable?.(restorablePeriod(inventory.spans));
     return inventory;
   }
 
-  #noteSpan({ spans }: Inventory, { name }: Manifest): void {
-    const span = spans.at(-1);
+  /** Reports the newest span of a backup's cluster. */
+  #noteSpan({ spans }: Inventory, { name, clusterId }: Manifest): void {
+    const own = spans.filter(({ chains }) => chains[0]?.manifest.clusterId === clusterId);
+    this.#options.onRestorable?.(restorablePeriod(own));
+    const span = own.at(-1);
     const isOwn = span?.chains.some(({ manifest }) => manifest.name === name);
     this.#fromMillis = isOwn ? span?.fromMillis : undefined;
   }
@@ -328,12 +330,12 @@ export class BackupChoice {
     const isOwn = (chain: Chain): boolean => chain.manifest.name === manifest.name;
     const history = inventory.histories.find((chains) => chains.some(isOwn)) ?? [];
     const own = history.find(isOwn);
+    this.#noteSpan(inventory, manifest);
     if ((own?.restorable?.end.revision ?? 0) < end.revision) {
       this.#fromMillis = undefined;
       this.#options.onOutcome?.(false);
       throw new HistoryLostError(`the backup ${manifest.name} ${lossText(own)}`);
     }
-    this.#noteSpan(inventory, manifest);
     const latest = history.findLast((chain) => isOwn(chain) || this.#isExtensible(chain));
     if (latest === undefined || latest === own || this.#making !== undefined) return;
     if (latest.manifest.name !== this.#trusted) this.#options.onAdopted?.(latest.manifest);

@@ -13,7 +13,7 @@ const MERGED_FILES = 16;
 /** Limit of the uncompressed size of a merged file, and so of the records that stay in memory. */
 const MERGED_BYTES = 8 * 1024 * 1024;
 
-export interface SegmentWriterOptions {
+interface SegmentWriterOptions {
   readonly store: BackupStore;
   readonly manifest: Pick<Manifest, 'name' | 'clusterId'>;
   /** See segmentEncryption. */

@@ -15,7 +15,7 @@ const TEMPORARY_CODES: readonly number[] = [GrpcCode.Unavailable, GrpcCode.Deadl
 export class UsersWatch {
   readonly #options: FollowerOptions;
   /** What the cluster had just before the last full backup of this process. */
-  #stored: string | undefined;
+  #stored: { readonly backup: string; readonly state: string | undefined } | undefined;
   #lastProblem: string | undefined;
   /** Whether each check has to read all users and roles. */
   isCostly = false;
@@ -25,20 +25,19 @@ export class UsersWatch {
   }
 
   /** Whether the cluster has other users than a backup; undefined if it does not say. */
-  async differFrom({ auth_revision, auth_enabled }: Manifest): Promise<boolean | undefined> {
+  async differFrom({ name, auth_revision, auth_enabled }: Manifest): Promise<boolean | undefined> {
     const state = await this.#read();
     if (state === undefined) return undefined;
-    return (
-      state !== (this.isCostly ? this.#stored : undefined) &&
-      state !== stateOf(auth_revision, auth_enabled)
-    );
+    // No manifest has a fingerprint, so the last one stands for the backups of other programs too.
+    const stored = this.isCostly || this.#stored?.backup === name ? this.#stored?.state : undefined;
+    return state !== stored && state !== stateOf(auth_revision, auth_enabled);
   }
 
   /** Makes a full backup, and remembers which users it has. */
   async during(backUp: () => Promise<Manifest>): Promise<Manifest> {
     const state = await this.#read();
     const manifest = await backUp();
-    this.#stored = state;
+    this.#stored = { backup: manifest.name, state };
     return manifest;
   }
 
