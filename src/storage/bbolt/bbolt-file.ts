@@ -28,6 +28,8 @@ export interface BboltWalkOptions {
    * memory. Default false.
    */
   readonly reuses?: boolean | undefined;
+  /** With `reuses`: whether the thread waits for the disk, which costs less in a long scan. */
+  readonly blocks?: boolean | undefined;
 }
 
 /**

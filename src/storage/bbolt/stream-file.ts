@@ -1,13 +1,12 @@
-import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import type { Row } from '../backend/backend.js';
+import { FileAppender } from '../file-appender.js';
 import { PageEncoder } from './image.js';
 import { encodeBucket } from './leaf.js';
 import { encodeMetaPage } from './meta.js';
 import { PAGE_BYTES } from './page.js';
 import { TreeBuilder } from './tree-builder.js';
 
-/** Pages are written to the file once this many bytes have been collected. */
-const WRITE_BYTES = 1024 * 1024;
 const META_PAGES = 2;
 /** Transaction numbers of the two meta pages. bbolt stores even numbers in page 0. */
 const TRANSACTIONS = [2n, 1n] as const;
@@ -46,10 +45,10 @@ export async function writeBuckets(
   fill: (add: (bucket: string, rows: readonly Row[]) => Promise<void>) => Promise<void>,
 ): Promise<number> {
   const file = await fs.open(path, { write: true, create: true, truncate: true, mode: 0o600 });
+  const output = new FileAppender(file, { syncsEarly: true });
   try {
     const pages = new PageEncoder(META_PAGES);
     pages.write(META_PAGES, () => {});
-    const output = new BlockWriter(file, pages);
     const buckets: { key: Buffer; value: Buffer; isBucket: true }[] = [];
     let open: { readonly name: string; readonly tree: ReturnType<typeof newTree> } | undefined;
     const newTree = () => new TreeBuilder(pages, PAGE_BYTES);
@@ -59,13 +58,13 @@ export async function writeBuckets(
       const value = 'page' in built ? encodeBucket(built.page) : built.inline;
       buckets.push({ key: Buffer.from(open.name, 'latin1'), value, isBucket: true });
     };
-    await fill((name, rows) => {
+    await fill(async (name, rows) => {
       if (name !== open?.name) {
         endBucket();
         open = { name, tree: newTree() };
       }
       for (const [key, value] of rows) open.tree.add({ key, value, isBucket: false });
-      return output.flush();
+      for (const block of pages.takeBlocks()) await output.append(block);
     });
     endBucket();
     const root = newTree();
@@ -73,11 +72,13 @@ export async function writeBuckets(
     const built = root.finish(false);
     if (!('page' in built))
       throw new Error('the root bucket of a file must have a page of its own');
+    for (const block of [...pages.takeBlocks(), pages.rest()]) await output.append(block);
     await output.finish();
     await file.write([metaPages(built.page, pages.next)], 0);
     await file.sync();
     return pages.next * PAGE_BYTES;
   } finally {
+    await output.settled();
     await file.close();
   }
 }
@@ -90,42 +91,4 @@ function metaPages(root: number, highWaterMark: number): Buffer {
     encodeMetaPage(bytes, page * PAGE_BYTES, page, { ...meta, transaction });
   }
   return bytes;
-}
-
-/** Writes finished blocks of pages to the file. */
-class BlockWriter {
-  readonly #file: FileHandle;
-  readonly #pages: PageEncoder;
-  #waiting: Buffer[] = [];
-  #waitingBytes = 0;
-  #written = 0;
-
-  constructor(file: FileHandle, pages: PageEncoder) {
-    this.#file = file;
-    this.#pages = pages;
-  }
-
-  async flush(): Promise<void> {
-    this.#collect(this.#pages.takeBlocks());
-    if (this.#waitingBytes >= WRITE_BYTES) await this.#write();
-  }
-
-  async finish(): Promise<void> {
-    this.#collect([...this.#pages.takeBlocks(), this.#pages.rest()]);
-    await this.#write();
-  }
-
-  #collect(blocks: readonly Buffer[]): void {
-    for (const block of blocks) {
-      this.#waiting.push(block);
-      this.#waitingBytes += block.length;
-    }
-  }
-
-  async #write(): Promise<void> {
-    await this.#file.write(this.#waiting, this.#written);
-    this.#written += this.#waitingBytes;
-    this.#waiting = [];
-    this.#waitingBytes = 0;
-  }
 }

@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import {
@@ -9,7 +10,7 @@ import {
   examineMember,
   withMembers,
 } from '../../../src/tools/replay/examination/examine-member.js';
-import { flip, type MemberPlan, type WrittenMember, writeMember } from './written-member.js';
+import { edit, flip, type MemberPlan, type WrittenMember, writeMember } from './written-member.js';
 
 const examine = async ({ path }: WrittenMember) =>
   (await examineMember(nodeFs, { dataDirectory: path })).database?.agreement;
@@ -180,6 +181,23 @@ describe('members of one cluster', () => {
     expect(
       (await compared([await write(1, one), await write(2, other, requests)])).mismatch,
     ).toContain(text);
+  });
+
+  it('are told from a restored one by its revision, if their logs do not overlap', async () => {
+    const puts = ['put /a 1', 'put /a 2'];
+    const restored = await write(2, { logFrom: 1, isRestored: true }, puts);
+    const later = (kept: number) =>
+      write(1, { logFrom: 13 }, [...puts.slice(0, kept), 'term 3', 'term 4']);
+    expect((await compared([await later(1), restored])).mismatch).toContain('a restore');
+    expect((await compared([await later(2), restored])).mismatch).toBeUndefined();
+  });
+
+  it('are told by their members if the log is gone', async () => {
+    const [a, b] = [await write(1, { voters: 1 }), await write(1, { voters: 1 })];
+    await rm(b.log);
+    expect((await compared([a, b])).mismatch).toBeUndefined();
+    await edit(b.database, '1{"id":1', (bytes, at) => bytes.fill('9{"id":9', at, at + 8));
+    expect((await compared([a, b])).mismatch).toContain('different clusters');
   });
 
   it('may all be restored, and differ in entries that are not committed', async () => {

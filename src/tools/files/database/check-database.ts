@@ -59,7 +59,7 @@ export async function checkDatabase(
   for await (const bucket of database.buckets({ visit })) {
     hash = crc32c(Buffer.from(bucket.name, 'latin1'), hash);
     const summary = { name: bucket.name, rows: 0, bytes: 0 };
-    for await (const rows of bucket.rows({ visit, reuses: true })) {
+    for await (const rows of bucket.rows({ visit, reuses: true, blocks: true })) {
       for (const row of rows) {
         hash = crc32c(row[1], crc32c(row[0], hash));
         summary.rows++;

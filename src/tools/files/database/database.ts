@@ -58,6 +58,8 @@ interface DatabaseWalkOptions {
    * the rows is then reused, which makes scans of large databases much faster. Default: false.
    */
   readonly reuses?: boolean | undefined;
+  /** With `reuses`: whether the thread waits for the disk, which costs less in a long scan. */
+  readonly blocks?: boolean | undefined;
 }
 
 export interface DatabaseBucket {

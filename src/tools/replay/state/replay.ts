@@ -181,7 +181,7 @@ export class Replay {
       const value = corrections?.has(keyText(key)) ? corrections.get(keyText(key)) : stored;
       return value === undefined ? [] : [[key, value]];
     };
-    for await (const batch of keys?.rows({ visit, reuses }) ?? []) {
+    for await (const batch of keys?.rows({ visit, reuses, blocks: reuses }) ?? []) {
       const rows = corrections?.size ? batch.flatMap(corrected) : batch;
       for (const [key, value] of rows) {
         restorer.add(key, value);

@@ -40,7 +40,7 @@ export class RowComparison {
 
   /** @param compacted that of the passed rows; @param limit the last revision that both must have */
   constructor(second: Keyspace, compacted = 0, limit = NEVER) {
-    this.#batches = second.bucket?.rows({ reuses: true })[Symbol.asyncIterator]();
+    this.#batches = second.bucket?.rows({ reuses: true, blocks: true })[Symbol.asyncIterator]();
     this.#compacted = [compacted, second.compactRevision];
     this.#limit = limit;
   }
@@ -111,7 +111,8 @@ export function compareDatabases(
       const [a, b] = [await openKeyspace(one), await openKeyspace(other)];
       const limit = Math.max(order > 0 ? 0 : a.currentRevision, order < 0 ? 0 : b.currentRevision);
       const comparison = new RowComparison(b, a.compactRevision, limit);
-      for await (const rows of a.bucket?.rows({ reuses: true }) ?? []) await comparison.take(rows);
+      for await (const rows of a.bucket?.rows({ reuses: true, blocks: true }) ?? [])
+        await comparison.take(rows);
       return comparison.finish();
     }),
   );

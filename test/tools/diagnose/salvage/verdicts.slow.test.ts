@@ -1,4 +1,4 @@
-import { cp, rm, symlink } from 'node:fs/promises';
+import { cp, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
@@ -6,7 +6,9 @@ import Doctor from '../../../../src/commands/doctor.js';
 import History from '../../../../src/commands/history.js';
 import PickSurvivor from '../../../../src/commands/pick-survivor.js';
 import Salvage from '../../../../src/commands/salvage.js';
+import { endDoubtOf } from '../../../../src/tools/diagnose/salvage/log-end.js';
 import { readDatabase, rowsOf } from '../../../../src/tools/files/database/database.js';
+import { examineMember } from '../../../../src/tools/replay/examination/examine-member.js';
 import { runCommand } from '../../../support/run-command.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import {
@@ -199,6 +201,37 @@ describe('a lone member', () => {
     });
   });
 
+  it('has only the keys of its log without a database, and counts none for a raised revision', async () => {
+    const member = await writeMember(PUTS, { applied: 0, logFrom: 15 });
+    const { to, ...report } = await salvage([member]);
+    expect(report).toMatchObject({
+      values: 'v5 v6',
+      ids: ['revisions', 'authentication', 'peers'],
+      used: ['entries 15 to 16 of the log'],
+    });
+    expect(await salvage([{ ...member, path: to }])).toMatchObject({ keys: 2, ids: [] });
+    await rm(member.log);
+    await expect(salvage([member])).rejects.toThrow('nothing can be salvaged');
+  });
+
+  it('goes on from a backup, unless that contradicts its log or may be of another life', async () => {
+    const { database } = await writeMember(PUTS, { applied: 14 });
+    const member = await writeMember(PUTS, { applied: 0, logFrom: 13 });
+    expect(await salvage([member], '--backup', database)).toMatchObject({
+      values: ALL,
+      exact_revision: 7,
+      unchecked_revision: 3,
+    });
+    const restored = await writeMember(PUTS.slice(4), { applied: 0, isRestored: true });
+    expect(await salvage([restored], '--backup', database)).toMatchObject({
+      values: ALL,
+      ids: ['unconfirmed-backup'],
+      exact_revision: 0,
+    });
+    await flip(database, 'v4.');
+    await expect(salvage([member], '--backup', database)).rejects.toThrow('does not match the log');
+  });
+
   it('takes the acknowledged writes from a .broken file, but not over later ones', async () => {
     const before = await writeMember(PUTS);
     await zeroSector(before.log, 'v3.');
@@ -242,6 +275,24 @@ describe('the end of a log', () => {
       reason ? [['later-writes'], true] : [[], false],
     );
     expect(text).toContain(reason ?? '[]');
+  });
+
+  it('is doubted if its last file is full, and has no successor', async () => {
+    const member = await examineMember(nodeFs, { dataDirectory: (await writeMember(PUTS)).path });
+    const { log } = member;
+    if (log instanceof Error) throw log;
+    const doubt = (bytes: number, usedBytes: number) => {
+      const segments = log.outline.segments.map((each) => ({ ...each, bytes, usedBytes }));
+      return endDoubtOf({ ...member, log: { ...log, outline: { ...log.outline, segments } } });
+    };
+    expect(doubt(64e6, 64e6)).toContain('is full');
+    expect([doubt(64e6, 900), doubt(900, 900)]).toEqual([undefined, undefined]);
+  });
+
+  it('is doubted if a later file is empty', async () => {
+    const member = await writeMember(PUTS);
+    await writeFile(join(dirname(member.log), '0000000000000001-0000000000000011.wal'), '');
+    expect(await salvage([member])).toMatchObject({ values: ALL, ids: ['later-writes'] });
   });
 
   it('is doubted if a backup has later entries', async () => {
