@@ -24,8 +24,8 @@ MEMBER is m1, m2 and so on, or "leader" or "follower", whose name is then printe
 Without it, the fault hits all members.`;
   static override usage = 'fault <name> [arguments]';
   static override examples = [
-    '<%= config.bin %> exec -- <%= config.bin %> fault compact',
-    '# Kill the leader of three members\n<%= config.bin %> exec --members 3 -- <%= config.bin %> fault kill leader',
+    '# In a script that "exec" runs\n<%= config.bin %> fault compact',
+    '# Kill the leader of a cluster\n<%= config.bin %> fault kill leader',
   ];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
