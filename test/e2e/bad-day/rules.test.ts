@@ -12,6 +12,7 @@ import { startBinary } from '../../support/run-binary.js';
 import { sourceDispatcher } from '../../support/run-command.js';
 import { startRelay } from '../../support/tcp-relay.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
+import { hasTmux, Tmux } from '../../support/tmux.js';
 import { until } from '../../support/until.js';
 import { type Cluster, OWN_COMMANDS, output, run, startSeeded, writeInputs } from './scene.js';
 import { type Row, TABLE } from './table.js';
@@ -231,6 +232,17 @@ describe('SIGHUP', () => {
     child.kill('SIGHUP');
     expect((await done).exitCode).toBe('SIGHUP');
     expect([...readdirSync(TMPDIR), ...readdirSync(`${HOME}/backups`)]).toEqual([]);
+  });
+
+  it.skipIf(!hasTmux)('lets a command end in order although its terminal is gone', async () => {
+    const directory = await tempDir();
+    const follow = `${process.execPath} ${binaryPath('etcdkit')} backup follow --to=backups --endpoints=${cluster.endpoint} ${PATIENT.join(' ')}`;
+    const script = `${follow} & trap "kill -HUP $!" HUP; wait; wait $!; echo $? > status`;
+    const tmux = await Tmux.start(script, { directory, environment: { HOME: directory } });
+    await tmux.until(/revision/).finally(() => tmux.stop());
+    await expect
+      .poll(() => readFile(`${directory}/status`, 'utf8'), { timeout: 60_000 })
+      .toBe('0\n');
   });
 
   it.each(['nohup "$@"', `nohup bash -c '"$@"; exit $?' - "$@"`, 'env nohup "$@" 0>/dev/null'])(

@@ -9,6 +9,7 @@ const IGNORES = 'ignoresHangUp';
  * nohup puts in place of a terminal, or a parent that ignores the signal, such as a script.
  */
 export function honourNohup(): void {
+  if (process.platform === 'win32') return;
   const hasTrace =
     /(^|\/)nohup$/.test(process.env._ ?? '') ||
     /^flags:\s*\d*1$/m.test(processFile('self/fdinfo/0')) ||
@@ -22,6 +23,11 @@ export function honourNohup(): void {
 
 export function isUnderNohup(): boolean {
   return process.listeners('SIGHUP').some((listener) => IGNORES in listener);
+}
+
+/** Returns the words that start a child. Node.js resets the signals of its children too. */
+export function passingNohupOn(words: [string, ...string[]]): [string, ...string[]] {
+  return isUnderNohup() ? ['/bin/sh', '-c', 'trap "" HUP; exec "$0" "$@"', ...words] : words;
 }
 
 function processFile(name: string): string {

@@ -1,4 +1,6 @@
+import { closeSync, fstatSync } from 'node:fs';
 import { constants } from 'node:os';
+import { isatty } from 'node:tty';
 import { IS_WINDOWS } from '../system.js';
 import { isUnderNohup } from './nohup.js';
 
@@ -34,4 +36,11 @@ export function forwardEndingSignals(child: { kill(signal: NodeJS.Signals): unkn
   return () => {
     for (const signal of signals) process.off(signal, forward);
   };
+}
+
+/** At its exit, Node.js restores the modes of its terminal, and crashes if that has been closed. */
+export function releaseClosedTerminal(): void {
+  for (const descriptor of IS_WINDOWS ? [] : [0, 1, 2]) {
+    if (fstatSync(descriptor).isCharacterDevice() && !isatty(descriptor)) closeSync(descriptor);
+  }
 }

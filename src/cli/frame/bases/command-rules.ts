@@ -10,7 +10,6 @@ import type { ParsedArguments } from '../args/flag-set.js';
 import { variableOf } from '../connection/environment.js';
 import { agrees } from '../terminal/prompt.js';
 import type { Terminal } from '../terminal/terminal.js';
-import type { Invocation } from './base-command.js';
 
 /** For these commands, missing data or a missing answer is a verdict, and their reference gives it the code 1. */
 const JUDGING = /^((db |wal )?verify|conformance)\b/;
@@ -30,7 +29,7 @@ const CHANGING =
 export async function confirmCluster(
   usage: string,
   { flags, given }: ParsedArguments<Flags>,
-  { terminal, batch }: Invocation,
+  { terminal, batch }: { readonly terminal: Terminal; readonly batch?: object | undefined },
 ): Promise<void> {
   const { PLACE_SETTINGS } = await import('../connection/contexts-file.js');
   const variable = PLACE_SETTINGS.map(variableOf).find((name) => terminal.environment[name]);

@@ -1,6 +1,6 @@
 import { cleaningListeners } from '../../../base/platform/files/removal-at-exit.js';
 import { isUnderNohup } from '../../../base/platform/process/nohup.js';
-import { raise } from '../../../base/platform/process/signals.js';
+import { raise, releaseClosedTerminal } from '../../../base/platform/process/signals.js';
 import { CommandFailure } from '../../exit.js';
 
 type Signals = readonly NodeJS.Signals[];
@@ -48,7 +48,12 @@ function stopSignals(): Signals {
 }
 
 /** Returns a function that removes the listener from some or all of the signals. */
-function listen(signals: Signals, listener: NodeJS.SignalsListener): (some?: Signals) => void {
+function listen(signals: Signals, handle: NodeJS.SignalsListener): (some?: Signals) => void {
+  const listener = (name: NodeJS.Signals): void => {
+    if (name === 'SIGHUP')
+      process.off('exit', releaseClosedTerminal).on('exit', releaseClosedTerminal);
+    handle(name);
+  };
   for (const name of signals) process.on(name, listener);
   return (some = signals) => {
     for (const name of some) process.off(name, listener);

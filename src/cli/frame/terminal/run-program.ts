@@ -3,7 +3,7 @@ import { argumentBytes } from '../../../base/argument-bytes.js';
 import { quoteGo } from '../../../base/go-format.js';
 import { errnoError, isErrno } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
-import { isUnderNohup } from '../../../base/platform/process/nohup.js';
+import { passingNohupOn } from '../../../base/platform/process/nohup.js';
 import { HAS_PROCESS_GROUPS, ProcessGroup } from '../../../base/platform/process/process-group.js';
 import { isKnownMissing } from '../../../base/platform/process/program-search.js';
 import { forwardEndingSignals } from '../../../base/platform/process/signals.js';
@@ -54,10 +54,7 @@ export async function runProgram(
   const stopForwarding = passesTermination
     ? forwardEndingSignals({ kill: (signal) => child.kill(signal) })
     : undefined;
-  // Node.js resets the signals of its children too.
-  const [file, argv] = isUnderNohup()
-    ? ['/bin/sh', ['-c', 'trap "" HUP; exec "$0" "$@"', program, ...rest]]
-    : [program, rest];
+  const [file, ...argv] = passingNohupOn([program, ...rest]);
   const child = execa(file, argv, {
     env: environment,
     extendEnv: false,

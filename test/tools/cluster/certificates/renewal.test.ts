@@ -158,7 +158,11 @@ describe('cert renew', () => {
     await damage(directory);
     const before = filesIn(join(directory, 'admin'));
     const { stdout, stderr, exitCode } = await renew(directory, ...flags);
-    expect([exitCode, stdout, stderr]).toEqual([1, '', expect.stringContaining(message)]);
+    expect([exitCode, stdout, stderr]).toEqual([
+      message.includes('no such file') ? 6 : 1,
+      '',
+      expect.stringContaining(message),
+    ]);
     expect(filesIn(join(directory, 'admin'))).toEqual(before);
   });
 

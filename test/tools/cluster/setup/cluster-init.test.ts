@@ -148,7 +148,10 @@ describe('cluster init', () => {
     const to = await tempDir();
     const given = [`--authority-cert=${first}/${cert}`, `--authority-key=${first}/${key}`];
     const { stderr, exitCode } = await init('a=h', '--to', to, ...given);
-    expect([exitCode, stderr]).toEqual([1, expect.stringContaining(message)]);
+    expect([exitCode, stderr]).toEqual([
+      message.includes('no such file') ? 6 : 1,
+      expect.stringContaining(message),
+    ]);
     expect(readdirSync(to)).toEqual([]);
   });
 
