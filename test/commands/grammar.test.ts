@@ -70,6 +70,7 @@ describe('what a user guesses from another command', () => {
       ['maintain defrag --min-free 0% --dry-run -y -w json', '"plan"'],
       ['watch /app/ --from snap.db', '--from needs an endpoint', 128],
       ['backup restore backups --to context:prod --prefix --overwrite', 'needs a key', 128],
+      ['backup restore --from backups --to context:', 'neither a cluster', 128],
       ['backup restore --from backups --to out', 'out'],
       ['wal grep /app/ --prefix --from out', '', 1],
     ] as const) {

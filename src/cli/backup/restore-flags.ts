@@ -82,6 +82,8 @@ export function resolvedInput(input: Input): Input {
   }
   requireAtMostOne(input.given, ['to', 'into'], ['to', 'data-dir']);
   const { to } = input.flags;
+  if (!namesCluster(to) && /^context:|:\/\/|:$/.test(to))
+    throw badArguments(`--to ${to} is neither a cluster nor a local directory`);
   const named = {
     ...(input.switches.has('prefix') && { prefix: key }),
     ...(to !== '' && (namesCluster(to) ? { into: to } : { 'data-dir': to })),
