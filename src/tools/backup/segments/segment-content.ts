@@ -115,6 +115,8 @@ export function* segmentContent(
 export interface SegmentContent {
   readonly header: SegmentHeader;
   records(): Iterable<SegmentRecord>;
+  /** The encoded records, if they come from one file. */
+  readonly body?: Buffer;
 }
 
 /**
@@ -129,7 +131,7 @@ export function decodeSegment(content: Buffer): SegmentContent {
   if (facts.bytes !== body.length || facts.sha256 !== sha256) {
     throw new BackupDamage('its content does not have the SHA-256 that it names');
   }
-  return { header: facts, records: () => records(body) };
+  return { header: facts, records: () => records(body), body };
 }
 
 /** @throws BackupDamage */
@@ -146,6 +148,28 @@ function parseHeader(line: string): SegmentHeader & { bytes: number; sha256: str
   }
   // Damage to the fields is found when they are compared with the file's name and the rows.
   return fields as unknown as ReturnType<typeof parseHeader>;
+}
+
+/** Calls `visit` with the place of each row of the bucket `key`. Much faster than `records`. */
+export function visitKeyRows(
+  { body, records }: SegmentContent,
+  visit: (bytes: Buffer, keyAt: number, valueAt: number, end: number) => void,
+): void {
+  if (body === undefined) {
+    for (const record of records()) {
+      if (record.kind !== 'key') continue;
+      const bytes = Buffer.concat(record.row);
+      visit(bytes, 0, record.row[0].length, bytes.length);
+    }
+    return;
+  }
+  for (let at = 0; at < body.length; ) {
+    const keyAt = at + RECORD_HEADER_BYTES;
+    const valueAt = keyAt + (body[at + 1] as number);
+    const end = valueAt + body.readUInt32BE(at + 2);
+    if (body[at] === Kind.key) visit(body, keyAt, valueAt, end);
+    at = end;
+  }
 }
 
 function* records(body: Buffer): Generator<SegmentRecord> {

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { EMPTY_BYTES, type KeyText } from '../../../base/bytes.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
@@ -12,7 +13,7 @@ import type { Chain } from '../../backup/segments/chain.js';
 import { readHistory } from '../../backup/segments/history.js';
 import { planWith } from '../../backup/segments/recovery-plan.js';
 import type { Segment } from '../../backup/segments/segment.js';
-import type { TimeRecord } from '../../backup/segments/segment-content.js';
+import { type TimeRecord, visitKeyRows } from '../../backup/segments/segment-content.js';
 import { SegmentReader } from '../../backup/segments/segment-store.js';
 import type { BackupStore } from '../../backup/store.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
@@ -20,12 +21,15 @@ import { LeaseClocks } from '../../decoding/lease-clocks.js';
 import { type Database, findBucket, openDatabase } from '../../files/database/database.js';
 import { openKeyspace } from '../../files/database/keyspace.js';
 import type { RevisionSpan } from '../source.js';
+import { KeySearch } from './key-search.js';
 import { RowFile } from './row-file.js';
 
 /** A block ends with the file that reaches one of these limits. */
 const BLOCK = { files: 32, revisions: 2000 };
 /** A key that is in none of this many blocks is also looked for in the full backup. */
 const NEAR_BLOCKS = 2;
+/** For more keys than this, a search is no faster than keeping all rows. */
+const MAX_SEARCHED_KEYS = 50_000;
 
 export interface StoreAccess extends UnpackSettings {
   readonly store: BackupStore;
@@ -44,6 +48,9 @@ export interface Block extends RevisionSpan {
   readonly receipts: number[];
   loading?: Promise<void>;
   isLoaded?: boolean;
+  searching?: Promise<void>;
+  /** Whether its last row of each searched key is known. */
+  isSearched?: boolean;
 }
 
 /** The rows of a full backup and of its stored changes. Each block is read when it is needed. */
@@ -53,12 +60,16 @@ export class ChainRows {
   /** In order. The first is the full backup. */
   readonly blocks: readonly [Block, ...Block[]];
   /** The granted seconds of the leases in the blocks that were read. */
-  readonly leases = new Map<bigint, number>();
+  readonly #leases = new Map<bigint, number>();
   readonly #chain: Chain;
   readonly #access: StoreAccess;
   readonly #reader: SegmentReader;
   readonly #clocks: LeaseClocks;
   readonly #closing = new AbortController();
+  /** For the keys that were known when the first earlier value was needed. They are asked for next. */
+  #search: KeySearch | undefined;
+  /** The full backup, until all its rows are read. */
+  #database: Promise<Database> | undefined;
 
   constructor(chain: Chain, scope: RangeBounds, access: StoreAccess) {
     this.scope = scope;
@@ -85,8 +96,8 @@ export class ChainRows {
   async loadUpTo(revision: number): Promise<void> {
     const [backup, ...later] = this.blocks;
     const unpacking = this.load(backup);
-    for (const block of later)
-      if (block.from <= revision && !block.isLoaded) await this.load(block);
+    const unread = later.filter(({ from, isLoaded }) => from <= revision && !isLoaded);
+    for (const block of unread) await this.load(block);
     await unpacking;
   }
 
@@ -94,7 +105,12 @@ export class ChainRows {
   async keyAt(key: KeyText, revision: number): Promise<KeyValue | undefined> {
     const { file, blocks } = this;
     for (let tries = 0; ; tries++) {
-      const unread = blocks.findLast(({ from, isLoaded }) => from <= revision && !isLoaded);
+      const isSearched = this.#search?.keys.has(key);
+      const isUnread = (block: Block): boolean =>
+        block.from <= revision &&
+        !block.isLoaded &&
+        !(isSearched && block.isSearched && block.to <= revision);
+      const unread = blocks.findLast(isUnread);
       const { last, next } = file.around(key, revision);
       const found = last === undefined ? undefined : await file.read(last);
       const keyValue = found?.isDelete ? undefined : found?.keyValue;
@@ -104,9 +120,24 @@ export class ChainRows {
       if (later?.createRevision === revision + 1) return undefined;
       const isSameLife = keyValue && later?.createRevision === keyValue.createRevision;
       if (isSameLife && later?.version === keyValue.version + 1) return keyValue;
-      if (tries >= NEAR_BLOCKS) void this.load(blocks[0]);
-      await this.load(unread);
+      if (unread.to <= revision && file.keys.length < MAX_SEARCHED_KEYS)
+        this.#search ??= new KeySearch([key, ...file.keys]);
+      const search = this.#search?.keys.has(key) ? this.#search : undefined;
+      const read = (block: Block): Promise<void> =>
+        block.loading ??
+        (search && block.to <= revision ? this.#searchIn(block, search) : this.load(block));
+      if (tries >= NEAR_BLOCKS) {
+        void read(blocks[0]);
+        if (search) void read(blocks[blocks.indexOf(unread) - 1] ?? unread);
+      }
+      await read(unread);
     }
+  }
+
+  /** Returns the granted seconds of the lease that a revision has used. */
+  async leaseSeconds(id: bigint, revision: number): Promise<number | undefined> {
+    await this.load(this.blocks.find(({ to }) => revision <= to) ?? this.blocks[0]);
+    return this.#leases.get(id);
   }
 
   /** Returns what Kubernetes' Leases tell about the changes in the full backup. */
@@ -117,22 +148,76 @@ export class ChainRows {
 
   async close(): Promise<void> {
     this.#closing.abort();
-    await Promise.allSettled(this.blocks.map(({ loading }) => loading));
+    await Promise.allSettled(this.blocks.flatMap(({ loading, searching }) => [loading, searching]));
+    await this.#closeDatabase();
     await this.file.close();
   }
 
-  async #readBackup(block: Block): Promise<void> {
-    const { store, temporaryDirectory } = this.#access;
-    const plan = planWith(this.#chain, block.to);
-    const places = { directory: await temporaryDirectory(), signal: this.#closing.signal };
-    const path = await unpackPlan(store, plan, { ...this.#access, ...places });
-    const database = await openDatabase(nodeFs, path);
-    try {
-      await this.#readDatabase(database, block);
-    } finally {
-      await database.close();
-      await nodeFs.remove(path);
+  /** Like {@link load}, but keeps only the last rows of some keys. */
+  #searchIn(block: Block, search: KeySearch): Promise<void> {
+    if (block.searching !== undefined) return block.searching;
+    const reading =
+      block === this.blocks[0] ? this.#searchBackup(search) : this.#searchChanges(block, search);
+    block.searching = reading.then(() => {
+      block.isSearched = true;
+    });
+    block.searching.catch(() => {});
+    return block.searching;
+  }
+
+  async #searchBackup(search: KeySearch): Promise<void> {
+    const { bucket } = await openKeyspace(await this.#openDatabase());
+    for await (const rows of bucket?.rows({ reuses: true }) ?? []) {
+      for (const [key, value] of rows)
+        search.see(value, 0, value.length, mainRevisionOf(key), isTombstoneKey(key));
+      search.keep(this.file);
+      await this.#endBatch();
     }
+  }
+
+  async #searchChanges({ segments }: Block, search: KeySearch): Promise<void> {
+    for await (const [, content] of this.#reader.readAll(segments)) {
+      visitKeyRows(content, (bytes, keyAt, valueAt, end) => {
+        search.see(
+          bytes,
+          valueAt,
+          end,
+          mainRevisionOf(bytes, keyAt),
+          isTombstoneKey(bytes, keyAt, valueAt),
+        );
+      });
+      search.keep(this.file);
+      await this.#endBatch();
+    }
+  }
+
+  #openDatabase(): Promise<Database> {
+    const { store, temporaryDirectory } = this.#access;
+    this.#database ??= temporaryDirectory().then(async (directory) => {
+      const plan = planWith(this.#chain, this.blocks[0].to);
+      try {
+        const options = { ...this.#access, directory, signal: this.#closing.signal };
+        return await openDatabase(nodeFs, await unpackPlan(store, plan, options));
+      } finally {
+        // An open file stays readable without its name.
+        for (const name of await nodeFs.readDirectory(directory))
+          await nodeFs.remove(join(directory, name));
+      }
+    });
+    return this.#database;
+  }
+
+  async #closeDatabase(): Promise<void> {
+    const opening = this.#database;
+    this.#database = undefined;
+    // Its readers have had the error.
+    await (await opening?.catch(() => undefined))?.close();
+  }
+
+  async #readBackup(block: Block): Promise<void> {
+    await block.searching;
+    await this.#readDatabase(await this.#openDatabase(), block);
+    await this.#closeDatabase();
   }
 
   async #readDatabase(database: Database, block: Block): Promise<void> {
@@ -180,15 +265,19 @@ export class ChainRows {
 
   #addLease([, value]: Row): void {
     const { ID, TTL } = Lease.decode(value);
-    this.leases.set(ID, TTL);
+    this.#leases.set(ID, TTL);
   }
 
   #endRun({ runs }: Block, start: number): Promise<void> {
-    this.#closing.signal.throwIfAborted();
-    this.#access.signal?.throwIfAborted();
     const last = runs.at(-1);
     if (last?.[1] === start) last[1] = this.file.count;
     else runs.push([start, this.file.count]);
+    return this.#endBatch();
+  }
+
+  #endBatch(): Promise<void> {
+    this.#closing.signal.throwIfAborted();
+    this.#access.signal?.throwIfAborted();
     return this.file.flush();
   }
 }

@@ -68,10 +68,6 @@ export class RowCache {
     return held;
   }
 
-  leaseSeconds(id: bigint): number | undefined {
-    return this.#open.find(({ rows }) => rows.leases.has(id))?.rows.leases.get(id);
-  }
-
   async close(): Promise<void> {
     for (const { rows } of this.#open.splice(0)) await rows.close();
   }
@@ -91,6 +87,8 @@ export class ChainSource implements KeySource {
   readonly name: string;
   chain: Chain;
   readonly #cache: RowCache;
+  /** For each lease that a page has shown, a revision that used it. */
+  readonly #leased = new Map<bigint, number>();
 
   constructor(chain: Chain, cache: RowCache) {
     this.name = cache.access.store.locate(chain.manifest.file.name);
@@ -123,8 +121,11 @@ export class ChainSource implements KeySource {
   page(request: PageRequest): Promise<KeyPage> {
     const { range, limit, keysOnly, revision = this.chain.end.revision } = request;
     const keys = boundsOf(range);
-    const shown = (keyValue: KeyValue): KeyValue =>
-      keysOnly ? { ...keyValue, key: Buffer.from(keyValue.key), value: EMPTY_BYTES } : keyValue;
+    const shown = (keyValue: KeyValue): KeyValue => {
+      if (keysOnly) return { ...keyValue, key: Buffer.from(keyValue.key), value: EMPTY_BYTES };
+      if (keyValue.lease !== 0n) this.#leased.set(keyValue.lease, keyValue.modRevision);
+      return keyValue;
+    };
     return this.#using(keys, async (rows) => {
       if (isOneKey(keys)) {
         const found = await rows.keyAt(keys.start, revision);
@@ -193,9 +194,12 @@ export class ChainSource implements KeySource {
     return this.#using(undefined, (rows) => rows.leaseTimes());
   }
 
-  /** A lease is stored with each key that has it, so it is known once that key was read. */
+  /** Knows the leases of the keys that were read: each is stored in the same file as its key. */
   async leaseSeconds(id: bigint): Promise<number | undefined> {
-    return this.#cache.leaseSeconds(id);
+    const revision = this.#leased.get(id);
+    return revision === undefined
+      ? undefined
+      : this.#using(undefined, (rows) => rows.leaseSeconds(id, revision));
   }
 
   liftScope(): void {

@@ -86,6 +86,11 @@ export class RowFile {
     }
   }
 
+  /** The keys that have a row. */
+  get keys(): readonly KeyText[] {
+    return this.#keys;
+  }
+
   keyOf(row: number): KeyText {
     return this.#keys[this.#cell(row, Column.key)] as KeyText;
   }
