@@ -155,7 +155,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
       const isPartial =
         reader.gaps.length > 0 ||
         Math.max(2, span.from) <= reader.compacted ||
-        Boolean(source.missing?.length);
+        Boolean(source.missing?.length || source.caveat);
       const none = isPartial && (isMany || showsTimes) ? 'no change is known' : 'no changes';
       await this.write(endText(reader, recordFormat, reports, none) + (view?.endText() ?? ''));
       if (reader.count === 0 && !isMany && first === 0 && isToEnd && format === 'simple') {

@@ -54,6 +54,7 @@ export async function withOpenKeys(
         keys.push(await source.keys({ scope, onProgress: onProgress ?? showLine }));
       }
       await work(keys);
+      for (const { caveat } of keys) if (caveat) terminal.error(`Warning: ${caveat}\n`);
       const missing = keys.flatMap((source) => source.missing ?? []);
       for (const line of missing) terminal.error(`${line}\n`);
       if (missing.length > 0) throw incompleteLog();

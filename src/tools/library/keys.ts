@@ -74,7 +74,7 @@ export async function* history(
     const { compacted, gaps } = reader;
     if (compacted >= Math.max(1, from)) onGap?.(Math.max(1, from), compacted);
     for (const gap of gaps) onGap?.(gap.from, gap.to);
-    for (const line of whole.missing ?? []) request.onNotice?.(line);
+    for (const line of [whole.missing ?? [], whole.caveat ?? []].flat()) request.onNotice?.(line);
     if (whole.problems?.length) throw new ToolError('failed', whole.problems.join('\n'));
   } catch (error) {
     throw exportedError(opened.named(error), signal);

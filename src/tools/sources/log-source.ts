@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
-import { boundsOf, overlap } from '../../base/range-bounds.js';
+import { boundsOf, isOneKey, overlap } from '../../base/range-bounds.js';
 import type { TimeEvidence } from '../../base/time-span.js';
 import { ToolError } from '../../base/tool-error.js';
 import { etcdError } from '../../protocol/proto/errors.js';
@@ -47,6 +47,7 @@ interface Past {
 export class LogSource implements KeySource {
   readonly kind = 'database';
   readonly name: string;
+  caveat: string | undefined;
   readonly #options: LogSourceOptions;
   readonly #stored: DatabaseSource | undefined;
   readonly #missing = new Set<string>();
@@ -159,6 +160,15 @@ export class LogSource implements KeySource {
       const isUnsure = ({ lastChange = -1, ...doubt }: Doubt): boolean =>
         lastChange >= first && doubt.from <= last && overlap(doubt.keys, keys);
       await this.#tell(doubts.filter(isUnsure));
+      for (const doubt of doubts) {
+        const isDeletion = doubt.lastChange === undefined && !isOneKey(doubt.keys);
+        if (!isDeletion || doubt.until < first || doubt.until > last || !overlap(doubt.keys, keys))
+          continue;
+        const line = `the log begins after revision ${span.first}, and does not name older keys that were deleted with a range or a lease`;
+        // A lease may have had any key, and the leases of Kubernetes' events end all the time.
+        if (request.acceptsLoss || doubt.keys.start === '') this.caveat = line;
+        else this.#missing.add(line);
+      }
       yield* source.changes({ range, from: first, to: last });
       if (to <= span.end) return;
     }

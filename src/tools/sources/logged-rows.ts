@@ -157,11 +157,7 @@ class LoggedRows {
       if (before === undefined ? isHit : before.row !== undefined) this.#remove(start, revision);
       return;
     }
-    if (!this.#isComplete) {
-      this.#doubt(range, 0, revision, undefined);
-      // The deletions of keys that are older than the log have no rows.
-      this.#doubt(range, revision, revision, revision);
-    }
+    if (!this.#isComplete) this.#doubt(range, 0, revision, undefined);
     const found: KeyText[] = [];
     for (const cursor = this.#keys.cursor(start); cursor.key !== undefined; cursor.advance()) {
       if (end !== undefined && cursor.key >= end) break;

@@ -111,7 +111,10 @@ export interface ChangesRequest {
   readonly from?: number | undefined;
   /** The last revision. Default: the current revision. */
   readonly to?: number | undefined;
-  /** Whether an unreadable backup may become a gap. The caller asks for the gaps afterwards. */
+  /**
+   * Whether the changes are only shown, so that an unreadable backup may become a gap. The caller
+   * asks for the gaps afterwards.
+   */
   readonly acceptsLoss?: boolean | undefined;
 }
 
@@ -222,6 +225,8 @@ export interface KeySource {
   readonly problems?: readonly string[];
   /** Says what the reads so far may have missed, because a log lacks it. One sentence each. */
   readonly missing?: readonly string[];
+  /** Like {@link missing}, for what is seldom missing in fact, and so is only a warning. */
+  readonly caveat?: string | undefined;
   /** Makes all keys readable, if the source was opened for some only. */
   liftScope?(): void;
   /** The unreadable parts that have been found so far. */

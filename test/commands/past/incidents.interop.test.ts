@@ -150,7 +150,7 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
 
   it('a purged log shows a change, which is taken back only with the value before it', async () => {
     const { etcd, cluster, backups, run, map, beats, value } = await start();
-    await cluster.put('/plain', 'older than the log');
+    for (const key of ['/plain', '/old/a']) await cluster.put(key, 'older than the log');
     const log = join(etcd.dataDir, 'member', 'wal');
     const files = async () => (await readdir(log)).filter((name) => name.endsWith('.wal'));
     const padding = { failure: [operation.put({ key: 'pad', value: Buffer.alloc(1_400_000) })] };
@@ -173,5 +173,16 @@ describe.skipIf(!hasRealEtcd)('on a real etcd that has compacted', () => {
     expect(await value('/plain')).toBe('bad');
     await output(run(`${line} --from=${backups}`));
     expect(await value('/plain')).toBe('older than the log');
+
+    await cluster.put('/old/b', 'in the log');
+    const { header } = await cluster.client.kv.deleteRange({ key: '/old/', rangeEnd: '/old0' });
+    await cluster.compact();
+    const from = `--from=${etcd.dataDir}`;
+    const stderr = expect.stringContaining('does not name older keys');
+    expect(
+      await run(`history /old/ --prefix --start-rev=${header?.revision} ${from}`),
+    ).toMatchObject({ stderr, exitCode: 0 });
+    const reverted = await run(`revert --rev=${header?.revision} --yes ${from}`);
+    expect(reverted.exitCode, reverted.stdout).not.toBe(0);
   });
 });

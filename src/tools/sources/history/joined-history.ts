@@ -74,6 +74,10 @@ export class JoinedHistory implements KeySource {
     return this.#cluster ? [] : this.#known.open.flatMap(({ group }) => group.problems ?? []);
   }
 
+  get caveat(): string | undefined {
+    return this.#known.sources.find(({ caveat }) => caveat !== undefined)?.caveat;
+  }
+
   async checked(): Promise<void> {
     for (const source of this.#known.sources) await source.checked?.();
   }
@@ -151,7 +155,7 @@ export class JoinedHistory implements KeySource {
       if (stretch === undefined || span === undefined) return;
       const reading = { piece: stretch.piece };
       try {
-        for await (const changes of this.#changesIn(stretch, span, range, reading))
+        for await (const changes of this.#changesIn(stretch, span, request, reading))
           yield progress.fresh(changes);
         progress.moveTo(span.to + 1);
       } catch (error) {
@@ -289,7 +293,9 @@ export class JoinedHistory implements KeySource {
       };
       let count = 0;
       for await (const changes of log.source.changes(request)) count += changes.length;
-      if (count === 0 && !log.source.missing?.length) return keyAt(backup.source, key, backup.last);
+      const found = await keyAt(backup.source, key, backup.last);
+      const mayHaveExpired = Boolean(found?.lease) && log.source.caveat !== undefined;
+      if (count === 0 && !log.source.missing?.length && !mayHaveExpired) return found;
     }
     throw new UnknownValueError(log.source, key, revision);
   }
@@ -298,11 +304,11 @@ export class JoinedHistory implements KeySource {
   async *#changesIn(
     stretch: Stretch,
     { from, to }: RevisionSpan,
-    range: SourceRange,
+    { range, acceptsLoss }: ChangesRequest,
     reading: { piece: Piece | undefined },
   ): AsyncGenerator<readonly SourceChange[]> {
     if (stretch.piece !== undefined)
-      return yield* stretch.piece.source.changes({ range, from, to });
+      return yield* stretch.piece.source.changes({ range, from, to, acceptsLoss });
     const open = async (revision: number) => {
       reading.piece = await this.#pieceAt(revision);
       const { source } = reading.piece;
