@@ -1,6 +1,6 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { valueFlag } from '../../base/flags/declaration.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
+import type { Fs } from '../../base/platform/files/fs.js';
 import type { DecryptionKeys, EncryptionKeys } from '../../tools/backup/encryption-keys.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
@@ -50,8 +50,8 @@ export function encryptionKeysOf(
   flags: FlagValues<typeof ENCRYPTION_FLAGS>,
   terminal: Terminal,
 ): Promise<EncryptionKeys | undefined> {
-  return checked(({ encryptionKeys }) =>
-    encryptionKeys(nodeFs, {
+  return checked(({ encryptionKeys }, fs) =>
+    encryptionKeys(fs, {
       recipients: flags.recipient,
       recipientsFile: flags['recipients-file'],
       passphraseFile: flags['passphrase-file'],
@@ -68,8 +68,8 @@ export function decryptionKeysOf(
   flags: FlagValues<typeof DECRYPTION_FLAGS>,
   terminal: Terminal,
 ): Promise<DecryptionKeys> {
-  return checked(({ decryptionKeys }) =>
-    decryptionKeys(nodeFs, {
+  return checked(({ decryptionKeys }, fs) =>
+    decryptionKeys(fs, {
       identityFile: flags.identity,
       passphraseFile: flags['passphrase-file'],
       passphrase: terminal.environment[PASSPHRASE_VARIABLE],
@@ -79,10 +79,12 @@ export function decryptionKeysOf(
 
 type KeyModule = typeof import('../../tools/backup/encryption-keys.js');
 
-async function checked<T>(read: (keys: KeyModule) => Promise<T>): Promise<T> {
+async function checked<T>(read: (keys: KeyModule, fs: Fs) => Promise<T>): Promise<T> {
   const keys = await import('../../tools/backup/encryption-keys.js');
+  // A plain `get` has these flags, and must not load the file system.
+  const { nodeFs } = await import('../../base/platform/files/node-fs.js');
   try {
-    return await read(keys);
+    return await read(keys, nodeFs);
   } catch (error) {
     if (!(error instanceof keys.BackupKeyError)) throw error;
     throw new CommandFailure(ExitCode.BadArguments, error.message, { cause: error });
