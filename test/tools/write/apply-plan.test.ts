@@ -1,9 +1,13 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import Import from '../../../src/commands/import.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { prefixRange } from '../../../src/index.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
-import { type ApplyOptions, applyPlan } from '../../../src/tools/write/apply-plan.js';
+import {
+  type ApplyOptions,
+  applyPlan,
+  type WritePlan,
+} from '../../../src/tools/write/apply-plan.js';
 import { planKeyRestore } from '../../../src/tools/write/restore-plan.js';
 import { runCommand } from '../../support/run-command.js';
 import { server } from '../cluster/mirror/scene.js';
@@ -73,4 +77,59 @@ it('imports all keys that fit a smaller request limit, and names the flag for th
   expect([stdout, exitCode]).toEqual(['61 keys written\n', 1]);
   expect(stderr).toMatch(/^! "n\/1" is too large for the server\nError: .*--max-request-bytes/s);
   expect(await client.list('n/')).toHaveLength(61);
+});
+
+it('by default neither replaces nor deletes a key, nor takes one from its lease', async () => {
+  const { client, change, contents } = await server();
+  await change('a/1=old', 'a/1=new', 'a/2=new');
+  const into = new ClusterSource({ client, name: '' });
+  const plan = await planKeyRestore({
+    from: { source: into, revision: 2 },
+    into,
+    range: prefixRange('a/'),
+  });
+  expect((await applyPlan(plan, { client })).notWritten).toMatchObject([{ result: 'kept' }]);
+  expect([await contents(), plan.takesLeased]).toEqual([['a/1=new', 'a/2=new'], false]);
+});
+
+it('reports its progress, and sends few requests', async () => {
+  const { apply, client } = await scene();
+  const [txn, onProgress] = [vi.spyOn(client.kv, 'txn'), vi.fn()];
+  await apply({ onProgress });
+  expect(onProgress).toHaveBeenLastCalledWith({ step: 'writing', done: 4, total: 0, isLast: true });
+  // The permissions, the writes and the check.
+  expect(txn).toHaveBeenCalledTimes(3);
+});
+
+const LEASED: WritePlan = {
+  write: (writer) =>
+    writer.keys([
+      {
+        writes: [
+          { key: Buffer.from('a/1'), content: { value: Buffer.from('1'), lease: 7n }, notAfter: 0 },
+        ],
+      },
+    ]),
+  leaseSeconds: async () => 600,
+};
+
+it('uses a lease that was granted meanwhile, and grants none that the source lacks', async () => {
+  const { client, contents } = await server();
+  const unknown = await applyPlan({ ...LEASED, leaseSeconds: async () => undefined }, { client });
+  expect(unknown).toMatchObject({ grantedLeases: 0, notWritten: [{ result: 'no-lease' }] });
+  const leaseSeconds = async (ID: bigint) => (await client.lease.grant({ ID, TTL: 600 })) && 600;
+  await applyPlan({ ...LEASED, leaseSeconds }, { client });
+  expect(await contents()).toEqual(['a/1=1@7']);
+});
+
+it('takes no error for an answer, and writes nothing from an unsound source', async () => {
+  const { client, contents } = await server();
+  const error = new Error('failed');
+  const requireSound = () => Promise.reject(error);
+  await expect(applyPlan({ ...LEASED, requireSound }, { client })).rejects.toBe(error);
+  vi.spyOn(client.kv, 'txn').mockRejectedValueOnce(error);
+  await expect(applyPlan(LEASED, { client })).rejects.toBe(error);
+  vi.spyOn(client.lease, 'grant').mockRejectedValueOnce(error);
+  await expect(applyPlan(LEASED, { client })).rejects.toBe(error);
+  expect(await contents()).toEqual([]);
 });

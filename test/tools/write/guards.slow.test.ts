@@ -294,6 +294,6 @@ it('an undo joins revisions, and has a command for each permitted prefix that wa
   await undo.prepare(keys.map((key) => ({ key })));
   for (const [at, key] of keys.slice(0, -1).entries()) undo.add(key, at + 2);
   expect(undo.command()?.replaceAll('etcdkit revert --rev=', '')).toBe(
-    '6 --exact k2 && 5 --exact k && 4 -- -x && 2..3 long/app/',
+    '6 --exact -- k2 && 5 --exact -- k && 4 -- -x && 2..3 long/app/',
   );
 });

@@ -318,7 +318,7 @@ describe.each(NAMES.filter((name) => name !== 'seed'))('%s', (name) => {
     const { exitCode, stderr, undo = '' } = await run();
     expect([exitCode, await contentsOf(root)], stderr).toEqual([0, ['a/k=good']]);
     if (!hasJson(name)) return;
-    expect(undo).toMatch(name === 'mv' ? /--exact s\/k && .* a\/$/ : /^[^&]* a\/$/);
+    expect(undo).toMatch(name === 'mv' ? /--exact -- s\/k && .* a\/$/ : /^[^&]* a\/$/);
     await site.undo(undo);
     expect(await contentsOf(root, '')).toEqual(before);
   });
@@ -352,7 +352,9 @@ it.each([
     const key = `/registry/${path}`;
     const advice = fromFile({ program: ['etcdkit'], connection: [] }, source);
     const { command } = advice.ofChange({ key, revision, action: 'created' });
-    const { exitCode, stderr } = await site.run(`${command} --yes --settle=0`);
+    const { exitCode, stderr } = await site.run(
+      String(command).replace('revert', 'revert --yes --settle=0'),
+    );
     expect([exitCode, stderr.includes('kubectl delete')], stderr).toEqual([code, code > 0]);
     expect(await site.contents(key)).toHaveLength(code > 0 ? 1 : 0);
   },
