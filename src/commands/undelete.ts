@@ -30,7 +30,7 @@ import { gapAround } from '../tools/sources/gaps.js';
 import { olderBackups } from '../tools/sources/open/stored-history.js';
 import { ALL_KEYS, type KeySource, type SourceRange } from '../tools/sources/source.js';
 import type { SourceState } from '../tools/sources/source-diff.js';
-import { lastChange } from '../tools/write/last-change.js';
+import { findLastChange, lastChange } from '../tools/write/last-change.js';
 import { planKeyRestore } from '../tools/write/restore-plan.js';
 
 const FLAGS = {
@@ -128,9 +128,14 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
           { ...deletions, runs: await runsBetween(source, period, context) },
           target,
         );
-      if (!selection && !isChosen && !onlySource) {
-        const last = await lastChange({ ...target, ...deletions, isBare: bareKey !== undefined });
-        return runRevert({ ...deletions, ...last }, target);
+      if (!selection && !isChosen) {
+        const search = { ...target, ...deletions, isBare: bareKey !== undefined };
+        // The latest state of a member with a log is that after the deletion.
+        const isGone = onlySource && source.doubts && (await source.count(range)) === 0;
+        const last = onlySource
+          ? isGone && (await findLastChange(search))
+          : await lastChange(search);
+        if (last) return runRevert({ ...deletions, ...last }, target);
       }
       const past = await stateAt(source, wanted, context);
       if (selection === undefined) return this.#restoreKeys(past, range, target);

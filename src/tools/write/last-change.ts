@@ -17,12 +17,11 @@ interface Search extends Pick<ChosenChanges, 'source' | 'range' | 'onlyDeletions
   readonly isBare: boolean;
 }
 
-/**
- * Chooses the last change or deletion in a range. Heartbeats and statuses do not count.
- * @throws ToolError if the history has none
- */
-export async function lastChange(search: Search): Promise<Pick<ChosenChanges, 'range' | 'runs'>> {
-  const { source, onlyDeletions, isBare } = search;
+type LastChange = Pick<ChosenChanges, 'range' | 'runs'>;
+
+/** Finds the last change or deletion in a range. Heartbeats and statuses do not count. */
+export async function findLastChange(search: Search): Promise<LastChange | undefined> {
+  const { source, isBare } = search;
   const { key } = search.range;
   const directory = prefixRange(Buffer.concat([key, Buffer.from('/')]));
   for (const range of isBare ? [{ key, rangeEnd: EMPTY_BYTES }, directory] : [search.range]) {
@@ -30,8 +29,16 @@ export async function lastChange(search: Search): Promise<Pick<ChosenChanges, 'r
     if (run !== undefined) return { range, runs: [run] };
     if (await keyAt(source, key)) break;
   }
+  return undefined;
+}
+
+/** @throws ToolError if {@link findLastChange} finds none */
+export async function lastChange(search: Search): Promise<LastChange> {
+  const found = await findLastChange(search);
+  if (found !== undefined) return found;
+  const { source, range, onlyDeletions, isBare } = search;
   const { compacted } = await source.revisions();
-  const what = `${onlyDeletions ? 'deletion' : 'change'} of ${shownKey(key)}`;
+  const what = `${onlyDeletions ? 'deletion' : 'change'} of ${shownKey(range.key)}`;
   const hints = [
     isBare && '--prefix takes all keys that begin with it',
     compacted > 0 && '--from reads older changes from backups or a data directory',

@@ -1,8 +1,9 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { startEtcd } from '../../../src/testing/start-etcd.js';
 import { objectAt, TERMINATING } from '../../commands/kubernetes-restore/scene.js';
 import { tempDir } from '../../support/temp-dir.js';
-import { SAME_ID } from '../cluster/mirror/scene.js';
+import { clientOf, SAME_ID } from '../cluster/mirror/scene.js';
 import { interfere, startSite } from './site.js';
 
 const words = (text: string): string[] => text.split(' ').filter(Boolean);
@@ -75,6 +76,21 @@ it('finds a last change that is compacted, and names a gap', async () => {
   expect(await run(`revert a/k -y --from=${file}`)).toMatchObject({ exitCode: 0, stderr: '' });
   expect((await run(`revert a/j -y --from=${file}`)).stderr).toContain('gap at revisions 5 to 7');
   expect(await contents()).toEqual(['a/j=1', 'a/k=1']);
+});
+
+it("undelete finds the last deletion in a member's log", async () => {
+  const dataDir = join(await tempDir(), 'member');
+  const member = await startEtcd({ flags: [`--data-dir=${dataDir}`] });
+  const client = clientOf(member);
+  await client.put('a/k', '1');
+  await client.delete('a/k');
+  await client.put('b', '1');
+  await client.kv.compact({ revision: 4 });
+  await member.stop();
+  const { run, contents } = await startSite();
+  for (const key of ['a/none', 'a/k'])
+    expect(await run(`undelete ${key} --from=${dataDir}`)).toMatchObject({ exitCode: 0 });
+  expect(await contents('')).toEqual(['a/k=1']);
 });
 
 describe('with a second cluster', () => {
