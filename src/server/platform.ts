@@ -50,7 +50,7 @@ interface BackendRequest {
 }
 
 /** The places at which a test server makes its faults. `serve` has none. */
-export interface Interceptors {
+interface Interceptors {
   readonly connection: InterceptConnection;
   readonly methods: (methods: readonly RpcMethod[]) => readonly RpcMethod[];
   /** The clock by which tokens expire. */

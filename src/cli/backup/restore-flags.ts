@@ -3,7 +3,7 @@ import type { Selection } from '../../tools/decoding/object-selector.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import { badArguments } from '../exit.js';
 import { RESTORE_FLAGS } from '../files/member-flags.js';
-import { type ParsedArguments } from '../frame/args/flag-set.js';
+import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { CONFIRM_FLAGS, keysAfterSource, prefixFlag } from '../frame/args/grammar.js';
 import { requireAtMostOne } from '../frame/args/time-flags.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';

@@ -1,7 +1,7 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { RegistryKeys } from '../../tools/decoding/registry-keys.js';
 import { type KeySource, prefixRange } from '../../tools/sources/source.js';
-import { type TimeBounds } from '../../tools/sources/time/timeline.js';
+import type { TimeBounds } from '../../tools/sources/time/timeline.js';
 import type { Span } from './page/api.js';
 
 /** Of a span with more changes, the newest are kept. Each takes about 150 bytes. */

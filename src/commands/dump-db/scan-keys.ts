@@ -6,11 +6,10 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { JsonObject } from '../../cli/output/go-json.js';
-import { isRevisionKey } from '../../storage/mvcc/revision-key.js';
 import type { Row } from '../../tools/files/database/database.js';
 import { decodeRow } from '../../tools/files/database/decode-row.js';
 import { DatabaseRowError } from '../../tools/files/database/row-error.js';
-import { isBucketName, scanLeaves } from '../../tools/files/database/scan-keys.js';
+import { isBucketName, isRevisionKey, scanLeaves } from '../../tools/files/database/scan-keys.js';
 
 type NoFlags = Record<string, never>;
 

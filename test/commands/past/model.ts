@@ -1,4 +1,4 @@
-export interface ModelKey {
+interface ModelKey {
   readonly value: string;
   readonly revision: number;
 }

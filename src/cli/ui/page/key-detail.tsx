@@ -1,4 +1,4 @@
-import { type Overview } from './api.js';
+import type { Overview } from './api.js';
 import { ChangeBody, ChangeSummary } from './change.js';
 import { CloseLink, Loaded, moveFocus, Notes } from './parts.js';
 import { linkWith } from './route.js';

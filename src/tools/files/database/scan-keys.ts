@@ -23,6 +23,8 @@ import { FileWindows } from '../../../storage/file-windows.js';
 import { isRevisionKey } from '../../../storage/mvcc/revision-key.js';
 import { type Database, databasePath } from './database.js';
 
+export { isRevisionKey };
+
 const WINDOW_BYTES = 256 * 1024;
 /** Maximum size in bytes of a run of pages that is read at once. */
 const MAX_GROUP_BYTES = 1024 * 1024 * 1024;
