@@ -198,8 +198,9 @@ async function advance(options: StateOptions, start: Start, upTo?: number): Prom
   );
   const { store, auth } = replay;
   // A database that has only wrong bytes confirms the revisions, and so do other members.
-  const isConfirmed =
-    options.cluster.length > 1 || options.bases.damaged[0]?.agreement?.hasSlipped === false;
+  const { agreement, position } = options.bases.damaged[0] ?? {};
+  const isSteady = agreement?.hasSlipped === false && (position?.appliedIndex ?? 0) >= index;
+  const isConfirmed = options.cluster.length > 1 || isSteady;
   const oddEntry = isConfirmed ? undefined : named.firstOdd?.index;
   if (oddEntry !== undefined && named.hasSlipped && upTo === undefined) {
     await fs.remove(file.path);

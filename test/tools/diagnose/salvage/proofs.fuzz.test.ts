@@ -184,10 +184,14 @@ async function check(
       'a sound database has more',
       wrong.filter((key) => !report.uncertain_keys.includes(btoa(key)) || !mayHide),
     );
+  // Behind a hole, the database's users do not tell who could write, so nothing refutes its rows.
+  const isBlind = mayHide && hit('log').some(Boolean);
+  const logged = wrong.filter((key) => provable.includes(key));
   fail(
     'the log has more',
-    wrong.filter((key) => provable.includes(key)),
+    logged.filter((key) => !isBlind || lastChange(key) > unchecked),
   );
+  if (logged.length > 0) return `${report.verdict}, and lacks a put that a log with holes has`;
   return `${report.verdict}, ${wrong.length === 0 ? 'all keys right' : 'some keys wrong, as it admits'}`;
 }
 

@@ -129,6 +129,14 @@ describe('a lone member', () => {
       ids: ['entries'],
       values: '9',
     });
+    for (const [applied, verdict] of [
+      [11, 'unchecked'],
+      [12, 'proved'],
+    ] as const) {
+      const member = await writeMember(['put /a first', 'if 9 /a second'], { applied });
+      await flip(member.database, 'first');
+      expect(await salvage([member])).toMatchObject({ verdict, values: 'first' });
+    }
     const madeUp = [...updates(50, 8), 'put /a x', 'if 3 /a y', 'if 99 /a z'];
     expect(await alone(madeUp, { applied: 0 })).toMatchObject({
       verdict: 'unchecked',
