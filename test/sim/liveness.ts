@@ -267,6 +267,8 @@ class LivenessRun {
   /** The leases that the random clients have left are older and shorter, so they must end too. */
   async #checkLeases(): Promise<void> {
     const scene = this.#scene;
+    const recoveryMillis = RECOVERY_MILLIS * scene.members.filter((each) => !isSound(each)).length;
+    await scene.until('there is still a leader', () => this.#served().length > 0, recoveryMillis);
     const member = pick(scene.parts.network.random, this.#served());
     void scene.send({ kind: 'grant', lease: RENEWED, ttlSeconds: 3 }, member);
     await scene.until('a lease begins', () => scene.leader?.local?.lessor.has(RENEWED) === true);
@@ -279,11 +281,10 @@ class LivenessRun {
     const abandoned = lessor
       .list()
       .filter(({ id, ttlSeconds }) => id !== RENEWED && ttlSeconds < LONG_TTL_SECONDS);
-    const damaged = scene.members.filter((other) => !isSound(other)).length;
     await this.#within(
       'abandoned leases end',
       () => !abandoned.some(({ id }) => lessor.has(id)),
-      damaged * RECOVERY_MILLIS,
+      recoveryMillis,
     );
     if (!lessor.has(RENEWED)) throw new Violation('leases', 'a lease that was renewed has ended');
     void scene.send({ kind: 'revoke', lease: RENEWED }, member);
