@@ -15,15 +15,6 @@ export function lastSoundIndex({ runs }: LogOutline, index: number): number {
   return last;
 }
 
-/** Returns the first entry that leads to `index` without a gap; undefined if `index` is missing. */
-export function firstSoundIndex({ runs }: LogOutline, index: number): number | undefined {
-  let first = index + 1;
-  for (const { firstIndex, lastIndex, isVerified } of runs.toReversed()) {
-    if (isVerified && lastIndex >= first - 1) first = Math.min(first, firstIndex);
-  }
-  return first > index ? undefined : first;
-}
-
 /** Returns the index of the last entry, or of a snapshot from the leader that no entry follows. */
 export function endOf({ lastIndex, snapshots }: LogOutline): number {
   return snapshots.reduce((end, { index }) => Math.max(end, index), lastIndex);

@@ -83,7 +83,12 @@ export async function writeMember(
     if (index > voters) term = words[0] === 'term' ? Number(words[1]) : Math.max(2, term);
     if (index <= applied && !plan.skipped?.includes(index)) model.apply(words, term);
     if (index < logFrom || index > logTo) continue;
-    const change = { id: 0n, type: 0 as const, nodeId: BigInt(index), context: memberRow(index)[1] };
+    const change = {
+      id: 0n,
+      type: 0 as const,
+      nodeId: BigInt(index),
+      context: memberRow(index)[1],
+    };
     const data = index > voters ? dataOf(words, index) : ConfChange.encode(change).finish();
     encoder.entry({ type: index > voters ? 0 : 1, index, term, data });
     encoder.state({ term, vote: 1n, commit: Math.min(index, plan.commit ?? index) });

@@ -1,7 +1,7 @@
 import { keyText } from '../../../base/bytes.js';
-import { MvccStore } from '../../../storage/mvcc/store.js';
+import type { MvccStore } from '../../../storage/mvcc/store.js';
 import { demandedRevision } from '../../replay/outcomes/known-keys.js';
-import { type LoggedRequest } from '../../replay/outcomes/logged-request.js';
+import type { LoggedRequest } from '../../replay/outcomes/logged-request.js';
 
 /** Clients make up no more revisions than this without naming a true one in between. */
 const MAX_MADE_UP = 8;
