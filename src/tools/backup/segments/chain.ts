@@ -27,7 +27,7 @@ export interface Chain {
 }
 
 /** Returns the position of a full backup without segments. */
-export function startOf({ revision }: Manifest): Position {
+function startOf({ revision }: Manifest): Position {
   return { revision, hash: undefined };
 }
 
