@@ -116,11 +116,20 @@ it.each([
   ['a spreadsheet', 'sep=;\r\nValue;Key\r\n;\r\ngreen;a'],
   ['a table with tabs', 'key\tvalue\na\tgreen\n'],
   ['a table with spaces', 'key, value\na, "green"\n'],
+  ['aligned columns', 'key  , value  \na    , green  \n'],
+  ['aligned and quoted columns', 'sep=;\nvalue    ;key\n"green"  ;a  \n'],
+  ['columns aligned to the right', '  key,  value\n    a,  green\n'],
   ['fields in another order', '{"version":1,"value":"green","key":"a"}'],
   ['a list in YAML', '# colours\n---\n- key: a\n  value: green\n'],
 ])('import reads the keys of %s', async (_, file) => {
   expect(await load(file)).toEqual({ stdout: '1 key written\n', stderr: '', exitCode: 0 });
   expect(await texts()).toEqual({ a: 'green' });
+});
+
+it('import names spaces that it cannot take for layout', async () => {
+  expect((await load('key   value\na     green\n')).stderr).toContain('separated only by spaces');
+  expect((await load('key,value\na  , green \n')).stderr).toContain('spaces around a key are');
+  expect(await texts()).toEqual({ 'a  ': ' green ' });
 });
 
 describe('input as people write it', () => {

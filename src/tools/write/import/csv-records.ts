@@ -11,6 +11,8 @@ const BATCH_ROWS = 100;
 const SEPARATOR_LINE = /^sep=(.)\r?\n/i;
 const UNKNOWN_FORMAT =
   'it is not a JSON object as "get -w jsonl" prints it, nor YAML, nor the heading of a table with the columns key and value';
+const ONLY_SPACES = 'the columns are separated only by spaces; use commas, semicolons or tabs';
+const SPACES_KEPT = 'the spaces around a key are stored with it';
 const QUOTES_KEPT = 'single quotes are stored with the text; only double quotes enclose a cell';
 const APOSTROPHE_REMOVED =
   'the apostrophe that keeps a spreadsheet from converting a cell is not stored; write two to store one';
@@ -32,12 +34,14 @@ export async function* csvRecords(
   head: string,
 ): AsyncGenerator<RecordWrite[]> {
   const stated = SEPARATOR_LINE.exec(head)?.[1];
+  const heading = /^.*/.exec(head.replace(SEPARATOR_LINE, ''))?.[0] ?? '';
   const parser = parse({
     delimiter: stated ?? /[,;\t]/.exec(head)?.[0] ?? ',',
     from_line: stated === undefined ? 1 : 2,
     record_delimiter: ['\r\n', '\n', '\r'],
-    // Spaces after the separators of the heading are layout, so they are in the other rows, too.
-    ltrim: /^[^\r\n,;]*[,;] /.test(head),
+    // Spaces beside the separators of the heading are layout, so they are in the other rows, too.
+    ltrim: /^ .*[,;]|[,;] /.test(heading),
+    rtrim: / [,;]/.test(heading),
     info: true,
     relax_column_count: true,
     max_record_size: MAX_RECORD_LENGTH,
@@ -78,6 +82,7 @@ function columnsOf(heading: readonly string[]): string[] {
       .replace(/[\s-]+/g, '_'),
   );
   if (columns.join() === 'count') throw new RecordError(COUNT_ONLY);
+  if (/^(key_value|value_key)(_\w+)?$/.test(columns.join())) throw new RecordError(ONLY_SPACES);
   if (!columns.includes('key')) throw new RecordError(UNKNOWN_FORMAT);
   if (!columns.includes('value')) throw new RecordError('the table has no column "value"');
   const twice = columns.findIndex((name, at) => name !== '' && columns.indexOf(name) < at);
@@ -104,6 +109,7 @@ function decodeRow(
     if (name !== 'key' && name !== 'value') {
       return plain.trim() === '' ? [] : [[name, plain.trim()] as const];
     }
+    if (name === 'key' && !isFromGet && /^ | $/.test(written)) decoder.doubt(line, SPACES_KEPT);
     // People put text in single quotes, while get puts one apostrophe before it.
     const cell = !isFromGet && /^'[^']*'$/.test(written) ? written : plain;
     if (!isFromGet && plain !== written) {
