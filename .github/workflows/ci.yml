@@ -43,9 +43,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      # The scenarios of etcd's Raft library are not in this repository, so the tests in test/raft
-      # that replay them are skipped.
-      - run: .ci/run --without-raft-scenarios
+      - run: .ci/run
 
   package:
     name: Package

@@ -19,11 +19,11 @@ import { restoreTracker } from '../../src/raft/confchange/restore.js';
 import { ConfChangeError } from '../../src/raft/errors.js';
 import { configText, ProgressTracker } from '../../src/raft/tracker/tracker.js';
 import { EntryType, idText } from '../../src/raft/types.js';
-import { sharedPath } from '../support/shared.js';
+import { raftScenarios } from '../support/raft-scenarios.js';
 import { parseTokens } from './support/conf-change-tokens.js';
 import { asOutput, type Case, parseCases } from './support/datadriven.js';
 
-const folder = sharedPath('raft-testdata', 'confchange');
+const folder = raftScenarios('confchange');
 
 function change(tracker: ProgressTracker, lastIndex: number, step: Case): ChangedConfig {
   const changer = new ConfChanger(tracker, lastIndex);

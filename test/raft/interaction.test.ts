@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { sharedPath } from '../support/shared.js';
+import { raftScenarios } from '../support/raft-scenarios.js';
 import { runCommand } from './interaction/commands.js';
 import { Environment } from './interaction/environment.js';
 import { asOutput, parseCases } from './support/datadriven.js';
 
-const folder = sharedPath('raft-testdata', 'interaction');
+const folder = raftScenarios('interaction');
 
 /** Scenarios whose output equals the recorded output, byte for byte. */
 const passing = [

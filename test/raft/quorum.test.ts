@@ -5,10 +5,10 @@ import { describe, expect, it } from 'vitest';
 import { JointConfig } from '../../src/raft/quorum/joint.js';
 import { MajorityConfig, VoteResult } from '../../src/raft/quorum/majority.js';
 import { idText } from '../../src/raft/types.js';
-import { sharedPath } from '../support/shared.js';
+import { raftScenarios } from '../support/raft-scenarios.js';
 import { asOutput, type Case, parseCases } from './support/datadriven.js';
 
-const folder = sharedPath('raft-testdata', 'quorum');
+const folder = raftScenarios('quorum');
 
 /** Returns the ids of a `cfg` or `cfgj` argument, or undefined if it is missing. */
 function config(step: Case, key: string): bigint[] | undefined {

@@ -1,6 +1,4 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
 import type { Tier } from '../projects.js';
 import { hasChromium } from './browser.js';
@@ -8,9 +6,9 @@ import { hasGcsServer } from './cloud-servers.js';
 import { canRunContainers } from './container-tools.js';
 import { EARLIER_COMMIT, hasEarlierCommit } from './earlier-build.js';
 import { hasKubernetes, missingKubernetesPrograms } from './kubernetes-programs.js';
+import { raftScenarios } from './raft-scenarios.js';
 import { missingMinors } from './real-programs.js';
 import { hasS3Server } from './s3-server.js';
-import { SHARED_DIRECTORY } from './shared.js';
 
 declare global {
   /** The notes of this test run. Each Vitest project loads this file again. */
@@ -80,9 +78,8 @@ function missingOthers(): string[] {
     const { error } = spawnSync(program, ['--version']);
     if (error !== undefined) notes.push(`tests that run ${program}: it is not installed`);
   }
-  const scenarios = join(SHARED_DIRECTORY, 'raft-testdata');
-  if (!existsSync(scenarios)) {
-    notes.push(`scenarios of etcd's Raft library: there is no ${scenarios}`);
+  if (raftScenarios('interaction') === undefined) {
+    notes.push("scenarios of etcd's Raft library: ETCDKIT_RAFT_MODULE is not set");
   }
   return notes;
 }
