@@ -1,6 +1,7 @@
 import { shellWord } from '../../base/shell-word.js';
 import { recordedRelease } from '../../tools/decoding/content-match.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { routineOfKey } from '../../tools/decoding/routine-changes.js';
 import { type ChangeSummary, describeChange } from '../../tools/read/describe-change.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import { reachBack } from '../../tools/sources/gaps.js';
@@ -89,17 +90,16 @@ export class TimedView {
 
   /** Returns the entries of those changes that are not folded. */
   entries(changes: readonly OriginalChange[]): Entry[] {
-    const { decoding, format, layout, showsKey, folds } = this.#options;
+    const { decoding, format, layout, showsKey } = this.#options;
     const timeline = this.#timeline;
     return changes.flatMap((change): Entry[] => {
+      // Most changes are heartbeats, which their keys give away without any decoding.
+      if (this.#fold(routineOfKey(change.keyValue.key))) return [];
       const summary = describeChange(change, { timeline, decoding });
       const { routine, time } = summary;
       if (format !== undefined)
         return [() => changeRecord(change, format, decoding, summaryMembers(summary))];
-      if (folds && routine !== undefined) {
-        this.#folded.set(routine, (this.#folded.get(routine) ?? 0) + 1);
-        return [];
-      }
+      if (this.#fold(routine)) return [];
       this.#hasShown = true;
       this.#hasShownNet ||= change.gap !== undefined;
       for (const name of isExact(time) || time.isDoubtful ? [] : (timeline?.evidence ?? []))
@@ -135,6 +135,14 @@ export class TimedView {
       ...(connection && layout === 'lines' && this.#hasShown ? advice : []),
     ];
     return lines.map((line) => line && `${line}\n`).join('');
+  }
+
+  /** Counts a change if it is folded, and returns whether it is. */
+  #fold(routine: string | undefined): boolean {
+    const { folds, format } = this.#options;
+    if (!folds || format !== undefined || routine === undefined) return false;
+    this.#folded.set(routine, (this.#folded.get(routine) ?? 0) + 1);
+    return true;
   }
 
   #noteUninstall({ key, fields }: ChangeSummary): void {

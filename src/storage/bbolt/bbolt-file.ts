@@ -152,16 +152,16 @@ export class BboltFile {
 
   /**
    * Like {@link rows}, but passes whole leaf pages to `take` and creates no object for each row.
-   * A leaf is valid only during the call. This is for tools that read whole files: the thread waits
-   * for the disk.
+   * A leaf is valid only during the call, and a promise that it returns is awaited. This is for tools
+   * that read whole files: the thread waits for the disk.
    */
   async eachLeaf(
     { root }: BboltBucket,
     visit: PageVisitor | undefined,
-    take: (leaf: LeafPlaces) => void,
+    take: (leaf: LeafPlaces) => unknown,
   ): Promise<void> {
     if ('inline' in root) {
-      take(this.#requireRowsOnly(root.inline));
+      await take(this.#requireRowsOnly(root.inline));
       return;
     }
     const pages = this.#pages.forScan();
@@ -171,7 +171,8 @@ export class BboltFile {
         const next = cursor.next();
         const leaf = next instanceof Promise ? await next : next;
         if (leaf === undefined) return;
-        take(this.#requireRowsOnly(leaf));
+        const taking = take(this.#requireRowsOnly(leaf));
+        if (taking instanceof Promise) await taking;
       }
     } finally {
       await pages.settled();

@@ -1,4 +1,5 @@
-import { gunzipSync } from 'node:zlib';
+import { promisify } from 'node:util';
+import { gunzip, gunzipSync } from 'node:zlib';
 import { EMPTY_BYTES } from '../../../base/bytes.js';
 import { noteBufferGarbage } from '../../../base/platform/process/buffer-garbage.js';
 import { oneByOne } from '../chunks.js';
@@ -24,6 +25,8 @@ const AHEAD_FILES = 32;
 const AHEAD_BYTES = 16 * 1024 * 1024;
 /** For a smaller file, another thread costs more than it saves. */
 const SMALL_BYTES = 32 * 1024;
+/** Room for the content of a file. What fits is decompressed in one step, and not copied again. */
+const ROOM = { factor: 16, bytes: 9 * 1024 * 1024 };
 /** Number of files that are tried in vain in place of one. */
 const MAX_REPLACEMENTS = 8;
 
@@ -133,7 +136,12 @@ export class SegmentReader {
 
   async #unpack(file: Buffer, { isEncrypted, backup }: Segment): Promise<Buffer> {
     if (!isEncrypted && file.length < SMALL_BYTES) return gunzipSync(file);
-    if (isEncrypted) this.#segmentKeys ??= segmentDecryption(this.#store, backup, this.#keys);
+    if (!isEncrypted) {
+      const chunkSize = Math.min(ROOM.factor * file.length, ROOM.bytes);
+      noteBufferGarbage(chunkSize);
+      return promisify(gunzip)(file, { chunkSize });
+    }
+    this.#segmentKeys ??= segmentDecryption(this.#store, backup, this.#keys);
     const chunks: Uint8Array[] = [];
     for await (const chunk of unpacked(oneByOne([file]), await this.#segmentKeys)) {
       chunks.push(chunk);

@@ -7,19 +7,24 @@ import { Lease } from '../../../protocol/proto/gen/leasepb/lease.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { keyOf, PlainKeyValue, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
+import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
+import { elementsOf, type LeafPlaces } from '../../../storage/bbolt/leaf.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { BackupDamage } from '../../backup/damage.js';
 import { type UnpackSettings, unpackPlan } from '../../backup/restore/recovered-snapshot.js';
 import type { Chain } from '../../backup/segments/chain.js';
-import { readHistory } from '../../backup/segments/history.js';
+import { Continuation, SegmentDamage } from '../../backup/segments/continuation.js';
 import { planWith } from '../../backup/segments/recovery-plan.js';
 import type { Segment } from '../../backup/segments/segment.js';
-import { type TimeRecord, visitKeyRows } from '../../backup/segments/segment-content.js';
+import {
+  type SegmentContent,
+  type TimeRecord,
+  visitKeyRows,
+} from '../../backup/segments/segment-content.js';
 import { SegmentReader } from '../../backup/segments/segment-store.js';
 import type { BackupStore } from '../../backup/store.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { LeaseClocks } from '../../decoding/lease-clocks.js';
-import { type Database, findBucket, openDatabase } from '../../files/database/database.js';
-import { openKeyspace } from '../../files/database/keyspace.js';
 import type { RevisionSpan } from '../source.js';
 import { KeySearch } from './key-search.js';
 import { RowFile } from './row-file.js';
@@ -42,6 +47,8 @@ export interface StoreAccess extends UnpackSettings {
 export interface Block extends RevisionSpan {
   /** Empty for the full backup. */
   readonly segments: readonly Segment[];
+  /** The file before its first one. */
+  readonly previous?: Segment | undefined;
   /** The rows of its changes, in order. Each run excludes its end. */
   readonly runs: [start: number, end: number][];
   /** For each receipt of stored changes: its last revision, and both bounds of its time. */
@@ -51,6 +58,9 @@ export interface Block extends RevisionSpan {
   searching?: Promise<void>;
   /** Whether its last row of each searched key is known. */
   isSearched?: boolean;
+  skimming?: Promise<void>;
+  /** Whether its last row of every key is known. */
+  isSkimmed?: boolean;
 }
 
 /** The rows of a full backup and of its stored changes. Each block is read when it is needed. */
@@ -69,7 +79,7 @@ export class ChainRows {
   /** For the keys that were known when the first earlier value was needed. They are asked for next. */
   #search: KeySearch | undefined;
   /** The full backup, until all its rows are read. */
-  #database: Promise<Database> | undefined;
+  #database: Promise<BboltFile> | undefined;
 
   constructor(chain: Chain, scope: RangeBounds, access: StoreAccess) {
     this.scope = scope;
@@ -96,8 +106,9 @@ export class ChainRows {
   async loadUpTo(revision: number): Promise<void> {
     const [backup, ...later] = this.blocks;
     const unpacking = this.load(backup);
-    const unread = later.filter(({ from, isLoaded }) => from <= revision && !isLoaded);
-    for (const block of unread) await this.load(block);
+    const unread = later.filter((block) => lacks(block, revision));
+    for (const block of unread)
+      await (block.loading ?? (block.to <= revision ? this.#skim(block) : this.load(block)));
     await unpacking;
   }
 
@@ -105,12 +116,8 @@ export class ChainRows {
   async keyAt(key: KeyText, revision: number): Promise<KeyValue | undefined> {
     const { file, blocks } = this;
     for (let tries = 0; ; tries++) {
-      const isSearched = this.#search?.keys.has(key);
-      const isUnread = (block: Block): boolean =>
-        block.from <= revision &&
-        !block.isLoaded &&
-        !(isSearched && block.isSearched && block.to <= revision);
-      const unread = blocks.findLast(isUnread);
+      const isSearched = this.#search?.has(key);
+      const unread = blocks.findLast((block) => lacks(block, revision, isSearched));
       const { last, next } = file.around(key, revision);
       const found = last === undefined ? undefined : await file.read(last);
       const keyValue = found?.isDelete ? undefined : found?.keyValue;
@@ -122,12 +129,19 @@ export class ChainRows {
       if (isSameLife && later?.version === keyValue.version + 1) return keyValue;
       if (unread.to <= revision && file.keys.length < MAX_SEARCHED_KEYS)
         this.#search ??= new KeySearch([key, ...file.keys]);
-      const search = this.#search?.keys.has(key) ? this.#search : undefined;
+      const search = this.#search?.has(key) ? this.#search : undefined;
       const read = (block: Block): Promise<void> =>
         block.loading ??
         (search && block.to <= revision ? this.#searchIn(block, search) : this.load(block));
+      // The second version of a key tells where the first one is.
+      const created = later && later.createRevision <= revision ? later.createRevision : 0;
+      const origin = blocks.find(({ to }) => created <= to) ?? unread;
+      if (created > 0 && later?.version === 2 && lacks(origin, revision, isSearched)) {
+        await read(origin);
+        continue;
+      }
       if (tries >= NEAR_BLOCKS) {
-        void read(blocks[0]);
+        if (origin === blocks[0]) void read(origin);
         if (search) void read(blocks[blocks.indexOf(unread) - 1] ?? unread);
       }
       await read(unread);
@@ -148,7 +162,9 @@ export class ChainRows {
 
   async close(): Promise<void> {
     this.#closing.abort();
-    await Promise.allSettled(this.blocks.flatMap(({ loading, searching }) => [loading, searching]));
+    await Promise.allSettled(
+      this.blocks.flatMap((each) => [each.loading, each.searching, each.skimming]),
+    );
     await this.#closeDatabase();
     await this.file.close();
   }
@@ -165,18 +181,55 @@ export class ChainRows {
     return block.searching;
   }
 
-  async #searchBackup(search: KeySearch): Promise<void> {
-    const { bucket } = await openKeyspace(await this.#openDatabase());
-    for await (const rows of bucket?.rows({ reuses: true }) ?? []) {
-      for (const [key, value] of rows)
-        search.see(value, 0, value.length, mainRevisionOf(key), isTombstoneKey(key));
-      search.keep(this.file);
-      await this.#endBatch();
+  /** Like {@link load} for stored changes, but keeps only the last row of each key. */
+  #skim(block: Block): Promise<void> {
+    block.skimming ??= this.#searchChanges(block, new KeySearch()).then(() => {
+      block.isSkimmed = true;
+    });
+    return block.skimming;
+  }
+
+  #searchBackup(search: KeySearch): Promise<void> {
+    return this.#eachLeaf('key', ({ bytes, count, places }) => {
+      for (let at = 0; at < 2 * count; at += 2) {
+        const keyAt = places[at] as number;
+        const valueAt = places[at + 1] as number;
+        const isDelete = isTombstoneKey(bytes, keyAt, valueAt);
+        search.see(
+          bytes,
+          valueAt,
+          places[at + 2] as number,
+          mainRevisionOf(bytes, keyAt),
+          isDelete,
+        );
+      }
+      search.keep(this.file, this.scope);
+      return this.#endBatch();
+    });
+  }
+
+  async #eachLeaf(name: string, take: (leaf: LeafPlaces) => unknown): Promise<void> {
+    const database = await this.#openDatabase();
+    const bucket = await database.bucket(name);
+    if (bucket !== undefined) await database.eachLeaf(bucket, undefined, take);
+  }
+
+  /** The name of the file before tells what each must continue, so that one need not be read. */
+  async *#contentsOf({ segments, previous }: Block): AsyncGenerator<[Segment, SegmentContent]> {
+    let end = previous?.end;
+    for await (const [segment, content] of this.#reader.readAll(segments)) {
+      const hash = end?.revision === segment.firstRevision - 1 ? end.hash : undefined;
+      if (hash !== undefined && hash !== (content.header.previousHash ?? hash)) {
+        const reason = 'it does not continue the changes before it';
+        throw new SegmentDamage(segment, new BackupDamage(reason));
+      }
+      end = segment.end;
+      yield [segment, content];
     }
   }
 
-  async #searchChanges({ segments }: Block, search: KeySearch): Promise<void> {
-    for await (const [, content] of this.#reader.readAll(segments)) {
+  async #searchChanges(block: Block, search: KeySearch): Promise<void> {
+    for await (const [, content] of this.#contentsOf(block)) {
       visitKeyRows(content, (bytes, keyAt, valueAt, end) => {
         search.see(
           bytes,
@@ -186,18 +239,18 @@ export class ChainRows {
           isTombstoneKey(bytes, keyAt, valueAt),
         );
       });
-      search.keep(this.file);
+      search.keep(this.file, this.scope);
       await this.#endBatch();
     }
   }
 
-  #openDatabase(): Promise<Database> {
+  #openDatabase(): Promise<BboltFile> {
     const { store, temporaryDirectory } = this.#access;
     this.#database ??= temporaryDirectory().then(async (directory) => {
       const plan = planWith(this.#chain, this.blocks[0].to);
       try {
         const options = { ...this.#access, directory, signal: this.#closing.signal };
-        return await openDatabase(nodeFs, await unpackPlan(store, plan, options));
+        return await BboltFile.open(nodeFs, await unpackPlan(store, plan, options));
       } finally {
         // An open file stays readable without its name.
         for (const name of await nodeFs.readDirectory(directory))
@@ -216,33 +269,30 @@ export class ChainRows {
 
   async #readBackup(block: Block): Promise<void> {
     await block.searching;
-    await this.#readDatabase(await this.#openDatabase(), block);
+    await this.#eachLeaf('key', (leaf) => {
+      const start = this.file.count;
+      for (const { key, value } of elementsOf(leaf)) {
+        if (!this.#add([key, value]).includes('leases/')) continue;
+        const object = isTombstoneKey(key) ? undefined : valueBytesOf(value);
+        this.#clocks.see(keyOf(value), object, mainRevisionOf(key));
+      }
+      return this.#endRun(block, start);
+    });
+    await this.#eachLeaf('lease', (leaf) => {
+      for (const { value } of elementsOf(leaf)) this.#addLease(value);
+    });
     await this.#closeDatabase();
   }
 
-  async #readDatabase(database: Database, block: Block): Promise<void> {
-    const { bucket } = await openKeyspace(database);
-    for await (const rows of bucket?.rows({ reuses: true }) ?? []) {
-      const start = this.file.count;
-      for (const row of rows) {
-        if (!this.#add(row).includes('leases/')) continue;
-        const value = isTombstoneKey(row[0]) ? undefined : valueBytesOf(row[1]);
-        this.#clocks.see(keyOf(row[1]), value, mainRevisionOf(row[0]));
-      }
-      await this.#endRun(block, start);
-    }
-    for await (const rows of (await findBucket(database, 'lease'))?.rows() ?? [])
-      for (const row of rows) this.#addLease(row);
-  }
-
   async #readChanges(block: Block): Promise<void> {
-    const { from, to, segments, receipts } = block;
-    for await (const records of readHistory(this.#reader, { revision: from - 1 }, segments, to)) {
+    const { from, to, receipts } = block;
+    const continuation = new Continuation(from - 1, to);
+    for await (const [segment, content] of this.#contentsOf(block)) {
       const start = this.file.count;
       let time: TimeRecord | undefined;
-      for (const record of records) {
+      for (const record of continuation.take(segment, content)) {
         if (record.kind === 'time') time = record;
-        else if (record.kind === 'lease') this.#addLease(record.row);
+        else if (record.kind === 'lease') this.#addLease(record.row[1]);
         else {
           const revision = mainRevisionOf(record.row[0]);
           this.#add(record.row);
@@ -263,7 +313,7 @@ export class ChainRows {
     return key;
   }
 
-  #addLease([, value]: Row): void {
+  #addLease(value: Buffer): void {
     const { ID, TTL } = Lease.decode(value);
     this.#leases.set(ID, TTL);
   }
@@ -283,6 +333,12 @@ export class ChainRows {
 }
 
 const plain = new PlainKeyValue();
+
+/** Whether a block may have an unread row that is the last of a key at a revision. */
+function lacks(block: Block, revision: number, isKeySearched = false): boolean {
+  const hasLastRow = block.isSkimmed || (isKeySearched && block.isSearched);
+  return block.from <= revision && !block.isLoaded && !(hasLastRow && block.to <= revision);
+}
 
 function addReceipt(receipts: number[], revision: number, time: TimeRecord): void {
   // A change is received within a second, or else has a lower bound of its own.
@@ -312,7 +368,8 @@ function blocksOf({ manifest, segments, end }: Chain): [Block, ...Block[]] {
     to = segment.end.revision;
     const isFull = some.push(segment) === BLOCK.files || to - from >= BLOCK.revisions;
     if (!isFull && to < end.revision) continue;
-    blocks.push({ from, to, segments: some, runs: [], receipts: [] });
+    const previous = blocks.at(-1)?.segments.at(-1);
+    blocks.push({ from, to, segments: some, previous, runs: [], receipts: [] });
     [from, some] = [to + 1, []];
   }
   return blocks;

@@ -1,10 +1,12 @@
-import { EMPTY_BYTES, type KeyText } from '../../../base/bytes.js';
+import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
+import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { keyOf, PlainKeyValue } from '../../../protocol/proto/hot/key-value.js';
 import type { RowFile } from './row-file.js';
 
 /** A key that is searched, and where its last row so far is. */
 interface Wanted {
   readonly key: KeyText;
+  readonly name: Buffer;
   /** Another key with the same hash. */
   readonly other: Wanted | undefined;
   /** Undefined if no row waits to be kept. */
@@ -16,18 +18,19 @@ interface Wanted {
 
 /** Picks the last rows of some keys out of many, and makes no object for the others. */
 export class KeySearch {
-  readonly keys: ReadonlySet<KeyText>;
+  /** Undefined for all keys. */
+  readonly #keys: ReadonlySet<KeyText> | undefined;
   readonly #byHash = new Map<number, Wanted>();
   readonly #plain = new PlainKeyValue();
   readonly #found: Wanted[] = [];
 
-  constructor(keys: Iterable<KeyText>) {
-    this.keys = new Set(keys);
-    for (const key of this.keys) {
-      const hash = hashOf(Buffer.from(key, 'latin1'), 0, key.length);
-      const other = this.#byHash.get(hash);
-      this.#byHash.set(hash, { key, other, bytes: undefined, start: 0, end: 0, revision: 0 });
-    }
+  constructor(keys?: Iterable<KeyText>) {
+    this.#keys = keys && new Set(keys);
+    for (const key of this.#keys ?? []) this.#want(key);
+  }
+
+  has(key: KeyText): boolean {
+    return this.#keys?.has(key) ?? true;
   }
 
   /** Takes the KeyValue in `bytes[start, end)`. Call {@link keep} before the next `await`. */
@@ -45,17 +48,27 @@ export class KeySearch {
   }
 
   /** Adds the last row that was seen of each key to a file. */
-  keep(file: RowFile): void {
+  keep(file: RowFile, scope: RangeBounds): void {
     for (const wanted of this.#found.splice(0)) {
       const { key, revision, bytes = EMPTY_BYTES, start, end } = wanted;
-      file.add(key, revision, bytes.subarray(start, end));
+      if (isWithin(key, scope)) file.add(key, revision, bytes.subarray(start, end));
       wanted.bytes = undefined;
     }
   }
 
   #find(bytes: Buffer, start = 0, end = bytes.length): Wanted | undefined {
     let wanted = this.#byHash.get(hashOf(bytes, start, end));
-    while (wanted !== undefined && !isKey(wanted.key, bytes, start, end)) wanted = wanted.other;
+    while (wanted !== undefined && !isKey(wanted.name, bytes, start, end)) wanted = wanted.other;
+    if (wanted !== undefined || this.#keys !== undefined) return wanted;
+    return this.#want(bytes.toString('latin1', start, end));
+  }
+
+  #want(key: KeyText): Wanted {
+    const name = keyBytes(key);
+    const hash = hashOf(name, 0, name.length);
+    const other = this.#byHash.get(hash);
+    const wanted = { key, name, other, bytes: undefined, start: 0, end: 0, revision: 0 };
+    this.#byHash.set(hash, wanted);
     return wanted;
   }
 }
@@ -67,8 +80,8 @@ function hashOf(bytes: Buffer, start: number, end: number): number {
   return hash & 0x3fffffff;
 }
 
-function isKey(key: KeyText, bytes: Buffer, start: number, end: number): boolean {
+function isKey(key: Buffer, bytes: Buffer, start: number, end: number): boolean {
   if (key.length !== end - start) return false;
-  for (let at = start; at < end; at++) if (bytes[at] !== key.charCodeAt(at - start)) return false;
+  for (let at = start; at < end; at++) if (bytes[at] !== key[at - start]) return false;
   return true;
 }
