@@ -13,6 +13,7 @@ const FLAGS = {
 export default class Compaction extends ClientCommand<typeof FLAGS> {
   static override summary = 'Discards the history before a revision';
   static override usage = 'compaction [options] <revision>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> compaction 1000 --physical'];
   static override section: Section = 'Key-value commands';
   static override flags = FLAGS;

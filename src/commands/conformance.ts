@@ -41,6 +41,8 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
   static override description =
     "Uses any server that speaks etcd's API, such as kine or a proxy, and lists what a client would miss. Each check writes only below a prefix of its own. Features that are newer than the version of the server do not count. Exits with 0 if every check got its answers and nothing is missing. --command-timeout limits the wait for each answer.";
   static override usage = 'conformance';
+  static override givesVerdict = true;
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> conformance --endpoints 127.0.0.1:2379',
     '# For a CI system, on a server that nobody else uses\n<%= config.bin %> conformance --allow-compaction --allow-auth --junit results.xml',

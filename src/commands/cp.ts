@@ -23,6 +23,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
   static override description =
     'The copies get the values and leases of the originals. A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a new name is taken by another value, nothing is written. It can be repeated after an interruption. The exit code is 7 if another client changed a copy meanwhile, or the target lacks a lease.';
   static override usage = 'cp [options] <key> [new key]';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> cp /app/ /app-test/ --prefix',
     '# To another cluster\n<%= config.bin %> cp /app/ --prefix --to context:staging',

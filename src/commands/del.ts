@@ -19,7 +19,7 @@ const FLAGS = {
     'string',
     '',
     'save the keys to this new file before they are deleted; "etcdkit import" brings them back',
-    { mayBeEmpty: false },
+    { mayBeEmpty: false, ifRepeated: 'refuse' },
   ),
 };
 
@@ -27,6 +27,7 @@ const FLAGS = {
 export default class Del extends ClientCommand<typeof FLAGS> {
   static override summary = 'Deletes a key, or the keys from key up to but not including range_end';
   static override usage = DEL_USAGE;
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> del greeting',
     '# Look first, and keep a copy\n<%= config.bin %> del /app/ --prefix --dry-run\n<%= config.bin %> del /app/ --prefix --save-to app.jsonl',

@@ -51,6 +51,7 @@ const FLAGS = {
     'string',
     '',
     'the second state: a source, or a revision of the first one (default: the cluster)',
+    { ifRepeated: 'refuse' },
   ),
   summary: boolFlag('show only one line for each key, without values'),
   revisions: boolFlag('also show keys that differ only in revisions or versions'),

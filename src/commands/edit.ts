@@ -43,6 +43,7 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
   static override description =
     'Opens the value in $VISUAL or $EDITOR, shows the difference, and writes it only if nobody has changed the key meanwhile. The key keeps its lease. JSON must stay JSON. If nothing is written, the typed text stays in a private file. A Kubernetes object is edited as YAML, checked against its type, and encrypted again if it was encrypted; one with unknown fields is refused. Without a kubeconfig, the API server and its validation are bypassed, so prefer kubectl while that works.';
   static override usage = 'edit [options] <key>';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> edit /app/settings',
     '# A webhook that blocks the API server\n<%= config.bin %> edit /registry/validatingwebhookconfigurations/policy --kubeconfig none',

@@ -29,6 +29,7 @@ const EXPIRED = 'elect: session expired';
 export default class Elect extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stands for leader in an election, or follows who leads it';
   static override usage = 'elect <election-name> [proposal]';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> elect leader host-1',
     '<%= config.bin %> elect leader --listen',

@@ -55,6 +55,7 @@ const FLAGS = {
     'string',
     '',
     'data to start with: a snapshot, a directory or bucket of backups, or a file that "import" reads',
+    { ifRepeated: 'refuse' },
   ),
   ...SOURCE_FLAGS,
 };

@@ -37,6 +37,7 @@ export default class Import extends ClientCommand<typeof FLAGS> {
   static override description =
     'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written, or of a plain map of keys to values in JSON or YAML. Numbers are stored as they are written. A key that exists keeps its value, unless --overwrite or --same-cluster is set. Nothing is written if the file is incomplete or ambiguous. It can be repeated after an interruption. "-" reads from stdin.';
   static override usage = 'import [options] <file>';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> import app.jsonl',
     '# A plain map\necho \'{"/app/color": "green", "/app/port": 8080}\' | <%= config.bin %> import -',

@@ -38,6 +38,7 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
   static override description =
     'Waits for a lock. Then runs the program and passes on its exit code, or holds the lock until a signal arrives. If the lock was lost while the program ran, the exit code is never 0. Put -- before a program that has flags.';
   static override usage = 'lock <lockname> [exec-command arg1 arg2 ...]';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> lock deployment ./deploy.sh',
     '# For cron: on one machine only, and never without the lock\n<%= config.bin %> lock nightly --try --stop-on-loss -- ./report.sh --all',

@@ -19,7 +19,9 @@ import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { keyAt } from '../tools/sources/source.js';
 
 const FLAGS = {
-  to: valueFlag('string', '', 'directory for the files, which must be new or empty'),
+  to: valueFlag('string', '', 'directory for the files, which must be new or empty', {
+    ifRepeated: 'refuse',
+  }),
   ...OBJECT_FLAGS,
   'show-secrets': boolFlag('also write Secrets, with their contents'),
   ...PROVIDER_CONFIG_FLAG,

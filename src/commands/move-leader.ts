@@ -13,6 +13,7 @@ import type { Client } from '../client/client.js';
 export default class MoveLeader extends ClientCommand<Record<string, never>> {
   static override summary = 'Makes another member the leader';
   static override usage = 'move-leader <transferee-member-id>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> move-leader 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 

@@ -22,6 +22,7 @@ export default class Mv extends ClientCommand<typeof FLAGS> {
   static override description =
     'Copies all keys as "cp" does, and then deletes each old key that still equals its copy. For a moment both names exist; never does neither. It can be repeated after an interruption. The exit code is 7 if another client changed a key meanwhile; that key is named and not deleted.';
   static override usage = 'mv [options] <key> [new key]';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> mv /app/old/ /app/new/ --prefix --dry-run',
     '# To another cluster\n<%= config.bin %> mv /app/ --prefix --to context:staging',

@@ -30,6 +30,7 @@ export default class Promote extends ClientCommand<typeof FLAGS> {
   static override description =
     'Compares every key with the source, checks that no other client still writes the keys or renews their leases there, holds writes for a moment, and goes on from the revision of the source. Open watches continue. The source gets one key under etcdkit/promoted/, so that no second cluster takes over the same keys. For a learner, see "member promote".';
   static override usage = 'promote';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> promote --endpoints new:2379',
     '# After a disaster\n<%= config.bin %> promote --source-is-lost --endpoints standby:2379',

@@ -21,6 +21,7 @@ A key or value that starts with '-' would be taken for a flag. Write '--' before
 
 $ put <key> -- -1`;
   static override usage = PUT_USAGE;
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> put greeting hello',
     '<%= config.bin %> put greeting hello --lease 694d71ddacfda227',

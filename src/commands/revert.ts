@@ -37,6 +37,7 @@ const FLAGS = {
   'dry-run': boolFlag('write nothing; show the whole plan'),
   ...OBJECT_RESTORE_FLAGS,
   ...OBJECT_FLAGS,
+  selector: { ...OBJECT_FLAGS.selector, ifRepeated: 'refuse' as const },
   from: {
     ...FROM_FLAG.from,
     description:
@@ -52,6 +53,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
   static override description =
     'Gives each changed key the value and lease that it had before, and deletes the keys that were created. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last change of the key. Shows the plan and asks first. A key that was changed again afterwards is a conflict and stays as it is, unless --overwrite is set; so does a key that a live lease holds. With --merge, only a field that was changed again is a conflict. Prints the command that undoes the revert. Kubernetes objects return as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes. With a kubeconfig, existing objects are changed and deleted through the API server; without one, what is not safe is printed as a kubectl or helm command. --release alone takes back the last "helm uninstall" of that release. The exit code is 1 if there is nothing to take back, and 7 if a part was not taken back.';
   static override usage = 'revert [options] [key]';
+  static override changesCluster = true;
   static override examples = [
     '# One revision, as "history --since 10m" shows it\n<%= config.bin %> revert --rev 1200',
     '# The last change of a key\n<%= config.bin %> revert /app/color',

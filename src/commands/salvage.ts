@@ -22,7 +22,9 @@ import { withSource } from '../tools/sources/open/open-source.js';
 const FORMATS = ['etcd', 'etcdkit', 'snapshot'] as const;
 
 const FLAGS = {
-  to: valueFlag('string', '', 'data directory or snapshot file to create'),
+  to: valueFlag('string', '', 'data directory or snapshot file to create', {
+    ifRepeated: 'refuse',
+  }),
   ...WAL_DIRS_FLAG,
   name: valueFlag(
     'string',
@@ -33,6 +35,7 @@ const FLAGS = {
     'string',
     '',
     'an older snapshot of the cluster, or a directory or bucket of backups; used if the member has no better database',
+    { ifRepeated: 'refuse' },
   ),
   format: valueFlag(
     'string',

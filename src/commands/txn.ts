@@ -36,6 +36,7 @@ get job
 A condition compares the value, version, create (revision), mod (revision) or lease of a key
 using =, !=, < or >.`;
   static override usage = 'txn [options]';
+  static override changesCluster = true;
   static override examples = [
     'printf \'version("greeting") = "1"\\n\\nput greeting again\\n\\nget greeting\\n\\n\' | <%= config.bin %> txn',
   ];

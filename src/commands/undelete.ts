@@ -44,6 +44,7 @@ const FLAGS = {
   'with-leases': boolFlag('grant the leases of --from that the cluster lacks'),
   ...OBJECT_RESTORE_FLAGS,
   ...OBJECT_FLAGS,
+  selector: { ...OBJECT_FLAGS.selector, ifRepeated: 'refuse' as const },
   ...SOURCE_FLAGS,
   ...LOG_FLAGS,
   rev: {
@@ -64,6 +65,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override description =
     'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last deletion of the key, or reads the latest state of a single --from. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
   static override usage = 'undelete [options] [key] [range_end]';
+  static override changesCluster = true;
   static override examples = [
     '# The last deletion of a key\n<%= config.bin %> undelete /app/color',
     '<%= config.bin %> undelete /app/ --prefix --rev 1200',

@@ -26,6 +26,7 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
   static override summary =
     'Checks that the log and the database of a data directory are consistent';
   static override usage = 'verify <data dir>';
+  static override givesVerdict = true;
   static override examples = ['<%= config.bin %> verify default.etcd'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

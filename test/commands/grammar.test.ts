@@ -187,6 +187,15 @@ describe('every command', () => {
     );
   });
 
+  it('with --yes declares that it changes the cluster, unless it needs --to', async () => {
+    const silent: string[] = [];
+    for (const { id } of commands.filter(({ flags }) => flags.yes)) {
+      const path = `../../src/commands/${id.replaceAll(':', '/')}.ts`;
+      if (!(await import(/* @vite-ignore */ path)).default.changesCluster) silent.push(id);
+    }
+    expect(silent.sort()).toEqual(['backup:restore', 'wal:replay']);
+  });
+
   it('that reads keys has --from, and --prefix as a switch', () => {
     // In these a prefix is where they write keys of their own, or is etcd's flag.
     const others = /^(check|conformance|make-mirror|role|auth|del$)/;

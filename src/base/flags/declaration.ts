@@ -48,6 +48,11 @@ export interface FlagExtras<Field extends string = string> {
   /** Whether the flag is a switch, without its value, at the end or before another flag. */
   readonly mayBeSwitch?: boolean;
   /**
+   * What a second value causes. A flag that says what is saved or written, where or for whom,
+   * declares `refuse`. By default the last value counts, with a warning for a text without a default.
+   */
+  readonly ifRepeated?: 'refuse' | 'warn';
+  /**
    * Server only: the first etcd release with this flag, or several releases if the flag was
    * back-ported. etcdkit's own flags have none, and refuse an empty text.
    */
@@ -67,7 +72,10 @@ export interface FlagExtras<Field extends string = string> {
  * cannot follow Go's rules.
  */
 export type Flag<Kind extends FlagKind = FlagKind, Field extends string = string> = OclifFlag &
-  Pick<FlagExtras<Field>, 'mayBeEmpty' | 'mayBeSwitch' | 'since' | 'yaml' | 'field'> & {
+  Pick<
+    FlagExtras<Field>,
+    'mayBeEmpty' | 'mayBeSwitch' | 'ifRepeated' | 'since' | 'yaml' | 'field'
+  > & {
     readonly kind: Kind;
     readonly defaultText: string;
     /** Replaces the parser of `kind`. */
@@ -140,7 +148,15 @@ function complete<Kind extends FlagKind, Field extends string>(
   if (extras.inherited === true) flag.helpGroup = INHERITED_GROUP;
   if (extras.hidden === true) flag.hidden = true;
   if (extras.values !== undefined) flag.options = extras.values;
-  for (const name of ['aliases', 'mayBeEmpty', 'mayBeSwitch', 'since', 'yaml', 'field'] as const) {
+  for (const name of [
+    'aliases',
+    'mayBeEmpty',
+    'mayBeSwitch',
+    'ifRepeated',
+    'since',
+    'yaml',
+    'field',
+  ] as const) {
     if (extras[name] !== undefined) flag[name] = extras[name];
   }
   // oclif reads only these properties, although its types require more.

@@ -91,7 +91,7 @@ export class FlagSet<Declared extends Flags> {
     if (other !== spelling && flag.kind !== 'strings' && this.values[name] !== earlier) {
       throw new Error(`--${other} is the same flag, and is set to ${earlier}`);
     }
-    const isReplaced = flag.kind === 'string' && this.values[name] !== earlier;
+    const isReplaced = (flag.kind === 'string' || flag.ifRepeated) && this.values[name] !== earlier;
     if (isReplaced && this.#spellings.has(name)) this.replaced.add(name);
     this.#spellings.set(name, spelling);
     const value = this.values[name];

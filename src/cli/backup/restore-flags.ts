@@ -31,8 +31,14 @@ const KEY_FLAGS = ['prefix', 'all-keys', 'with-leases', 'without-leases', 'delet
 
 /** Flags of a restore into a running cluster. */
 const PARTIAL_FLAGS = {
-  into: valueFlag('string', '', 'like --to, for a running cluster', { hidden: true }),
-  prefix: prefixFlag('into a cluster: put back the keys that begin with the given one'),
+  into: valueFlag('string', '', 'like --to, for a running cluster', {
+    hidden: true,
+    ifRepeated: 'refuse',
+  }),
+  prefix: {
+    ...prefixFlag('into a cluster: put back the keys that begin with the given one'),
+    ifRepeated: 'refuse' as const,
+  },
   'all-keys': boolFlag('into a cluster: put back all keys, instead of those of --prefix'),
   'dry-run': boolFlag('into a cluster: only show the differences'),
   overwrite: boolFlag('into a cluster: also replace values that may be newer than the backup'),
@@ -50,6 +56,7 @@ export const BACKUP_RESTORE_FLAGS = {
   ...RESTORE_FLAGS,
   name: {
     ...RESTORE_FLAGS.name,
+    ifRepeated: 'refuse' as const,
     description: `${RESTORE_FLAGS.name.description}; into a cluster: only Kubernetes objects with these names, separated by commas`,
   },
   ...CLUSTER_FLAGS,
@@ -59,6 +66,7 @@ export const BACKUP_RESTORE_FLAGS = {
     'string',
     '',
     'a new data directory, or the endpoint or context:NAME of a running cluster that gets keys back',
+    { ifRepeated: 'refuse' },
   ),
   yes: CONFIRM_FLAGS.yes,
   ...SOURCE_FLAGS,

@@ -18,11 +18,13 @@ export const ENCRYPTION_FLAGS = {
     'string',
     '',
     'encrypt the backup for the age recipients in this file, one on each line',
+    { ifRepeated: 'refuse' },
   ),
   'passphrase-file': valueFlag(
     'string',
     '',
     `encrypt the backup with the passphrase in this file (default: the environment variable ${PASSPHRASE_VARIABLE})`,
+    { ifRepeated: 'refuse' },
   ),
 };
 
@@ -38,7 +40,7 @@ export const DECRYPTION_FLAGS = {
     'string',
     '',
     `file with the passphrase of the backup (default: the environment variable ${PASSPHRASE_VARIABLE})`,
-    { mayBeEmpty: false },
+    { mayBeEmpty: false, ifRepeated: 'refuse' },
   ),
 };
 

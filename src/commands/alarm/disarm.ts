@@ -7,6 +7,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 export default class AlarmDisarm extends ClientCommand<Record<string, never>> {
   static override summary = 'Clears every alarm of the cluster';
   static override usage = 'alarm disarm';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> alarm disarm'];
   static override section: Section = 'Cluster maintenance commands';
 

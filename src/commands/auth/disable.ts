@@ -7,6 +7,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 export default class AuthDisable extends ClientCommand<Record<string, never>> {
   static override summary = 'Lets every client do everything without a login';
   static override usage = 'auth disable';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> auth disable --user root'];
   static override section: Section = 'Authentication commands';
 

@@ -12,6 +12,7 @@ const ROOT = 'root';
 export default class AuthEnable extends ClientCommand<Record<string, never>> {
   static override summary = 'Makes clients log in, and enforces their permissions';
   static override usage = 'auth enable';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user add root\n<%= config.bin %> auth enable'];
   static override section: Section = 'Authentication commands';
 

@@ -24,6 +24,7 @@ const FLAGS = {
     'string',
     '',
     'where to store the changes: a directory, s3://BUCKET/PREFIX, az://CONTAINER/PREFIX?account=NAME or gs://BUCKET/PREFIX',
+    { ifRepeated: 'refuse' },
   ),
   interval: valueFlag(
     'duration',

@@ -18,7 +18,7 @@ import {
 } from '../../tools/cluster/setup/settings-files.js';
 
 const FLAGS = {
-  to: valueFlag('string', '', 'new or empty directory for the files'),
+  to: valueFlag('string', '', 'new or empty directory for the files', { ifRepeated: 'refuse' }),
   'config-dir': valueFlag(
     'string',
     '/etc/etcd',

@@ -29,7 +29,10 @@ const FLAGS = {
     { mayBeEmpty: true },
   ),
   identity: pathFlag('file with the age identity or private SSH key of the backups'),
-  'passphrase-file': pathFlag('file with the passphrase of the backups'),
+  'passphrase-file': {
+    ...pathFlag('file with the passphrase of the backups'),
+    ifRepeated: 'refuse' as const,
+  },
   'data-dir': pathFlag('data directory of a member on this machine'),
   'wal-dir': pathFlag('directory of its log, if that is not in the data directory'),
   kubeconfig: pathFlag(

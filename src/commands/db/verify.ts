@@ -17,6 +17,7 @@ export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
   static override description =
     'Checks every page and row of a database file, a snapshot or the database of a data directory, and the hash at the end of a snapshot. If the file is damaged, reports where the damage begins and which rows are still readable, and exits with 1. The database of a data directory must also fit its log. The source may also be a backup: a packed or encrypted snapshot, or a directory or bucket of backups.';
   static override usage = 'db verify <filename or data dir>';
+  static override givesVerdict = true;
   static override examples = ['<%= config.bin %> db verify backup.db'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

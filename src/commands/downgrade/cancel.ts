@@ -6,6 +6,7 @@ import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../proto
 export default class DowngradeCancel extends ClientCommand<Record<string, never>> {
   static override summary = 'Calls off a downgrade that has begun';
   static override usage = 'downgrade cancel';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> downgrade cancel'];
   static override section: Section = 'Cluster maintenance commands';
 

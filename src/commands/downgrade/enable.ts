@@ -8,6 +8,7 @@ import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../proto
 export default class DowngradeEnable extends ClientCommand<Record<string, never>> {
   static override summary = 'Prepares the cluster for members of an older version';
   static override usage = 'downgrade enable <TARGET_VERSION>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> downgrade enable 3.6'];
   static override section: Section = 'Cluster maintenance commands';
 

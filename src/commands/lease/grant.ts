@@ -11,6 +11,7 @@ import { callFailure } from '../../cli/frame/connection/session.js';
 export default class LeaseGrant extends ClientCommand<Record<string, never>> {
   static override summary = 'Makes a lease that lasts a number of seconds';
   static override usage = 'lease grant <ttl>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> lease grant 60'];
   static override section: Section = 'Key-value commands';
 

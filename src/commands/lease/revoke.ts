@@ -10,6 +10,7 @@ import { callFailure } from '../../cli/frame/connection/session.js';
 export default class LeaseRevoke extends ClientCommand<Record<string, never>> {
   static override summary = 'Ends a lease now and deletes its keys';
   static override usage = 'lease revoke <leaseID>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> lease revoke 694d71ddacfda227'];
   static override section: Section = 'Key-value commands';
 

@@ -19,6 +19,7 @@ export default class MaintainDefrag extends MaintainCommand<typeof FLAGS> {
   static override description =
     'Prints a plan and, with --yes or after a question on a terminal, carries it out: the most fragmented member first and the leader last, after another member has taken over. Between two steps all members must have caught up. It stops at the first surprise. One endpoint is enough; the other members are found through it.';
   static override usage = 'maintain defrag';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> maintain defrag',
     '# Only members with much free space, without a question\n<%= config.bin %> maintain defrag --min-free 45% --yes',

@@ -34,6 +34,7 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM
   static override description =
     'Shows which keys fill the database, and prints a plan: compact the history, defragment the members one after another, the leader last, and disarm the alarm NOSPACE. Carries it out with --yes or after a question on a terminal, and stops at the first surprise. Reads the sizes from a snapshot, which needs space in the temporary directory. After the compaction, earlier values of keys can no longer be read.';
   static override usage = 'maintain recover-space';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> maintain recover-space'];
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

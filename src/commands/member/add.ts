@@ -18,6 +18,7 @@ const FLAGS = {
 export default class MemberAdd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Announces a new member, and prints the settings to start it with';
   static override usage = 'member add <memberName> [options]';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> member add m4 --peer-urls http://10.0.0.4:2380 --learner',
   ];

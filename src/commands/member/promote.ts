@@ -9,6 +9,7 @@ export default class MemberPromote extends ClientCommand<Record<string, never>> 
   static override description =
     'Makes a learner a voting member. The learner must have caught up with the leader.';
   static override usage = 'member promote <memberID>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> member promote 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 

@@ -7,6 +7,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 export default class MemberRemove extends ClientCommand<Record<string, never>> {
   static override summary = 'Takes a member out of the cluster for good';
   static override usage = 'member remove <memberID>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> member remove 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 

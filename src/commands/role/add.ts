@@ -7,6 +7,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 export default class RoleAdd extends ClientCommand<Record<string, never>> {
   static override summary = 'Creates a role without permissions';
   static override usage = 'role add <role name>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> role add app'];
   static override section: Section = 'Authentication commands';
 

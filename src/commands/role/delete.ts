@@ -7,6 +7,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 export default class RoleDelete extends ClientCommand<Record<string, never>> {
   static override summary = 'Removes a role, also from the users who have it';
   static override usage = 'role delete <role name>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> role delete app'];
   static override section: Section = 'Authentication commands';
 

@@ -16,6 +16,7 @@ export default class RoleGrantPermission extends ClientCommand<typeof FLAGS> {
   static override summary = 'Lets a role read or write keys';
   static override usage =
     'role grant-permission [options] <role name> <permission type> <key> [endkey]';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> role grant-permission app readwrite /app/ --prefix',
   ];

@@ -15,6 +15,7 @@ const FLAGS = {
 export default class RoleRevokePermission extends ClientCommand<typeof FLAGS> {
   static override summary = 'Takes a permission away from a role';
   static override usage = 'role revoke-permission <role name> <key> [endkey]';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> role revoke-permission app /app/ --prefix'];
   static override section: Section = 'Authentication commands';
   static override flags = FLAGS;

@@ -21,6 +21,7 @@ type NewUser = Pick<AuthUserAddRequest, 'name' | 'password' | 'options'>;
 export default class UserAdd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Creates a user without roles';
   static override usage = 'user add <user name or user:password> [options]';
+  static override changesCluster = true;
   static override examples = [
     '<%= config.bin %> user add alice',
     '<%= config.bin %> user add alice --no-password',

@@ -7,6 +7,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 export default class UserDelete extends ClientCommand<Record<string, never>> {
   static override summary = 'Removes a user, who can then no longer log in';
   static override usage = 'user delete <user name>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user delete alice'];
   static override section: Section = 'Authentication commands';
 

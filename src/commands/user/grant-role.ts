@@ -7,6 +7,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 export default class UserGrantRole extends ClientCommand<Record<string, never>> {
   static override summary = 'Gives a user the permissions of a role';
   static override usage = 'user grant-role <user name> <role name>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user grant-role alice app'];
   static override section: Section = 'Authentication commands';
 

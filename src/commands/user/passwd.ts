@@ -17,6 +17,7 @@ const FLAGS = {
 export default class UserPasswd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Sets a new password for a user';
   static override usage = 'user passwd <user name> [options]';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user passwd alice'];
   static override section: Section = 'Authentication commands';
   static override flags = FLAGS;

@@ -7,6 +7,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 export default class UserRevokeRole extends ClientCommand<Record<string, never>> {
   static override summary = 'Takes a role away from a user';
   static override usage = 'user revoke-role <user name> <role name>';
+  static override changesCluster = true;
   static override examples = ['<%= config.bin %> user revoke-role alice app'];
   static override section: Section = 'Authentication commands';
 

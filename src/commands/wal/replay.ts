@@ -20,7 +20,9 @@ import { LogReplay, type Pace } from '../../tools/write/wal-replay/log-replay.js
 import { logHasTimes } from '../../tools/write/wal-replay/request-times.js';
 
 const FLAGS = {
-  to: valueFlag('string', '', 'endpoints of the cluster that gets the writes'),
+  to: valueFlag('string', '', 'endpoints of the cluster that gets the writes', {
+    ifRepeated: 'refuse',
+  }),
   speed: valueFlag('string', '1x', 'factor by which to shorten the recorded pauses, or max'),
   rate: valueFlag('uint', '0', 'writes per second, in place of the recorded times'),
   'start-index': valueFlag('uint', '0', 'index of the first entry to send', { aliases: ['from'] }),

@@ -16,6 +16,7 @@ export default class WalVerify extends DatabaseCommand<NoFlags> {
   static override description =
     'Checks every record of the write-ahead log in a data directory, a WAL directory or a single file: checksums, the order of files, entries, terms and commits, and the .snap files. In a data directory it also finds entries that the database has and the log has lost. If the log is damaged, reports the file, offset and record where the damage begins and which entries are still readable, and exits with 1. An incomplete last record, as a crash leaves it, is reported but is not damage: the next start removes it.';
   static override usage = 'wal verify <data dir, WAL dir or file>';
+  static override givesVerdict = true;
   static override examples = ['<%= config.bin %> wal verify default.etcd'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];

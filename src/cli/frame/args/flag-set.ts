@@ -18,7 +18,7 @@ export interface ParsedArguments<Declared extends Flags> {
   readonly givenEmpty: ReadonlySet<string>;
   /** Names of the flags with `mayBeSwitch` that had no value. They are not in `given`. */
   readonly switches: ReadonlySet<string>;
-  /** Names of the flags for one text that were given two. */
+  /** Names of the flags for one text, or with `ifRepeated`, that were given two values. */
   readonly replaced: ReadonlySet<string>;
   readonly positionals: readonly string[];
   /** Number of positionals before `--`; undefined if there is no `--`. */

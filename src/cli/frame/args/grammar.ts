@@ -18,12 +18,15 @@ export const CONFIRM_FLAGS = {
 export const TO_FLAG = {
   to: valueFlag('string', '', 'write to this endpoint or context:NAME (default: the cluster)', {
     mayBeEmpty: false,
+    ifRepeated: 'refuse',
   }),
 };
 
 /** `--from` of the commands that wait for changes, which only a running cluster has. */
 export const FROM_CLUSTER_FLAG = {
-  from: { ...TO_FLAG.to, description: 'read this endpoint or context:NAME (default: the cluster)' },
+  from: valueFlag('string', '', 'read this endpoint or context:NAME (default: the cluster)', {
+    mayBeEmpty: false,
+  }),
 };
 
 /** For commands that take their key as a prefix anyway. */

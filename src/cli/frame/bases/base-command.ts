@@ -65,6 +65,13 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
   static etcdkitFlags: readonly string[] | undefined;
   /** Set by a command that etcd lacks but `etcdctl` offers, so that it refuses empty values. */
   static isOwn: boolean | undefined;
+  /**
+   * Whether the command changes the cluster of the global flags, perhaps `unless` a flag is given.
+   * On a terminal it then asks first if a variable wins over `--context`.
+   */
+  static changesCluster: boolean | { readonly unless: string } | undefined;
+  /** Whether a missing file or answer is a verdict with the exit code 1, and not 6 or 2. */
+  static givesVerdict: boolean | undefined;
 
   /** Whether an argument of one of etcdkit's own commands may be empty, as a key may. */
   static argumentMayBeEmpty(_index: number, _input: ParsedArguments<Flags>): boolean {
@@ -138,7 +145,7 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
     }
     if (input.given.has('context') && this.invocation.terminal.errorIsTerminal) {
       await (await import('./command-rules.js')).confirmCluster(
-        command.usage,
+        command.changesCluster,
         input,
         this.invocation,
       );
@@ -147,8 +154,8 @@ export abstract class BaseCommand<Declared extends Flags> extends Command {
     try {
       await this.execute(input as unknown as ParsedArguments<Declared>);
     } catch (error) {
-      if (!isOwn && !input.given.has('from')) throw error;
-      throw (await import('./command-rules.js')).withDocumentedCode(error, command.usage);
+      if (command.givesVerdict || (!isOwn && !input.given.has('from'))) throw error;
+      throw (await import('./command-rules.js')).withDocumentedCode(error);
     }
   }
 

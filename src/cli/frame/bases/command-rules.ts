@@ -11,31 +11,20 @@ import { variableOf } from '../connection/environment.js';
 import { agrees } from '../terminal/prompt.js';
 import type { Terminal } from '../terminal/terminal.js';
 
-/** For these commands, missing data or a missing answer is a verdict, and their reference gives it the code 1. */
-const JUDGING = /^((db |wal )?verify|conformance)\b/;
-
-/** The flags that say what is saved, where, when or for whom. */
-const SAVING = /^(to|into|save-to|keep|schedule|recipients-file|passphrase-file|backup|seed)$/;
-
-/** The commands that change a cluster, other than those with `--yes`. */
-const CHANGING =
-  /^(txn|compaction|defrag|lock|elect|check|conformance|promote|move-leader|\w+ (add|cancel|delete|disable|disarm|enable|grant|passwd|promote|remove|revoke|update))\b/;
-
 /**
  * A variable wins over `--context`, as scripts expect. Someone at a terminal has more likely
  * forgotten it, and so is asked before a write.
  * @throws CommandFailure unless the user agrees
  */
 export async function confirmCluster(
-  usage: string,
+  changes: boolean | { readonly unless: string } | undefined,
   { flags, given }: ParsedArguments<Flags>,
   { terminal, batch }: { readonly terminal: Terminal; readonly batch?: object | undefined },
 ): Promise<void> {
   const { PLACE_SETTINGS } = await import('../connection/contexts-file.js');
   const variable = PLACE_SETTINGS.map(variableOf).find((name) => terminal.environment[name]);
-  const writes = 'yes' in flags ? !flags.yes && !flags['dry-run'] : CHANGING.test(usage);
-  const isElsewhere = given.has('data-dir') || /^(context|backup|wal) /.test(usage);
-  if (variable === undefined || !writes || isElsewhere) return;
+  const writes = typeof changes === 'object' ? !given.has(changes.unless) : changes;
+  if (variable === undefined || !writes || flags.yes || flags['dry-run']) return;
   const keyboard = batch === undefined ? terminal.stdin : terminal.keyboard;
   if (keyboard === undefined || !('isTTY' in keyboard)) return;
   const setting = shownText(`${variable}=${terminal.environment[variable]}`);
@@ -65,16 +54,15 @@ export function checkReplaced(
   for (const name of names) {
     const flag = flags[name];
     if (flag === undefined || !(isOwn || flag.mayBeEmpty === false)) continue;
-    const selectsWrites = 'yes' in flags && ['prefix', 'selector', 'name'].includes(name);
     const text = `--${name} is given more than once`;
-    if (selectsWrites || SAVING.test(name)) throw badArguments(`${text}, but takes one value`);
-    if (flag.defaultText === '') terminal.error(`Warning: ${text}; only the last value counts\n`);
+    if (flag.ifRepeated === 'refuse') throw badArguments(`${text}, but takes one value`);
+    if (flag.ifRepeated === 'warn' || flag.defaultText === '')
+      terminal.error(`Warning: ${text}; only the last value counts\n`);
   }
 }
 
 /** Gives a general error the exit code of its cause: no connection, or a missing file. */
-export function withDocumentedCode(thrown: unknown, usage = ''): unknown {
-  if (JUDGING.test(usage)) return thrown;
+export function withDocumentedCode(thrown: unknown): unknown {
   const error = toolFailure(thrown);
   const known = error instanceof CommandFailure ? error : undefined;
   if (known !== undefined && known.exitCode !== ExitCode.Error) return thrown;
