@@ -100,9 +100,12 @@ function readEpoch(text: string, now: number): number | undefined {
 
 /** A day, a time of the day and a zone, in any order. */
 function readCalendar(text: string, now: number): number | string | undefined {
+  if (mayBePeriod(text))
+    return 'it can mean a period or a zone; give a period as --since and --until, and a zone as -0500';
   let rest = text
     // What Go and JavaScript print after the zone.
-    .replace(/ (m=[+-][\d.]+|\(.*\))$/, '')
+    .replace(/ m=[+-][\d.]+$|(?<=[+-]\d{4}) \(.*\)$/, '')
+    .replace(/ \((.*)\)$/, ' $1')
     .replace(/^(\d{4})-?(\d\d)-?(\d\d)t(\d\d)-?(\d\d)-?(\d\d)/, '$1-$2-$3 $4:$5:$6')
     .replace(/(-\d\d?)t(?=\d)|(\/\d{4}):/, '$1$2 ')
     .replace(/\bnoon\b/, '12:00')
@@ -132,6 +135,12 @@ function readCalendar(text: string, now: number): number | string | undefined {
   if (first === undefined) return 'the clocks of this time zone skip that time';
   if (other === undefined || first === other) return first;
   return `this time zone has it twice; write ${timeText(first)} or ${timeText(other)}`;
+}
+
+/** `9:00-10:00`. Beside a year it is a timestamp with its zone. */
+function mayBePeriod(text: string): boolean {
+  const [, first, second] = /(?:^| )(\d\d?):[\d:]+-(\d\d?)/.exec(text) ?? [];
+  return Number(first) <= Number(second) && !/\d{4}/.test(text);
 }
 
 /** Returns the local zone if the text has none, and undefined for one that is not known. */

@@ -72,6 +72,19 @@ Feb 30|Fri Jan 31 2026|12:00 IST|12:00 Mars/Base|12:00 XYZ|2 horses ago|yesterda
   for (const text of texts.split(/[|\n]/)) expect(() => inBerlin(text), text).toThrow('invalid');
 });
 
+it('skips no word in parentheses', () => {
+  expect(inBerlin('10:05 (UTC)').millis).toBe(Date.parse('2026-07-01T10:05Z'));
+  expect(inBerlin('10:05 (yesterday)').millis).toBe(Date.parse('2026-06-30T08:05Z'));
+  expect(() => inBerlin('10:05 (Pacific Time)')).toThrow('invalid');
+});
+
+it('does not take the end of a period for a zone', () => {
+  for (const text of ['9:00-10:00', 'yesterday 14:05-14:10', 'Jun 3 09:00:00-11:00'])
+    expect(() => inBerlin(text), text).toThrow('--since and --until');
+  for (const text of ['03:00-0500', '07:00-01:00', '2026-07-01 03:00-05:00'])
+    expect(inBerlin(text).millis, text).toBe(Date.parse('2026-07-01T08:00Z'));
+});
+
 it('reads what the runtime prints, in any zone and season', () => {
   for (const zone of ['UTC', 'America/St_Johns', 'Asia/Kathmandu', 'Pacific/Auckland']) {
     vi.stubEnv('TZ', zone);
