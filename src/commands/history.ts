@@ -97,6 +97,10 @@ export default class History extends SourceCommand<typeof FLAGS> {
         hasKey
           ? 'history needs a key and an optional snapshot, data directory or endpoint'
           : 'with --namespace, --kind or --name, history takes no key, only an optional source',
+        {
+          hint:
+            key === undefined ? '--since 10m or --fields shows the changes of all keys' : undefined,
+        },
       );
     }
     const format = this.requireFormat('simple', ...RECORD_FORMATS);

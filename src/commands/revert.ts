@@ -24,8 +24,12 @@ const FLAGS = {
   since: sinceFlag('take back the changes after this time'),
   time: timeFlag('go back to the state at this time, as --since does'),
   until: timeFlag('take back no changes after this time'),
-  'start-rev': valueFlag('uint', '0', 'take back the changes from this revision on'),
-  'end-rev': valueFlag('uint', '0', 'take back no changes after this revision'),
+  'start-rev': valueFlag('uint', '0', 'take back the changes from this revision on', {
+    ifRepeated: 'warn',
+  }),
+  'end-rev': valueFlag('uint', '0', 'take back no changes after this revision', {
+    ifRepeated: 'warn',
+  }),
   ...PREFIX_SWITCH,
   exact: boolFlag('take back only this key, not all keys with this prefix'),
   'all-keys': boolFlag('take back the changes of all keys, in place of a prefix'),

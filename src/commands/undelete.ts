@@ -49,6 +49,7 @@ const FLAGS = {
   ...LOG_FLAGS,
   rev: {
     ...SOURCE_FLAGS.rev,
+    ifRepeated: 'warn' as const,
     description:
       'revision at which the keys existed (default: the latest of --from; for --namespace and --name, the last before their deletion)',
   },

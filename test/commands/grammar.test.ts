@@ -29,7 +29,7 @@ async function scene() {
   await writeFile(`${directory}/contexts`, JSON.stringify({ contexts }), { mode: 0o600 });
   const argvOf = (line: string) => [
     ...['--context=prod', `--contexts-file=${directory}/contexts`, ...PATIENT],
-    ...splitWords(line.replace(/\b(snap\.db|backups|out|lines)\b/g, `${directory}/$&`)),
+    ...splitWords(line.replace(/(?<!-)\b(snap\.db|backups|out|lines)\b/g, `${directory}/$&`)),
   ];
   /** @param answer what the user types, if there is a terminal */
   const run = async (line: string, environment = {}, answer?: string) => {
@@ -166,6 +166,47 @@ it('a write on a terminal asks first if a variable replaces the context', async 
   expect((await run('put /d 1', variable)).text).toContain('Warning');
   await run('put /e 1', {}, 'n');
   expect(await values()).toBe('color=blue,/e=1 | /b=1,/c=1,/d=1');
+});
+
+describe('a slip of the operator', () => {
+  it('is undone in the cluster that was changed, also after the variable is unset', async () => {
+    const { staging, run, values } = await scene();
+    const variable = { ETCDCTL_ENDPOINTS: staging.endpoint };
+    await staging.change('/a=1', '/a=2');
+    for (const environment of [{}, variable]) {
+      const { text } = await run('revert /a -y', variable);
+      expect(await values()).toBe('color=blue | /a=1');
+      await run(`${/to undo this: etcdkit (.*)/.exec(text)?.[1]} -y`, environment);
+      expect(await values()).toBe('color=blue | /a=2');
+    }
+  });
+
+  it('is named', async () => {
+    const { run, values } = await scene();
+    for (const [line, shown, code] of [
+      ['undelete /app/ --rev 3 --rev 2', '--rev is given more than once', 0],
+      ['revert /app/ --start-rev 4 --start-rev 5 --dry-run', 'given more than once', 0],
+      ['revert -l a=1 -l b=2 --since 1m', 'takes one value', 128],
+      ['mv /app/color --to context:prod --dry-run', 'the same cluster', 128],
+      ['revert 4', '"revert --rev 4"', 1],
+      ['history', '--fields shows', 128],
+      ['history --fields', '/app/size', 0],
+      ['context set staging --identity /dev/fd/63', 'stores only its name', 0],
+    ] as const) {
+      expect.soft(await run(line), line).toEqual({ code, text: expect.stringContaining(shown) });
+    }
+    expect(await values()).toBe('color=blue |');
+  });
+
+  it('leaves a context usable: a tilde that the shell has kept, and no kubeconfig', async () => {
+    const { run, directory, values } = await scene();
+    const home = { HOME: directory };
+    await run(`backup run --to ${directory}/store`);
+    await run('context set prod --kubeconfig none --backups=~/store', home);
+    await run('compaction 5');
+    const { code, text } = await run('revert --rev 4 -y', home);
+    expect([code, await values()], text).toEqual([0, 'color=green |']);
+  });
 });
 
 describe('every command', () => {

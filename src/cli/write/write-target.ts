@@ -4,6 +4,7 @@ import type { Client } from '../../client/client.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { ApiServer } from '../../tools/kubernetes/objects/api-server.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
+import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
 import { CONFIRM_FLAGS, TO_FLAG } from '../frame/args/grammar.js';
@@ -62,16 +63,27 @@ export async function writeTarget(
   const kubeconfig = String(
     ('kubeconfig' in flags && (flags.kubeconfig || session.context?.kubeconfig)) || 'none',
   );
+  // The warning makes users unset the variable. The undo must not turn to the context's cluster then.
+  const endpoints = session.endpoints.join();
+  const isDiverted =
+    session.context !== undefined &&
+    endpoints === terminal.environment.ETCDCTL_ENDPOINTS &&
+    endpoints !== String(session.context.endpoints) &&
+    namesCluster(endpoints);
+  const connection = clusterFlags(input);
+  if (place || isDiverted) connection.push(`--to=${place || endpoints}`);
+  if (isDiverted && kubeconfig !== 'none' && !flags.kubeconfig)
+    connection.push(`--kubeconfig=${kubeconfig}`);
   return {
     client,
     cluster: new ClusterSource({
       client,
       callOptions,
       scope,
-      name: place || session.endpoints.join(),
+      name: place || endpoints,
     }),
     callOptions,
-    connection: [...clusterFlags(input), ...(place ? [`--to=${place}`] : [])],
+    connection,
     decoding: await decodeOptions(flags),
     apiServer:
       kubeconfig === 'none'

@@ -11,7 +11,8 @@ import {
   CONTEXT_SETTINGS,
   type Context,
   ContextsFile,
-  PATH_SETTINGS,
+  IN_HOME,
+  isPath,
   PLACE_SETTINGS,
   READ_ONLY,
 } from '../../cli/frame/connection/contexts-file.js';
@@ -73,12 +74,21 @@ export default class ContextSet extends BaseCommand<typeof FLAGS> {
     )) {
       const value = values[setting] as Context[string];
       if (value === '') changes[setting] = undefined;
-      else changes[setting] = PATH_SETTINGS.includes(setting) ? resolve(String(value)) : value;
+      else changes[setting] = isPath(setting, value) ? storedPath(String(value)) : value;
+      if (isPath(setting, value) && /^\/(dev|proc\/self)\/fd\//.test(String(value)))
+        this.terminal.error(
+          `Warning: --${setting} names a pipe of this command; a context stores only its name\n`,
+        );
     }
     if (given.has(BACKUPS)) changes[BACKUPS] = storesOf(input.flags[BACKUPS]);
     await file.change(name, changes);
     await this.write(`Context ${name} saved in ${file.path}\n`);
   }
+}
+
+/** A shell does not expand the tilde of `--backups=~/etcd`. */
+function storedPath(path: string): string {
+  return IN_HOME.test(path) ? path : resolve(path);
 }
 
 /** @throws CommandFailure */
@@ -89,5 +99,5 @@ function storesOf(locations: readonly string[]): string[] | undefined {
   // Lists and warnings show the URL.
   if (locations.some((each) => /^\w+:\/\/[^?]*:[^?]*@|[?&]sig=/.test(each)))
     throw badArguments('the URL of --backups must not contain credentials');
-  return locations.map((each) => (each.includes('://') ? each : resolve(each)));
+  return locations.map((each) => (each.includes('://') ? each : storedPath(each)));
 }

@@ -46,6 +46,8 @@ export interface CopyOptions extends Cluster {
   readonly revision?: number | undefined;
   /** How the originals in `source` are deleted. */
   readonly origin?: Cluster | undefined;
+  /** Whether both sides have an endpoint in common. A dry run has no other proof of one cluster. */
+  readonly sharesEndpoint?: boolean | undefined;
   readonly lostLeases: 'skip' | 'drop' | 'grant';
   readonly from: Buffer;
   readonly to: Buffer;
@@ -137,7 +139,12 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
 async function refuseOverlap(options: CopyOptions): Promise<void> {
   const { from, to, isPrefix, source, origin } = options;
   if (!(isPrefix ? startsWith(from, to) || startsWith(to, from) : from.equals(to))) return;
-  if (source && (!origin || options.isDryRun || !(await isOneCluster(origin, options)))) return;
+  if (
+    source &&
+    !options.sharesEndpoint &&
+    (!origin || options.isDryRun || !(await isOneCluster(origin, options)))
+  )
+    return;
   const detour = isPrefix ? 'go by way of a prefix that lies outside both' : undefined;
   const hint = origin ? 'the source and the target are the same cluster' : detour;
   throw new ToolError('invalid-argument', `${shownKey(from)} and ${shownKey(to)} overlap`, {

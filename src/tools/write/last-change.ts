@@ -40,6 +40,7 @@ export async function lastChange(search: Search): Promise<LastChange> {
   const { compacted } = await source.revisions();
   const what = `${onlyDeletions ? 'deletion' : 'change'} of ${shownKey(range.key)}`;
   const hints = [
+    /^\d[\d.,]*$/.test(String(range.key)) && `"revert --rev ${range.key}" takes back a revision`,
     isBare && '--prefix takes all keys that begin with it',
     compacted > 0 && '--from reads older changes from backups or a data directory',
   ];

@@ -30,13 +30,9 @@ export const CONTEXT_SETTINGS = [...CONNECTION_FLAGS, 'password'] as const;
 export const PLACE_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
 /** Files that only a context names for all commands. */
 const FILE_SETTINGS = ['identity', 'passphrase-file', 'data-dir', 'wal-dir', 'kubeconfig'] as const;
-export const PATH_SETTINGS: readonly string[] = [
-  'cacert',
-  'cert',
-  'key',
-  'static-pod',
-  ...FILE_SETTINGS,
-];
+const PATH_SETTINGS: readonly string[] = ['cacert', 'cert', 'key', 'static-pod', ...FILE_SETTINGS];
+/** A path that is stored as it is, and expanded when it is read. */
+export const IN_HOME = /^~[/\\]/;
 /** A list of directories and URLs. */
 export const BACKUPS = 'backups';
 export const READ_ONLY = 'read-only';
@@ -192,7 +188,7 @@ export class ContextsFile {
       const parsed = parsedValue(kind, value);
       if (parsed === undefined)
         throw this.#invalid(`${setting} of "${name}" must be ${KINDS[kind]}`);
-      context[setting] = PATH_SETTINGS.includes(setting) ? this.#pathOf(String(parsed)) : parsed;
+      context[setting] = isPath(setting, parsed) ? this.#pathOf(String(parsed)) : parsed;
       if (setting === BACKUPS && typeof parsed === 'object')
         context[setting] = parsed.map((each) => (each.includes('://') ? each : this.#pathOf(each)));
     }
@@ -205,7 +201,7 @@ export class ContextsFile {
   }
 
   #pathOf(text: string): string {
-    const inHome = /^~[/\\]/.test(text)
+    const inHome = IN_HOME.test(text)
       ? join(homeDirectory(this.#environment), text.slice(2))
       : text;
     return resolve(dirname(this.path), inHome);
@@ -222,6 +218,11 @@ export class ContextsFile {
       hint,
     });
   }
+}
+
+/** Whether a value names a file. As on a command line, the kubeconfig `none` does not. */
+export function isPath(setting: string, value: Context[string]): boolean {
+  return PATH_SETTINGS.includes(setting) && !(setting === 'kubeconfig' && value === 'none');
 }
 
 const KINDS = {
