@@ -36,7 +36,7 @@ export async function apiServerOf(path: string, { environment }: Terminal): Prom
     }
   };
   let checked: Promise<void> | undefined;
-  return new ApiServer(async (args, input) => {
+  return new ApiServer(path, async (args, input) => {
     checked ??= requireServer(run, path);
     await checked;
     return run(args, input);

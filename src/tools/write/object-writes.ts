@@ -104,7 +104,7 @@ export class ObjectWrites {
     if (!isSameObject(wanted, current)) {
       if (await this.#mayReplace(wanted, current, now)) return write;
       return refused(
-        `is another object now; if that may go with all that it owns and stores, first run: ${kubectlCommand('delete', current)}`,
+        `is another object now; if that may go with all that it owns and stores, first run: ${kubectlCommand('delete', current, apiServer?.flags)}`,
       );
     }
     const isSame = isSameObjectContent(wanted.keyValue, current.keyValue, decoding);
@@ -146,7 +146,7 @@ export class ObjectWrites {
       new HarmCheck({
         past: now,
         now,
-        hasApiServer: false,
+        apiServer: undefined,
         currentAt: (path) => now.get(path),
         plannedAt: () => undefined,
       });

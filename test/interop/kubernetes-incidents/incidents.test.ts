@@ -245,7 +245,9 @@ describe.skipIf(!hasKubernetes || !hasRealEtcd)('on a real control plane', TIMEO
       expect.soft(exitCode, `${place.namespace}\n${text}`).toBe(advice === undefined ? 0 : 7);
       if (advice === undefined || exitCode !== 7) return;
       expect(text).toContain(advice);
-      await place.sh(new RegExp(`${advice} .*`).exec(text)?.[0] ?? 'false');
+      const command = new RegExp(`${advice} .*`).exec(text)?.[0] ?? 'false';
+      expect(command.includes('--kubeconfig=')).toBe(way !== 'direct');
+      await place.sh(command);
       if (!text.includes('repeat the command')) return;
       await output(kit(Revert, text.includes('with --overwrite') ? `${line} --overwrite` : line));
     });
@@ -313,7 +315,9 @@ describe.skipIf(!hasKubernetes || !hasRealEtcd)('on a real control plane', TIMEO
     await sh('helm install web chart --disable-openapi-validation');
     const line = `--release=web -n=reset --rev=${await revision()} --overwrite --settle=0 ${keysFlag}`;
     await sh('helm upgrade web chart --disable-openapi-validation --set image=bad');
-    await sh(/helm rollback .*/.exec(await output(kit(Undelete, line), 7))?.[0] ?? 'false');
+    await sh(
+      /helm rollback .* --kubeconfig=.*/.exec(await output(kit(Undelete, line), 7))?.[0] ?? 'false',
+    );
     expect(JSON.parse(await sh('helm history web -o json'))).toMatchObject([
       { status: 'superseded' },
       { status: 'superseded' },

@@ -68,13 +68,16 @@ export function isServable({ current, wanted }: Omit<ObjectChange, 'now'>): bool
 
 /** Changes and deletes objects by the rules of Kubernetes. Raw requests need no discovery. */
 export class ApiServer {
+  /** Aim a printed `kubectl` or `helm` command at this server, and not at the default one. */
+  readonly flags: readonly string[];
   readonly #kubectl: Kubectl;
   /** By the prefix of a registry. */
   readonly #checks = new Map<string, Promise<void>>();
   /** By the wanted object, or by the one to delete. */
   readonly #dryRuns = new WeakMap<StoredObject, Promise<string | undefined>>();
 
-  constructor(kubectl: Kubectl) {
+  constructor(kubeconfig: string, kubectl: Kubectl) {
+    this.flags = [`--kubeconfig=${kubeconfig}`];
     this.#kubectl = kubectl;
   }
 

@@ -65,7 +65,10 @@ export async function refusedDeletions(
     for (const object of objects.filter((one) => !refused.has(one))) {
       const reason = await check.obstacleOf(object);
       if (reason === undefined) continue;
-      refused.set(object, `${reason}: ${kubectlCommand('delete', object)}`);
+      refused.set(
+        object,
+        `${reason}: ${kubectlCommand('delete', object, options.apiServer?.flags)}`,
+      );
       check.doomed.delete(object.uid || object.path);
     }
   }

@@ -1,6 +1,7 @@
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { DEFINITIONS_DIRECTORY } from '../../decoding/definitions.js';
+import type { ApiServer } from './api-server.js';
 import { addTo } from './object-set.js';
 import { EVERYTHING, reachOf } from './past-objects.js';
 import type { Registry } from './registry.js';
@@ -33,7 +34,7 @@ export interface Verdict {
 export interface PlannedState {
   readonly past: Registry;
   readonly now: Registry;
-  readonly hasApiServer: boolean;
+  readonly apiServer: ApiServer | undefined;
   /** Returns what the cluster has at a path. */
   readonly currentAt: (path: string) => Promise<StoredObject | undefined>;
   /** Returns the object that the plan writes to a path. */
@@ -88,7 +89,7 @@ export class HarmCheck {
             warning: `what the present one owns stays until the controller manager restarts: ${summaryOf(orphans)}`,
           };
     }
-    const { hasApiServer } = this.#state;
+    const hasApiServer = this.#state.apiServer !== undefined;
     const needsKubernetes =
       current.hasFinalizers || current.ports.some((port) => !object.ports.includes(port));
     if (needsKubernetes && !hasApiServer) {
@@ -167,7 +168,9 @@ export class HarmCheck {
     if (planned !== undefined && isSameObject(planned, volume)) return {};
     const what = `${shownObject(volume)}, which the present ${shownObject(claim)} uses`;
     if (volume.isReclaimed || isUnknown) {
-      return { refusal: `Kubernetes would erase ${what}; ${retainAdvice(volume)}` };
+      return {
+        refusal: `Kubernetes would erase ${what}; ${retainAdvice(volume, this.#state.apiServer?.flags)}`,
+      };
     }
     return { warning: `this releases ${what}; its data is retained` };
   }
@@ -224,9 +227,9 @@ export class HarmCheck {
 }
 
 /** Says how to keep the data of a volume when its claim goes. */
-export function retainAdvice({ name }: StoredObject): string {
+export function retainAdvice({ name }: StoredObject, flags: readonly string[] = []): string {
   const patch = `'{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`;
-  return `to keep its data, first run: kubectl patch pv ${shellWord(shownText(name))} -p ${patch}`;
+  return `to keep its data, first run: kubectl patch pv ${shellWord(shownText(name))} -p ${[patch, ...flags.map(shellWord)].join(' ')}`;
 }
 
 /** Returns what a definition does not allow in an object, as the rest of a sentence. */

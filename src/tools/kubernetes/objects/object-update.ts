@@ -138,7 +138,7 @@ export function directUpdate(
   if (wanted.directory === 'secrets') return `${value}; add --kubeconfig`;
   const patch = objectAt(mergePatch(userContent(present), userContent(earlier)));
   const guarded = { ...patch, metadata: { ...objectAt(patch, 'metadata'), uid: current.uid } };
-  return `${value}; add --kubeconfig, or run: ${kubectlCommand('patch', current, '--type=merge', '-p', plainJson(guarded))}`;
+  return `${value}; add --kubeconfig, or run: ${kubectlCommand('patch', current, ['--type=merge', '-p', plainJson(guarded)])}`;
 }
 
 /** Says what to do if the object is immutable. Kubelets would not notice a change. */
@@ -146,11 +146,12 @@ export function refusalIfImmutable(
   wanted: StoredObject,
   current: StoredObject,
   options: DecodeOptions,
+  flags?: readonly string[],
 ): string | undefined {
   if (!isInert(current) || wanted.hiddenBy !== undefined) return undefined;
   const [earlier, present] = [contentOf(wanted, options), contentOf(current, options)];
   if (present.immutable !== true || isSameValue(specOf(earlier), specOf(present))) return undefined;
-  return `it is immutable; repeat the command for this object with --overwrite after: ${kubectlCommand('delete', current)}`;
+  return `it is immutable; repeat the command for this object with --overwrite after: ${kubectlCommand('delete', current, flags)}`;
 }
 
 /** Returns a deleted object with the status of a later version, if it can be encoded. */

@@ -51,6 +51,7 @@ export class ReleaseCheck {
     if (last.number <= number || !(status === undefined ? isLast : status === 'deployed'))
       return {};
     const command = ['helm', 'rollback', name, String(number), '-n', namespace]
+      .concat(this.#state.apiServer?.flags ?? [])
       .map(shellWord)
       .join(' ');
     const reason = `${fact}; to take back all that followed revision ${number}: ${command}`;

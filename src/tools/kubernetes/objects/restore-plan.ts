@@ -300,7 +300,7 @@ class Planner {
       });
     }
     const value =
-      refusalIfImmutable(object, current, now.options) ??
+      refusalIfImmutable(object, current, now.options, apiServer?.flags) ??
       (isServed ? undefined : directUpdate(object, current, now.options));
     return typeof value === 'string' ? value : undefined;
   }
@@ -488,7 +488,7 @@ class Planner {
     const state = {
       past,
       now,
-      hasApiServer: apiServer !== undefined,
+      apiServer,
       currentAt: (path: string) => this.#currentAt(path),
       plannedAt: (path: string) => this.#plannedAt(path),
     };
@@ -584,7 +584,10 @@ class Planner {
       const [, namespace = '', name = ''] = holder.split('/');
       if (!doomed.has(holder) && !doomed.has(pathOf(NAMESPACES, '', namespace))) continue;
       const danger = `Kubernetes erases it when its claim ${shownText(`${namespace}/${name}`)} is gone`;
-      findings.push({ object: volume, reason: `${danger}; ${retainAdvice(volume)}` });
+      findings.push({
+        object: volume,
+        reason: `${danger}; ${retainAdvice(volume, this.#options.apiServer?.flags)}`,
+      });
     }
     return findings;
   }

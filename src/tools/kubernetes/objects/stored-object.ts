@@ -275,7 +275,7 @@ export function isInert({ directory }: ObjectKey): boolean {
 export function kubectlCommand(
   verb: string,
   { resource, namespace, name }: ObjectKey,
-  ...flags: string[]
+  flags: readonly string[] = [],
 ): string {
   const options = [...(namespace === '' ? [] : ['-n', namespace]), ...flags];
   const words = name.startsWith('-') ? [...options, '--', name] : [name, ...options];
