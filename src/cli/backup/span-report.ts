@@ -52,12 +52,14 @@ function untimedText(untimed: readonly Period[]): string {
 }
 
 export function windowJson({ state, problems, span }: WindowCheck): string {
-  const window = { met: state === 'sound', problems, ...(span && spanJson(span)) };
+  const met = state === 'unreadable' ? null : state === 'sound';
+  const window = { met, problems, ...(span && spanJson(span)) };
   return `${JSON.stringify({ window })}\n`;
 }
 
-export function windowText({ problems, span }: WindowCheck): string {
+export function windowText({ state, problems, span }: WindowCheck): string {
   if (problems.length > 0 || span === undefined) return `window: not met: ${problems.join('; ')}\n`;
   const { fromMillis, untilMillis, toRevision, untimed } = span;
-  return `window: met, from ${isoText(fromMillis)} until ${isoText(untilMillis)} (revision ${toRevision})\n${untimedText(untimed)}`;
+  const verdict = state === 'sound' ? 'met' : 'not checked, only listed';
+  return `window: ${verdict}, from ${isoText(fromMillis)} until ${isoText(untilMillis)} (revision ${toRevision})\n${untimedText(untimed)}`;
 }

@@ -162,8 +162,9 @@ export async function removeExpired(
 }
 
 /** Returns the files of changes that a larger or later one has made needless. */
-export function replacedSegments({ restorable, stored }: Chain): Segment[] {
-  if (restorable === undefined) return [];
+export function replacedSegments({ manifest, restorable, stored }: Chain): Segment[] {
+  // A check records only one damaged file, so any small one may be the last copy.
+  if (restorable === undefined || manifest.verification.changes_problem !== undefined) return [];
   const { segments, end } = restorable;
   const used = new Set(segments);
   const length = (segment: Segment): number => segment.end.revision - segment.firstRevision;

@@ -71,7 +71,8 @@ export type BackupCheck = { readonly name: string } & (
 /** The result for a {@link WindowDemand}. */
 export interface WindowCheck {
   readonly part: 'window';
-  readonly state: 'sound' | 'damaged';
+  /** `unreadable`: the listing meets the demand, but a key is missing to prove it. */
+  readonly state: 'sound' | 'damaged' | 'unreadable';
   readonly problems: readonly string[];
   /** The newest span. */
   readonly span: Span | undefined;
@@ -106,8 +107,10 @@ export async function* checkBackups(
     const targets = await chosenTargets(location, options);
     const states = new Set<BackupCheck['state']>();
     const lost = new Set<string>();
+    const unread = new Set<string>();
     for await (const check of checkTargets(targets, lost, options)) {
       states.add(check.state);
+      if (check.state === 'unreadable') unread.add(check.name);
       yield check;
     }
     const last = targets.at(-1);
@@ -118,7 +121,11 @@ export async function* checkBackups(
     const after = last.inventory && (await readInventory(last.store, { index: 'rebuild', lost }));
     if (demand !== undefined && after !== undefined) {
       const problems = windowProblems(after.spans, demand, after.nowMillis);
-      const state = problems.length === 0 ? 'sound' : 'damaged';
+      const needed = neededChains(after, demand);
+      const listed = needed.some(({ manifest }) => unread.has(manifest.name))
+        ? 'unreadable'
+        : 'sound';
+      const state = problems.length === 0 ? listed : 'damaged';
       yield { part: 'window', state, problems, span: after.spans.at(-1) };
     }
     const bytes = last.manifest instanceof Error ? undefined : last.manifest?.file.bytes;

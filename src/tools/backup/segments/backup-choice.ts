@@ -17,6 +17,7 @@ import { HistoryLostError } from './history-watch.js';
 import { markFile } from './marks.js';
 import { isEmptySegment, type Position, type Segment } from './segment.js';
 import { hashRow } from './segment-content.js';
+import { KEY_SUFFIX } from './segment-keys.js';
 import { SegmentReader, SegmentRefusal } from './segment-store.js';
 import { UsersWatch } from './users-watch.js';
 
@@ -331,16 +332,28 @@ export class BackupChoice {
     const history = inventory.histories.find((chains) => chains.some(isOwn)) ?? [];
     const own = history.find(isOwn);
     this.#noteSpan(inventory, manifest);
-    if ((own?.restorable?.end.revision ?? 0) < end.revision) {
+    const isCut = (own?.restorable?.end.revision ?? 0) < end.revision;
+    if (isCut || this.#lacksKey(inventory, manifest)) {
       this.#fromMillis = undefined;
       this.#options.onOutcome?.(false);
-      throw new HistoryLostError(`the backup ${manifest.name} ${lossText(own)}`);
+      const loss = isCut ? lossText(own) : `has lost the key of its changes (*${KEY_SUFFIX})`;
+      throw new HistoryLostError(`the backup ${manifest.name} ${loss}`);
     }
     const latest = history.findLast((chain) => isOwn(chain) || this.#isExtensible(chain));
     if (latest === undefined || latest === own || this.#making !== undefined) return;
     if (latest.manifest.name !== this.#trusted) this.#options.onAdopted?.(latest.manifest);
     this.#successor = latest.manifest;
     this.#trusted = latest.manifest.name;
+  }
+
+  /** With a passphrase, no segment can be read without the file that has its key. */
+  #lacksKey({ files }: Inventory, manifest: Manifest): boolean {
+    const { keys } = this.#options;
+    if (keys === undefined || !('passphrase' in keys)) return false;
+    return !files.some(
+      ({ name, isArchived }) =>
+        name.startsWith(`${manifest.name}.`) && name.endsWith(KEY_SUFFIX) && !isArchived,
+    );
   }
 
   /**

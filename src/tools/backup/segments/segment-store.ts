@@ -58,6 +58,8 @@ export async function publishSegment(
 
 /** Reads the segments of one backup. */
 export class SegmentReader {
+  /** The first damaged file whose changes came from other files. */
+  replacedDamage: SegmentDamage | undefined;
   readonly #store: BackupStore;
   readonly #manifest: Manifest;
   readonly #keys: DecryptionKeys | undefined;
@@ -117,6 +119,9 @@ export class SegmentReader {
       this.#replacing = Promise.allSettled([replacing]);
       const content = await replacing;
       if (content === undefined) throw error;
+      // A file that is missing was merged meanwhile.
+      if (error instanceof SegmentDamage && !isFileRefusal(error.cause))
+        this.replacedDamage ??= error;
       return content;
     }
   }

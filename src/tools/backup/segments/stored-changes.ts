@@ -1,9 +1,11 @@
+import { errorMessage } from '../../../base/errors.js';
 import { BackupDamage } from '../damage.js';
 import type { DecryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import { isoText } from '../period.js';
 import type { BackupStore } from '../store.js';
 import { type Chain, chainOf } from './chain.js';
+import { SegmentDamage } from './continuation.js';
 import { readHistory } from './history.js';
 import { listSegments, SegmentReader } from './segment-store.js';
 
@@ -32,6 +34,11 @@ export async function verifyChanges(
   if (cutOff !== undefined) {
     const missing = `${end.revision + 1} to ${cutOff.firstRevision - 1}`;
     throw new BackupDamage(`the segments with the revisions ${missing} are missing`);
+  }
+  if (reader.replacedDamage !== undefined) {
+    const { segment, cause } = reader.replacedDamage;
+    const reason = `${errorMessage(cause)}; other files still have its changes`;
+    throw new SegmentDamage(segment, new BackupDamage(reason));
   }
   return changesOf(chain);
 }

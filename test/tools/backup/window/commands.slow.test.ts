@@ -14,6 +14,7 @@ import { readInventory } from '../../../../src/tools/backup/inventory.js';
 import { openStore } from '../../../../src/tools/backup/open-store.js';
 import { DAY, HOUR, MINUTE } from '../../../../src/tools/backup/period.js';
 import { parseRetention } from '../../../../src/tools/backup/retention.js';
+import { writeStored } from '../../../../src/tools/backup/store.js';
 import { makeBackup } from '../../../../src/tools/library/backups.js';
 import { isolateFromAws } from '../../../support/aws-isolation.js';
 import { fixturePath } from '../../../support/fixtures.js';
@@ -143,6 +144,49 @@ it('verify answers for a window, and its drill fails with a lost file of changes
   await rm((await files(/\.log\./))[0] ?? '');
   expect([await verify('--drill'), await metric('drill_last_succeeded')]).toEqual([1, 0]);
   expect(until - (await metric('restorable_until_timestamp_seconds'))).toBeGreaterThan(2 * 3600);
+});
+
+it('verify finds a damaged merged file, and prune then keeps the small ones', async () => {
+  const bucket = await mockBucket(
+    (operation, response) => operation === 'delete' && refuse(response, 403, 'AccessDenied'),
+  );
+  const { store, follow, followers, put } = await scene(bucket.location);
+  const running = await follow();
+  for (let count = 0; count < 31; count++) await followers.stored(await put());
+  await running.stop();
+  bucket.fault = () => false;
+  expect((await runCommand(BackupVerify, [store])).exitCode).toBe(0);
+  const opened = await openStore(store);
+  const segments = (await readInventory(opened)).chains[0]?.segments ?? [];
+  const merged = segments.filter(({ firstRevision, end }) => end.revision > firstRevision);
+  expect(merged).toHaveLength(2);
+  for (const { file } of merged) await writeStored(opened, file, Buffer.from('damaged'));
+  expect(await runCommand(BackupVerify, [store])).toMatchObject({
+    stdout: expect.stringContaining('other files still have its changes'),
+    exitCode: 1,
+  });
+  expect((await runCommand(BackupPrune, [store, '--keep-within=1d'])).exitCode).toBe(0);
+  expect((await restore(store)).revision).toBe(34);
+});
+
+it('without the key of the changes no window is met, and a follower makes a new backup', async () => {
+  const { store, follow, files, followers, put } = await scene();
+  await writeFile(`${store}.phrase`, 'phrase');
+  const key = `--passphrase-file=${store}.phrase`;
+  const verify = async () => (await runCommand(BackupVerify, [store, key, '--window=1m'])).stdout;
+  const running = await follow({ keys: { passphrase: 'phrase', workFactor: 4 } });
+  await followers.wait(2 * MINUTE);
+  expect([await verify(), followers.problems]).toEqual([
+    expect.stringContaining('window: met'),
+    [],
+  ]);
+  await rm((await files(/\.key\./))[0] ?? '');
+  expect(await verify()).toContain('window: not checked');
+  await followers.wait(MINUTE);
+  await followers.stored(await put());
+  await running.stop();
+  expect(followers.problems).toEqual([expect.stringContaining('has lost the key')]);
+  expect((await restore(store, key)).revision).toBe(4);
 });
 
 it('list does not promise the times of a pause, and restore refuses them', async () => {
