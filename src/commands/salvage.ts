@@ -17,7 +17,7 @@ import type {
   SalvageReport,
 } from '../tools/diagnose/salvage/salvage-member.js';
 import { alarmWarnings } from '../tools/files/database/stored-alarms.js';
-import { withSource } from '../tools/sources/open/open-source.js';
+import { type SourceRequest, withSource } from '../tools/sources/open/open-source.js';
 
 const FORMATS = ['etcd', 'etcdkit', 'snapshot'] as const;
 
@@ -84,9 +84,9 @@ export default class Salvage extends OfflineCommand<typeof FLAGS> {
     const report =
       name === ''
         ? await salvage(options)
-        : await withSource(
+        : await salvageWithBackup(
+            options,
             namedSource(name, { terminal, flags: { ...flags, 'wal-dir': '' }, format: output }),
-            async (source) => salvage({ ...options, backup: { name, path: await source.path() } }),
           );
     const { home } = report;
     const directory = home && { path: home.dataDirectory, walDirectory: home.walDirectory };
@@ -115,6 +115,24 @@ function formatOf(given: string, to: string): SalvageFormat {
 async function salvage(options: SalvageOptions): Promise<SalvageReport> {
   const { salvageMember } = await import('../tools/diagnose/salvage/salvage-member.js');
   return undoneBySignals((signal) => salvageMember({ ...options, signal }));
+}
+
+/** Of a backup with stored changes, only the full backup has a known place in a log. */
+function salvageWithBackup(
+  options: SalvageOptions,
+  request: SourceRequest,
+): Promise<SalvageReport> {
+  return withSource(request, async (latest) => {
+    const [name, path] = [latest.name, await latest.path()];
+    const { manifest, revision = 0 } = latest.backup ?? {};
+    if (manifest === undefined || revision <= manifest.revision) {
+      return salvage({ ...options, backup: { name, path } });
+    }
+    const [state, extended] = [{ revision: manifest.revision }, { path, revision }];
+    return withSource({ ...request, state, onNotice: undefined }, async (full) =>
+      salvage({ ...options, backup: { name, path: await full.path(), extended } }),
+    );
+  });
 }
 
 function nextCommand(

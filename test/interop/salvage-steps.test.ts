@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { chown, rm, stat, writeFile } from 'node:fs/promises';
+import { chown, cp, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import Doctor from '../../src/commands/doctor.js';
@@ -18,10 +18,12 @@ import { startRealEtcd } from '../support/real-etcd.js';
 import { hasRealEtcd, realRelease } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
+import { Followers } from '../tools/backup/window/followers.js';
 import { hashOfFiles, keysIn, servedKeys } from '../tools/diagnose/salvage/support.js';
 import { writeMember } from '../tools/replay/written-member.js';
 
 const OPTIONS = { timeout: AGING_MILLIS };
+const PATIENT = ['--command-timeout=60s', '--dial-timeout=60s'];
 const NOBODY = 65534;
 const isRoot = process.geteuid?.() === 0;
 const sh = (command: string) => execFileSync('sh', ['-c', command], { stdio: 'pipe' }).toString();
@@ -51,6 +53,77 @@ it.each(AGED_SERVERS.filter((server) => server !== 'etcdkit'))(
     expect(await servedKeys(member.endpoint, aged.root)).toEqual(keysAt(aged.record));
   },
 );
+
+it.each(['../etcd.wal', 'member/wal'])('the printed step works with a log in %s', async (place) => {
+  const { path } = await writeMember(['put /a a']);
+  const wal = join(path, place);
+  await rename(join(path, 'member', 'wal'), wal);
+  const before = await hashOfFiles(wal);
+  sh((await json(Salvage, path, '--wal-dir', wal, '--to', `${path}.new`)).install_command);
+  expect(await hashOfFiles(join(path, 'before-repair', 'member', 'wal'))).toBe(before);
+  expect(await json(Doctor, path, '--wal-dir', wal)).toMatchObject({ healthy: true });
+});
+
+it('the printed step stops if the old log cannot be moved', async () => {
+  const { path, log } = await writeMember(['put /a a', 'put /b b'], { logFrom: 11 });
+  const wal = `${path}-log`;
+  // A directory takes the place to which the file would move.
+  sh(`mv ${path}/member/wal ${wal} && mkdir -p ${log}`);
+  const before = await hashOfFiles(wal);
+  const { install_command } = await json(Salvage, path, '--wal-dir', wal, '--to', `${path}.new`);
+  expect(() => sh(install_command)).toThrow();
+  expect(await hashOfFiles(wal)).toBe(before);
+});
+
+it.skipIf(!hasRealEtcd)('the store of a follower serves as a backup', OPTIONS, async () => {
+  const etcd = await startRealEtcd();
+  onTestFinished(() => etcd.stop());
+  const put = (key: string) => etcd.ctl(['put', key, 'v', ...PATIENT]);
+  const root = await tempDir();
+  const [store, copy] = [join(root, 'store'), join(root, 'copy')];
+  const followers = new Followers(store);
+  put('/full');
+  const running = await followers.start(etcd.endpoint);
+  await followers.wait();
+  await cp(join(etcd.dataDir, 'member', 'wal'), join(copy, 'member', 'wal'), {
+    recursive: true,
+    filter: (path) => !path.endsWith('.tmp'),
+  });
+  put('/stored');
+  await followers.stored(3);
+  await running.stop();
+  put('/logged');
+  await etcd.terminate();
+  await rm(join(etcd.dataDir, 'member', 'snap', 'db'));
+  const salvage = async (from: string) =>
+    json(Salvage, from, '--backup', store, '--to', join(await tempDir(), 'new'));
+  expect(await salvage(etcd.dataDir)).toMatchObject({ verdict: 'proved', revision: 4, keys: 3 });
+  expect((await salvage(copy)).losses).toContainEqual({
+    id: 'later-writes',
+    text: expect.stringContaining('all changes up to revision 3'),
+  });
+  await rm(join(copy, 'member', 'wal'), { recursive: true });
+  expect(await salvage(copy)).toMatchObject({ verdict: 'incomplete', revision: 3, keys: 2 });
+});
+
+it.skipIf(!hasRealEtcd)('a damaged password comes back from the log', OPTIONS, async () => {
+  const etcd = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
+  onTestFinished(() => etcd.stop());
+  etcd.ctl(['user', 'add', 'root:pw', ...PATIENT]);
+  etcd.ctl(['user', 'add', 'certified', '--no-password', ...PATIENT]);
+  await etcd.terminate();
+  expect(await json(Doctor, etcd.dataDir)).toMatchObject({ healthy: true });
+  const database = (directory: string) => join(directory, 'member', 'snap', 'db');
+  const bytes = await readFile(database(etcd.dataDir), 'latin1');
+  const [hash = ''] = /(?<=\$2a\$04\$).{53}/.exec(bytes) ?? [];
+  await writeFile(database(etcd.dataDir), bytes.replaceAll(hash, 'x'.repeat(53)), 'latin1');
+  const to = join(await tempDir(), 'new');
+  expect(await json(Salvage, etcd.dataDir, '--to', to)).toMatchObject({
+    verdict: 'proved',
+    faults: [expect.stringContaining('passwords')],
+  });
+  expect((await readFile(database(to))).includes(hash)).toBe(true);
+});
 
 it.skipIf(!isRoot)('the doctor finds a database that belongs to another user', async () => {
   const { path, database } = await writeMember(['put /a a']);

@@ -207,17 +207,25 @@ function startAnew(
 
 type Directory = Pick<DirectoryFacts, 'path' | 'walDirectory'>;
 
+/** `--wal-dir` may name the usual place, which moves with the member's other files. */
+function separateLogOf({ path, walDirectory }: Directory): string | undefined {
+  const isUsual = walDirectory && resolve(walDirectory) === resolve(path, 'member', 'wal');
+  return isUsual ? undefined : walDirectory;
+}
+
 /** Moves no directory that may be a mount point, and fails at once when it is run again. */
-function setAside({ path, walDirectory }: Directory, { keptIn }: DirectoryPlace): string[] {
+function setAside(directory: Directory, { keptIn }: DirectoryPlace): string[] {
+  const [path, walDirectory] = [directory.path, separateLogOf(directory)];
   const log = join(keptIn, 'member', 'wal');
-  const find = ['find', `${walDirectory}/`, '-maxdepth', '1', '-name', '*.wal*'];
+  const find = ['find', `${walDirectory}/`, '-mindepth', '1', '-maxdepth', '1', '-name', '*.wal*'];
   return [
     ['mkdir', keptIn],
     ['mv', join(path, 'member'), keptIn],
     ...(walDirectory
       ? [
           ['mkdir', '-p', log],
-          [...find, '-exec', 'mv', '{}', log, ';'],
+          // Only with `+` does find fail if a file cannot be moved.
+          [...find, '-exec', 'sh', '-c', 'mv "$@" "$0"', log, '{}', '+'],
         ]
       : []),
   ].map(commandLine);
@@ -225,7 +233,7 @@ function setAside({ path, walDirectory }: Directory, { keptIn }: DirectoryPlace)
 
 /** Returns the command that replaces a member's files with those of the data directory `from`. */
 export function installCommand(from: string, directory: Directory, place: DirectoryPlace): string {
-  const { path, walDirectory } = directory;
+  const [path, walDirectory] = [directory.path, separateLogOf(directory)];
   const [made, log] = [join(from, 'member'), shellWord(join(path, 'member', 'wal'))];
   return [
     commandLine(place.owner ? ['chown', '-R', place.owner, made] : ['test', '-d', made]),

@@ -100,6 +100,11 @@ export async function buildNewestState(options: StateOptions): Promise<NewestSta
     losses.add('v2-store', 'the keys of the v2 store are left out');
   }
   noteLaterWrites(options, state);
+  const stored = options.backup?.extended?.revision ?? 0;
+  if (stored > Math.min(state.revision, losses.exactRevision)) {
+    const text = `the backup has all changes up to revision ${stored}; "etcdkit backup restore" gives that state`;
+    losses.add('later-writes', text, state.revision);
+  }
   return state;
 }
 

@@ -32,7 +32,7 @@ import { LogContents } from '../../replay/state/log-contents.js';
 import { findCutEntries } from './broken-copies.js';
 import type { Loss } from './losses.js';
 import { buildNewestState, type NewestState } from './newest-state.js';
-import { type Bases, findBases } from './sound-bases.js';
+import { type Bases, findBases, type GivenBackup } from './sound-bases.js';
 
 /** A restore takes a directory for empty although it has one with this ending. */
 const SCRATCH_SUFFIX = '.salvage.restore.tmp';
@@ -52,8 +52,7 @@ export interface SalvageOptions extends MemberPlace, OperationOptions {
   /** The data directory or snapshot file to create. */
   readonly to: string;
   readonly format: SalvageFormat;
-  /** An older snapshot or database of the same cluster, and what the user calls it. */
-  readonly backup?: { readonly path: string; readonly name: string } | undefined;
+  readonly backup?: GivenBackup | undefined;
 }
 
 export interface SalvageReport

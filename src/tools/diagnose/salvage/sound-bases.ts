@@ -52,11 +52,20 @@ export interface Bases {
   readonly unused: string[];
 }
 
+/** An older snapshot or database of the same cluster. */
+export interface GivenBackup {
+  readonly path: string;
+  /** What the user calls it. */
+  readonly name: string;
+  /** The same with the changes that are stored after it. They do not advance its last entry. */
+  readonly extended?: { readonly path: string; readonly revision: number } | undefined;
+}
+
 export interface BaseSearch {
   readonly fs: Fs;
   readonly members: readonly OpenMember[];
   readonly log: EntryLog | undefined;
-  readonly backup: { readonly path: string; readonly name: string } | undefined;
+  readonly backup: GivenBackup | undefined;
   readonly onProgress: Progress;
 }
 
@@ -116,7 +125,7 @@ export async function findBases(search: BaseSearch): Promise<Bases> {
     );
   }
   const chosen = await chooseAmong(best.sort(byEntries), unused);
-  const backup = search.backup && (await backupBase(search, search.backup));
+  const backup = search.backup && (await chooseBackup(search, search.backup));
   const rank = (examined: ExaminedDatabase) =>
     examined.agreement?.hasSlipped ? -1 : indexOf({ examined });
   const sound = backup && indexOf(backup) > (chosen ? indexOf(chosen) : 0) ? backup : chosen;
@@ -143,9 +152,18 @@ async function chooseAmong(
   return { ...base, proof, disputes: disputesOf(base, pairs) };
 }
 
+/** Stored changes are used only if the log does not go on from their full backup. */
+async function chooseBackup(search: BaseSearch, backup: GivenBackup): Promise<SoundBase> {
+  const full = await backupBase(search, backup);
+  const [{ extended, name }, { log }, index] = [backup, search, indexOf(full)];
+  const isJoined = log && [index - 1, index].some((at) => lastSoundIndex(log.outline, at) > at);
+  if (extended === undefined || (isJoined && full.doubt === undefined)) return full;
+  return backupBase(search, { path: extended.path, name });
+}
+
 async function backupBase(
   { fs, members, log, onProgress }: BaseSearch,
-  { path, name }: NonNullable<BaseSearch['backup']>,
+  { path, name }: GivenBackup,
 ): Promise<SoundBase> {
   const refuse = (phrase: string) => new ToolError('invalid-input', `the backup ${name} ${phrase}`);
   const alone = await examineDatabase(fs, await databasePath(fs, path), onProgress);

@@ -84,12 +84,23 @@ async function replayUpTo(
     if (!isIndexExact) return undefined;
     faults.push(`its ${name} are not what the log says`);
   }
+  if (faults.length === 0 && isIndexExact && (await hasOtherPassword(database, replay))) {
+    faults.push('its passwords are not what the log says');
+  }
   return {
     fault: faults.join('; ') || undefined,
     hasSlipped,
     uncheckedRevision: 0,
     isUnrelated: false,
   };
+}
+
+/** Both have the same users. The replay has no hash of a password that was logged in plain text. */
+async function hasOtherPassword(database: Database, replay: Replay): Promise<boolean> {
+  const hashOf = ([, value]: Row): string => keyText(User.decode(value).password);
+  const logged = replay.rowsOf('authUsers').map(hashOf);
+  const stored = (await rowsOf(database, 'authUsers')).map(hashOf);
+  return stored.some((hash, at) => hash !== '' && logged[at] !== '' && hash !== logged[at]);
 }
 
 /** What a row means for later requests. Its other bytes depend on the release and its flags. */

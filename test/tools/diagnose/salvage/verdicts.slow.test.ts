@@ -437,6 +437,13 @@ describe('several members', () => {
     expect(await salvage([b, c, a])).toMatchObject(PROVED);
   });
 
+  it('that are all damaged are not advised to salvage one alone', async () => {
+    const members = await three({});
+    for (const [at, { log }] of members.entries()) await flip(log, `v${at + 2}.`);
+    const { stdout } = await runCommand(Doctor, paths(members));
+    expect(stdout.match(/Salvage all members together, as the steps for/g)).toHaveLength(2);
+  });
+
   it('tell that one was emptied, but not that all are new', async () => {
     const blank = await three({ applied: 3, logTo: 3 });
     expect((await runCommand(Doctor, paths([blank[0], await write(2)]))).stdout).toMatch(

@@ -175,7 +175,7 @@ function clusterSalvageSteps(
   const [best = directory] = all;
   const otherwise = { text: 'Only if too little is left, take the next step instead' };
   if (best !== directory) {
-    const text = `Salvage ${best.path}, which has the most, and let ${nameOf(own)} join it on an empty directory with --join`;
+    const text = `Salvage all members together, as the steps for ${best.path} say, and let ${nameOf(own)} join the result on an empty directory with --join`;
     return [{ text }, otherwise];
   }
   const text = 'Stop all members, and build a cluster of one from all that is left of them';
