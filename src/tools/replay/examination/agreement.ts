@@ -112,5 +112,7 @@ const GUARDS: readonly (readonly [Bucket, string, (row: Row) => readonly string[
 ];
 
 function rangesOf(role: Buffer): string[] {
-  return Role.decode(role).keyPermission.map(({ key, rangeEnd }) => `${key} ${rangeEnd}`);
+  return Role.decode(role).keyPermission.map(
+    ({ permType, key, rangeEnd }) => `${permType} ${key} ${rangeEnd}`,
+  );
 }

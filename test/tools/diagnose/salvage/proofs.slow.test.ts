@@ -1,32 +1,27 @@
 import assert from 'node:assert/strict';
 import { cp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, it, onTestFinished, vi } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { bcryptPasswordHasher } from '../../../../src/base/platform/passwords/bcrypt-password-hasher.js';
 import type { Random } from '../../../../src/base/platform/random/random.js';
 import Salvage from '../../../../src/commands/salvage.js';
 import { appliedIndexOf } from '../../../../src/tools/files/database/applied-index.js';
 import { examineMember } from '../../../../src/tools/replay/examination/examine-member.js';
-import {
-  AGED_SERVERS,
-  AGING_MILLIS,
-  type Aged,
-  agedDirectory,
-  copyAged,
-} from '../../../support/aged/aged-directory.js';
+import { AGING_MILLIS, type Aged, copyAged } from '../../../support/aged/aged-directory.js';
 import type { AgedMember, AgedShape } from '../../../support/aged/aged-member.js';
 import { setStoredIndex } from '../../../support/aged/lives.js';
 import { keysAt } from '../../../support/aged/record.js';
 import { runCommand } from '../../../support/run-command.js';
 import { seededRandom } from '../../../support/seeded-random.js';
-import { tempDir } from '../../../support/temp-dir.js';
+import { makeTempDir, tempDir } from '../../../support/temp-dir.js';
 import { damageFiles, type FileDamage } from './damage-files.js';
+import { recordedMembers } from './recorded-members.js';
 import { differentKeys, hashOfFiles, keysIn, type SalvageJson } from './support.js';
 
 const COUNT = Number(process.env.ETCDKIT_SALVAGE_SEEDS ?? 48);
 const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
-const SERVERS = AGED_SERVERS.filter((server) => server !== 'etcdkit');
+const SERVERS = ['etcd-3.4', 'etcd-3.5', 'etcd-3.7'] as const;
 const SHAPES: readonly AgedShape[] = [
   'whole',
   'cluster',
@@ -40,6 +35,13 @@ const SHAPES: readonly AgedShape[] = [
 /** A record is verified only if the one before it is readable. No other two have as many bytes. */
 const MARGIN_BYTES = 700;
 
+let recorded: readonly Aged[];
+beforeAll(async () => {
+  const { path, remove } = await makeTempDir();
+  recorded = await recordedMembers(path, SERVERS, SHAPES);
+  return remove;
+}, AGING_MILLIS);
+
 const counts = new Map<string, number>();
 afterAll(() =>
   console.log(
@@ -50,7 +52,7 @@ afterAll(() =>
   ),
 );
 
-it.skipIf(SERVERS.length === 0).each(Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at))(
+it.each(Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at))(
   'what salvage calls proved is what the clients were told (seed %i)',
   async (seed) => {
     // Hashing the plain passwords in a log of 3.4 would take most of the time. Nobody logs in here.
@@ -58,7 +60,9 @@ it.skipIf(SERVERS.length === 0).each(Array.from({ length: COUNT }, (_, at) => FI
     onTestFinished(() => hashing.mockRestore());
     const random = seededRandom(seed);
     const shape = SHAPES[seed % SHAPES.length] ?? 'whole';
-    const original = await agedDirectory(SERVERS[seed % SERVERS.length] ?? 'etcd-3.7', shape);
+    const server = SERVERS[seed % SERVERS.length];
+    const original = recorded.find((each) => each.server === server && each.shape === shape);
+    assert(original !== undefined);
     const aged = await copyAged(original, await tempDir());
     const damage: (readonly FileDamage[])[] = [];
     const purges = random.integer(2) === 0;

@@ -380,6 +380,35 @@ describe('several members', () => {
     expect((await salvage([stale, leader])).values).toBe('a d');
   });
 
+  it('fill a hole with an unconfirmed entry only if its term is an earlier one', async () => {
+    const plan = { applied: 0, commit: 11 };
+    const leader = await write(1, plan, ['put /a a', 'put /b bbb', 'term 3', 'put /c c']);
+    await flip(leader.log, 'bbb');
+    const follower = await write(2, plan, ['put /a a', 'put /b bbb']);
+    expect(await salvage([leader, follower])).toMatchObject({
+      values: 'a bbb c',
+      ids: ['entries'],
+    });
+    const later = await write(1, plan, [
+      'put /a a',
+      'put /b b',
+      'put /c ccc',
+      'put /d d',
+      'term 4',
+    ]);
+    await flip(later.log, 'ccc');
+    const deposed = await write(2, plan, ['put /a a', 'term 3', 'put /x x']);
+    expect((await salvage([later, deposed])).values).toBe('a b d');
+  });
+
+  it('are not named for entries that the database has already', async () => {
+    const [a, b] = [await write(1, { applied: 14, logFrom: 14 }), await write(2, { applied: 0 })];
+    expect((await salvage([a, b])).used).toEqual([
+      `${a.database}, up to entry 14`,
+      `entries 15 to 16 of the log in ${dirname(a.log)}`,
+    ]);
+  });
+
   it('confirm, outvote or dispute values that are older than the logs', async () => {
     const [a, b, c] = await three({ logFrom: 16 });
     await flip(a.database, 'v1.');
