@@ -54,6 +54,16 @@ describe('spans', () => {
       [FIRST, backup(2, 12, [[13, 14, 2.5]]), backup(4, 20)],
       ['0: 10-20, 1-4'],
     ],
+    [
+      'have times across backups of one state',
+      [FIRST, backup(4, 20), backup(5, 20)],
+      ['0: 10-20, 1-5'],
+    ],
+    [
+      'do not begin with a later backup that is dated early',
+      [backup(3, 10), backup(1, 10)],
+      ['0: 10-10, 3-3'],
+    ],
     ['end with the highest revision', [FIRST, backup(4, 18)], ['0: 10-20, 1-3']],
     [
       'have no times between single backups',
