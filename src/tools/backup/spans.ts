@@ -1,6 +1,16 @@
 import { isInFuture } from './backup-order.js';
-import { isoText, lengthText, type Period, without } from './period.js';
+import { HOUR, isoText, lengthText, type Period, totalMillis, without } from './period.js';
 import { type Chain, completeMillis, firstRevisionOf, lastMillis } from './segments/chain.js';
+
+/** After a pause this long a follower makes a full backup, so a longer one is a jump of its clock. */
+const JUMP_MILLIS = 2 * HOUR;
+
+/** The times for which a chain has the cluster's states. */
+interface Coverage extends Period {
+  readonly chain: Chain;
+  /** The exceptions. */
+  readonly untimed: readonly Period[];
+}
 
 /** Consecutive states of a cluster, each of which can be restored. */
 export interface Span extends Period {
@@ -20,9 +30,14 @@ export function spansOf(histories: readonly (readonly Chain[])[], nowMillis: num
   return histories.flatMap((all, history) => {
     const chains = all.flatMap(({ restorable }) => restorable ?? []);
     const place = new Map(chains.map((chain, at) => [chain, at]));
+    const covered = new Map(coveredTimes(chains).map((each) => [each.chain, each]));
     return consecutive(chains).map((group) => {
       const inOrder = group.toSorted((a, b) => (place.get(a) ?? 0) - (place.get(b) ?? 0));
-      return spanOf(history, inOrder, nowMillis);
+      return spanOf(
+        history,
+        inOrder.flatMap((chain) => covered.get(chain) ?? []),
+        nowMillis,
+      );
     });
   });
 }
@@ -39,7 +54,8 @@ function consecutive(chains: readonly Chain[]): Chain[][] {
   return groups;
 }
 
-function spanOf(history: number, chains: readonly Chain[], nowMillis: number): Span {
+function spanOf(history: number, covered: readonly Coverage[], nowMillis: number): Span {
+  const chains = covered.map(({ chain }) => chain);
   const fromRevision = Math.min(...chains.map(firstRevisionOf));
   const toRevision = Math.max(...chains.map(({ end }) => end.revision));
   const ends = chains.filter(({ end }) => end.revision === toRevision).map(lastMillis);
@@ -48,15 +64,16 @@ function spanOf(history: number, chains: readonly Chain[], nowMillis: number): S
   // A backup from a clock that was ahead does not say when the span begins.
   const starts = chains.map(({ manifest }) => completeMillis(manifest));
   const fromMillis = starts.find((millis) => millis <= untilMillis) ?? untilMillis;
-  const timed = coveredTimes(chains).flatMap((each) => without(each, each.chain.untimed));
+  const timed = covered.flatMap((each) => without(each, each.untimed));
   const untimed = without({ fromMillis, untilMillis }, timed);
   return { history, fromRevision, toRevision, fromMillis, untilMillis, untimed, chains };
 }
 
 /** Returns for each chain of a history from when until when it has the cluster's states. */
-export function coveredTimes(history: readonly Chain[]): (Period & { readonly chain: Chain })[] {
+export function coveredTimes(history: readonly Chain[]): Coverage[] {
+  const repeats = repeatedPeriods(history);
   let furthest: Chain | undefined;
-  return history.map((chain) => {
+  return history.map((chain, at) => {
     const { manifest, end } = chain;
     // If an earlier chain has reached this backup's revision, the cluster had it by then.
     const hasReached =
@@ -67,7 +84,35 @@ export function coveredTimes(history: readonly Chain[]): (Period & { readonly ch
     if (chain.segments.length > 0 && end.revision >= (furthest?.end.revision ?? 0))
       furthest = chain;
     const fromMillis = Math.min(reached, completeMillis(manifest));
-    return { chain, fromMillis, untilMillis: lastMillis(chain) };
+    const untilMillis = lastMillis(chain);
+    const untimed = [
+      ...chain.untimed,
+      // A snapshot lacks the changes that were made while it was stored.
+      { fromMillis: chain.untilMillis, untilMillis },
+      ...repeats.filter(({ first }) => first > at),
+    ];
+    return { chain, fromMillis, untilMillis, untimed };
+  });
+}
+
+/**
+ * Returns the periods that have passed again after a clock was set back. Their times mean the
+ * backups from the place `first` on, even if those have lost the changes.
+ */
+function repeatedPeriods(history: readonly Chain[]): (Period & { readonly first: number })[] {
+  const dates = history.map(({ manifest }) => completeMillis(manifest));
+  return dates.flatMap((fromMillis, first) => {
+    const before = dates[first - 1] ?? fromMillis;
+    if (!isInFuture(before, fromMillis)) return [];
+    // A single backup with an early date says nothing about the time after it.
+    if ((dates[first + 1] ?? before) >= before) return [];
+    const later = history.slice(first);
+    const jumps = later.flatMap(({ untimed }) =>
+      untimed.filter((at) => totalMillis([at]) > JUMP_MILLIS),
+    );
+    const untilMillis = Math.max(...later.map(lastMillis));
+    const passed = without({ fromMillis, untilMillis }, jumps);
+    return passed.map((period) => ({ ...period, first }));
   });
 }
 

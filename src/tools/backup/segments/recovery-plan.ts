@@ -122,15 +122,15 @@ async function planTime(
   const sound = histories.map((history) => history.flatMap(({ restorable }) => restorable ?? []));
   const covering = [...histories, ...sound]
     .flatMap(coveredTimes)
-    .filter(({ fromMillis, untilMillis }) => fromMillis <= timeMillis && timeMillis <= untilMillis)
-    .map(({ chain }) => chain);
-  const pauseIn = ({ untimed }: Chain): Period | undefined =>
+    .filter(({ fromMillis, untilMillis }) => fromMillis <= timeMillis && timeMillis <= untilMillis);
+  const pauseIn = ({ untimed }: Pick<Chain, 'untimed'>): Period | undefined =>
     untimed.find((each) => each.fromMillis < timeMillis && timeMillis < each.untilMillis);
-  const chain = covering.findLast((each) => pauseIn(each) === undefined) ?? covering.at(-1);
-  if (chain !== undefined) {
+  const found = covering.findLast((each) => pauseIn(each) === undefined) ?? covering.at(-1);
+  if (found !== undefined) {
+    const { chain } = found;
     const reader = new SegmentReader(store, chain.manifest, keys);
     const revision = await revisionAt(reader, chain, timeMillis);
-    const pause = pauseIn(chain);
+    const pause = pauseIn(found);
     if (pause !== undefined) throw unknownTime(timeMillis, pause.untilMillis, revision);
     return planWith(chain, revision);
   }

@@ -8,8 +8,10 @@ import { historyChanges } from '../../../../src/tools/backup/history-change.js';
 import { clockWarning, laterOrphan } from '../../../../src/tools/backup/inventory.js';
 import { lengthText, parseLength, without } from '../../../../src/tools/backup/period.js';
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
+import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import { windowProblems } from '../../../../src/tools/backup/spans.js';
 import { backup, DAY, dayOf, type Listed, listing, nameOf, timeOf } from './listing.js';
+import { MemoryStore } from './memory-store.js';
 
 /** Writes each span as `HISTORY: REVISIONS, DAYS`, with `?DAYS` for each period without times. */
 function spans(...backups: Listed[]): string[] {
@@ -296,5 +298,33 @@ describe('periods', () => {
     const others = [of(12, 13), of(3, 7), of(4, 5), of(-2, 1), of(8, 8)];
     expect(without(of(0, 10), others)).toEqual([of(1, 3), of(7, 10)]);
     expect(without(of(5, 4), [])).toEqual([]);
+  });
+});
+
+describe('a time', () => {
+  const revisionOn = async (day: number, ...backups: Listed[]) =>
+    (
+      await planRecovery(await MemoryStore.with(), listing(backups).chains, {
+        timeMillis: timeOf(day),
+      })
+    ).revision;
+  const idle = backup(20, 10, [[11, 10, 25]]);
+
+  it('that has come again does not mean the state of its first pass', async () => {
+    const again = [idle, backup(15, 20), backup(18, 30), backup(27, 40)];
+    await expect(revisionOn(24, ...again)).rejects.toThrow('it is unknown');
+    expect(spans(...again)[0]).toBe('0: 10-10, 20-25 ?20-25');
+  });
+
+  it('keeps its state if a clock that was behind has skipped it', async () => {
+    expect(await revisionOn(24, idle, backup(15, 20), backup(27, 40))).toBe(10);
+    const corrected = backup(18, 30, [], { untimed: [19, 26] });
+    expect(await revisionOn(24, idle, backup(15, 20), corrected, backup(27, 40))).toBe(10);
+  });
+
+  it('during a long backup comes from the changes, not from its snapshot', async () => {
+    const slow = backup(2, 15, [], { durationMillis: 2 * DAY });
+    expect(await revisionOn(3, FIRST, slow)).toBe(20);
+    await expect(revisionOn(3.5, FIRST, slow)).rejects.toThrow('it is unknown');
   });
 });
