@@ -156,11 +156,18 @@ export default class History extends SourceCommand<typeof FLAGS> {
       }
       for (const text of latest) await this.write(text());
       const reports = await deletionReports(reader.objects?.deletions ?? [], input, names, isToEnd);
+      const isAfterEnd =
+        source.kind !== 'cluster' &&
+        source.parts !== undefined &&
+        span.from > (await source.revisions()).current;
       const isPartial =
+        isAfterEnd ||
         reader.gaps.length > 0 ||
         Math.max(2, span.from) <= reader.compacted ||
         Boolean(source.missing?.length || source.caveat);
-      const none = isPartial && (isMany || showsTimes) ? 'no change is known' : 'no changes';
+      const hasDeletion = reader.gaps.some((gap) => gap.hasDeletion);
+      const none =
+        isPartial && (isMany || showsTimes || hasDeletion) ? 'no change is known' : 'no changes';
       await this.write(endText(reader, recordFormat, reports, none) + (view?.endText() ?? ''));
       if (reader.count === 0 && !isMany && first === 0 && isToEnd && format === 'simple') {
         const source = showsTimes ? ', and --from names a source without a key' : '';

@@ -86,8 +86,10 @@ export class HistoryReader {
       this.revision = total;
       // A backup may have turned out to be unreadable.
       const parts = source.parts?.(0, revisions.current) ?? [];
-      this.compacted = parts[0] === undefined ? revisions.compacted : parts[0].from - 1;
-      this.gaps = clipped(parts, from, total)
+      const [first, last] = [parts[0]?.from ?? revisions.current + 1, parts.at(-1)?.to ?? total];
+      this.compacted = source.parts === undefined ? revisions.compacted : first - 1;
+      const lostEnd = { from: last + 1, to: total, isGap: true, isLive: false };
+      this.gaps = clipped([...parts, lostEnd], from, total)
         .filter(({ isGap }) => isGap)
         .map((gap) => ({ from: gap.from, to: gap.to, hasDeletion: this.#deletedBy.has(gap.to) }));
     } finally {

@@ -23,6 +23,8 @@ export interface KeyChange extends SourceChange {
 export interface HistoryRequest extends ChangesRequest {
   /** The first compacted revision whose puts are wanted, as far as their keys have kept them. */
   readonly keptFrom?: number | undefined;
+  /** Whether the earlier values decide what is written, so that an unreadable backup is an error. */
+  readonly needsPrevious?: boolean | undefined;
 }
 
 /**
@@ -55,7 +57,8 @@ export async function* keyHistory(
       const existed = isDelete || version !== 1 || change.gap !== undefined;
       if (!existed) previous = undefined;
       else if (previous === undefined && modRevision > Math.max(1, compacted)) {
-        previous = await (source.before?.(change) ?? keyAt(source, key, modRevision - 1));
+        previous = await (source.before?.(change, request.needsPrevious) ??
+          keyAt(source, key, modRevision - 1));
       }
       found.push({ ...change, previous });
       if (isDelete) last.delete(key);

@@ -219,8 +219,11 @@ export interface KeySource {
   parts?(from: number, to: number): HistoryPart[];
   /** Returns the single source that has a state, which may know a faster way to list it. */
   at?(revision: number | undefined): Promise<KeySource>;
-  /** Returns what a change has replaced, if that is known. */
-  before?(change: SourceChange): Promise<KeyValue | undefined>;
+  /**
+   * Returns what a change has replaced, if that is known.
+   * @param isNeeded whether it is an error if the backup with that value cannot be read
+   */
+  before?(change: SourceChange, isNeeded?: boolean): Promise<KeyValue | undefined>;
   /** Says which backups of the named stores cannot be used. One sentence each. */
   readonly problems?: readonly string[];
   /** Says what the reads so far may have missed, because a log lacks it. One sentence each. */

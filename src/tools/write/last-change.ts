@@ -4,7 +4,7 @@ import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { routineOfKey } from '../decoding/routine-changes.js';
 import { describeChange } from '../read/describe-change.js';
-import { newestFirst } from '../sources/gaps.js';
+import { newestFirst, spanText } from '../sources/gaps.js';
 import { keyHistory } from '../sources/key-history.js';
 import { keyAt, type SourceChange } from '../sources/source.js';
 import type { ChosenChanges, RevisionRun } from './touched-keys.js';
@@ -37,10 +37,12 @@ export async function lastChange(search: Search): Promise<LastChange> {
   const found = await findLastChange(search);
   if (found !== undefined) return found;
   const { source, range, onlyDeletions, isBare } = search;
-  const { compacted } = await source.revisions();
+  const { compacted, gaps = [] } = await source.revisions();
+  const gap = gaps.at(-1);
   const what = `${onlyDeletions ? 'deletion' : 'change'} of ${shownKey(range.key)}`;
   const hints = [
     /^\d[\d.,]*$/.test(String(range.key)) && `"revert --rev ${range.key}" takes back a revision`,
+    gap && `the history has a gap at ${spanText(gap)}`,
     isBare && '--prefix takes all keys that begin with it',
     compacted > 0 && '--from reads older changes from backups or a data directory',
   ];
@@ -58,7 +60,8 @@ async function lastRun(search: Search): Promise<RevisionRun | undefined> {
   const isCandidate = ({ isDelete, keyValue }: SourceChange): boolean =>
     (isDelete || !onlyDeletions) && routineOfKey(keyValue.key) === undefined;
   for await (const span of newestFirst(source)) {
-    const history = keyHistory(source, { range, ...span }, await source.revisions(), isCandidate);
+    const request = { range, ...span, needsPrevious: true };
+    const history = keyHistory(source, request, await source.revisions(), isCandidate);
     let last: SourceChange | undefined;
     for await (const changes of history)
       last = changes.findLast((each) => !describeChange(each, search).routine) ?? last;

@@ -152,7 +152,8 @@ class Search {
     const range = selector ? prefixRange(Buffer.from(selector.prefix)) : this.#chosen.range;
     const read = async (span: RevisionSpan): Promise<void> => {
       if (span.from > span.to) return;
-      for await (const changes of keyHistory(source, { range, ...span }, revisions, needsValues)) {
+      const request = { range, ...span, needsPrevious: true };
+      for await (const changes of keyHistory(source, request, revisions, needsValues)) {
         signal?.throwIfAborted();
         for (const change of changes) this.#seeObject(change);
       }

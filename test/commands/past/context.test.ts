@@ -113,6 +113,83 @@ describe('the backups of a context', () => {
     expect(stdout).not.toContain('old');
   });
 
+  it('leave no span whole if the only one turns out to be damaged', async () => {
+    const { run, cluster, backups, files } = await start();
+    await cluster.put('/app/k', 'two');
+    await cluster.follow(backups, async (stored) => stored(await cluster.put('/other', '')));
+    await cluster.client.kv.compact({ revision: 3, physical: true });
+    expect(await output(run('history /none --prefix'))).toBe('no changes up to revision 3\n');
+    await writeFile((await files('.db.gz'))[0] ?? '', 'damaged');
+    expect(await output(run('history /app/ --prefix'))).toBe(
+      'no change is known up to revision 3; those before revision 3 are compacted\n',
+    );
+  });
+
+  it('stop a revert if they lose the value that selects an object', async () => {
+    const { run, cluster, backups, files } = await start();
+    const put = (path: string, kind: string, metadata: object) =>
+      cluster.put(`/registry/${path}`, JSON.stringify({ apiVersion: 'v1', kind, metadata }));
+    const label = (name: string, app: string) =>
+      put(`configmaps/shop/${name}`, 'ConfigMap', {
+        name,
+        namespace: 'shop',
+        uid: name,
+        labels: { app },
+      });
+    await put('namespaces/shop', 'Namespace', { name: 'shop' });
+    await label('a', 'web');
+    await label('b', 'web');
+    await cluster.follow(backups, async (stored) => stored(await label('a', 'other')));
+    await cluster.client.kv.compact({ revision: 5, physical: true });
+    await cluster.put('/other', '');
+    await label('b', 'other');
+    const line = 'revert --rev=5,7 --selector=app=web';
+    expect(await output(run(`${line} --dry-run`))).toContain('2 keys would be taken back');
+    await writeFile((await files('.db.gz'))[0] ?? '', 'damaged');
+    await output(run(`${line} --yes`), 1);
+    expect((await cluster.client.kv.range({ key: '/' })).header?.revision).toBe(7);
+  });
+
+  it('know of no change after their end, or in a gap', async () => {
+    const { run, cluster, backups, store } = await start();
+    await store('two');
+    await cluster.put('/short', '');
+    await cluster.del('/short');
+    await cluster.del('/k');
+    await cluster.compact();
+    expect(
+      await output(run(`history --since=${new Date().toISOString()} --from=${backups}`)),
+    ).toContain('no change is known');
+    expect(await output(run('history /k --start-rev=3'))).toContain(
+      'was deleted then\nno change is known',
+    );
+    expect((await run('revert /short --yes')).stderr).toContain(
+      'the history has a gap at revisions 4 to 7',
+    );
+  });
+
+  it('are not joined with a file from before a restore that fits the cluster', async () => {
+    const { home, run, bare, cluster, backups } = await start();
+    await cluster.put('/k', 'two');
+    await cluster.save(join(home, 'two.db'));
+    await cluster.put('/k', 'old');
+    await cluster.save(join(home, 'old.db'));
+    const restored = await startMember(await restoreAs(cluster, join(home, 'two.db')));
+    await restored.put('/k', 'new');
+    // The new log outgrows the old one, and no value of revision 3 is left.
+    for (let left = 10; left > 0; left--) await restored.del('/none');
+    const revision = await restored.put('/k', 'later');
+    await restored.backUp(backups);
+    await restored.client.kv.compact({ revision });
+    await output(bare(`context set prod ${restored.endpoints}`));
+    const revert = (file: string) =>
+      run(`revert --rev=4 --yes --from=${home}/${file} --from=${backups}`);
+    expect((await revert('old.db')).stderr).toContain('are not one history: they disagree');
+    expect((await run(`revert --rev=4 --yes --from=${home}/old.db`)).exitCode).toBe(1);
+    await output(revert('two.db'));
+    expect(await output(run('get /k'))).toBe('/k\nnew\n');
+  });
+
   it('serve a user who may read only some keys', async () => {
     const { run, cluster, store } = await start();
     await store('two');

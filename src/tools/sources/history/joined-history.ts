@@ -119,8 +119,14 @@ export class JoinedHistory implements KeySource {
     return { revision, keyValues, rest: undefined };
   }
 
-  before(change: SourceChange): Promise<KeyValue | undefined> {
-    return unlessUnknown(this.#keyAt(change.keyValue.key, revisionBefore(change)));
+  before(change: SourceChange, isNeeded = false): Promise<KeyValue | undefined> {
+    const reading = this.#keyAt(change.keyValue.key, revisionBefore(change));
+    if (!isNeeded) return unlessUnknown(reading);
+    return reading.catch((error: unknown) => {
+      // A purged log lacks the earlier values of many keys that nobody wants back.
+      if (error instanceof UnknownValueError) return undefined;
+      throw error;
+    });
   }
 
   async count(range: SourceRange, revision?: number): Promise<number> {
@@ -152,6 +158,9 @@ export class JoinedHistory implements KeySource {
     for (;;) {
       const stretch = known.stretches.find((each) => each.to >= progress.next);
       const [span] = stretch ? clipped([stretch], progress.next, to) : [];
+      // Another read may have found a backup unreadable.
+      const isLost = progress.next <= to && span?.from !== progress.next;
+      if (isLost && !acceptsLoss) throw etcdError('Compacted');
       if (stretch === undefined || span === undefined) return;
       const reading = { piece: stretch.piece };
       try {
@@ -204,7 +213,9 @@ export class JoinedHistory implements KeySource {
     const asked = { ...request, listed: listed && { ...listed, after: compacted } };
     const isFollowed = ({ pieces }: { readonly pieces: readonly Piece[] }): number =>
       Number(pieces.some(({ kind }) => kind === 'stored changes'));
-    for (const { place, group } of known.open.toSorted((a, b) => isFollowed(b) - isFollowed(a))) {
+    // A place of which nothing could be read may be of another history.
+    const usable = known.open.filter(({ pieces }) => pieces.length > 0);
+    for (const { place, group } of usable.toSorted((a, b) => isFollowed(b) - isFollowed(a))) {
       try {
         yield* group.times(asked);
       } catch (error) {

@@ -37,6 +37,8 @@ interface OpenPlace {
   losses: number;
 }
 
+type Refutation = [OpenPlace, OtherHistoryError];
+
 /** The pieces of one history that have been found so far. */
 export class KnownPieces {
   all: readonly Piece[] = [];
@@ -48,7 +50,7 @@ export class KnownPieces {
   readonly #tried = new Set<Place>();
   readonly #extended = new Set<KeySource>();
   readonly #told = new Set<string>();
-  /** The places that the last refresh has replaced. Reads may still use them. */
+  /** The places that were replaced or refuted. Reads may still use them. */
   #retired: readonly OpenPlace[] = [];
   /** The questions to the cluster are numbered, so that a late answer does not replace a newer one. */
   #asked = 0;
@@ -164,13 +166,14 @@ export class KnownPieces {
   async #open(place: Place): Promise<void> {
     const identity = await (this.#options.cluster ?? this.all[0]?.source)?.identity?.();
     let group: PieceGroup | undefined;
+    let refuted: Refutation[] = [];
     try {
       group = await place.open(identity?.clusterId);
       // The cluster is asked last, so that no place of its own history is ahead of it.
       await this.#askCluster();
       const opened = { place, group, pieces: group.pieces, losses: 0 };
       for (const { source } of this.#isLifted ? group.pieces : []) source.liftScope?.();
-      await this.#requireSameHistory(opened);
+      refuted = await this.#requireSameHistory(opened);
       this.open = [...this.open, opened];
       for (const line of (this.live && group.problems) ?? []) this.#tell(`Warning: ${line}`);
     } catch (error) {
@@ -180,18 +183,36 @@ export class KnownPieces {
       this.#arrange();
     }
     this.#tried.add(place);
+    for (const [other] of refuted) {
+      this.open = this.open.filter((each) => each !== other);
+      this.#retired = [...this.#retired, other];
+      this.#arrange();
+    }
+    for (const [other, error] of refuted)
+      this.warn(other.place, error, `${other.place.name} is left out`);
   }
 
-  async #requireSameHistory(opened: OpenPlace): Promise<void> {
+  /**
+   * A place that agrees with the cluster where that still has its history is proven. It overrules
+   * those that have only fitted across a gap, which are returned.
+   */
+  async #requireSameHistory(opened: OpenPlace): Promise<Refutation[]> {
     const { live } = this;
-    const others = this.open.map(({ place, pieces }) => ({ name: place.name, pieces }));
-    if (live !== undefined) others.unshift({ name: live.source.name, pieces: [live] });
-    for (const other of others) {
+    const { name } = opened.place;
+    const misfit = live && (await this.#compare(opened, [live]));
+    if (live && misfit) throw new OtherHistoryError(name, live.source.name, misfit);
+    const isProven = ({ pieces }: OpenPlace): boolean =>
+      live !== undefined && lastOf(pieces) >= live.first;
+    const refuted: Refutation[] = [];
+    for (const other of this.open) {
+      if (isProven(opened) && isProven(other)) continue;
       const reason = await this.#compare(opened, other.pieces);
-      if (reason !== undefined) throw new OtherHistoryError(opened.place.name, other.name, reason);
-      // Two places that agree with the cluster where it still has its history agree with each other.
-      if (live !== undefined && lastOf(opened.pieces) >= live.first) return;
+      if (reason === undefined) continue;
+      const error = new OtherHistoryError(name, other.place.name, reason);
+      if (!isProven(opened)) throw error;
+      refuted.push([other, error]);
     }
+    return refuted;
   }
 
   /** If the newest piece of the place cannot be read, the one before it is compared. */
