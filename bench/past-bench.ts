@@ -83,14 +83,18 @@ async function measure(parts: BenchParts, server: ServerProcess, root: string): 
   ]);
   const flags = [file, '--context=prod', '--command-timeout=10m'];
   // The worst place is just before a new full backup, with the most changes on top of the last one.
-  const revision = (Math.floor(chain.end.revision / CHANGES_PER_OBJECT) - 5) * CHANGES_PER_OBJECT;
+  const revision = (Math.floor(chain.end.revision / CHANGES_PER_OBJECT) - 1) * CHANGES_PER_OBJECT;
   const time = (before: number) => new Date(cluster.millisOf(revision) - before).toISOString();
   const period = [`--since=${time(SHOWN_MILLIS)}`, `--until=${time(0)}`];
   const plan = ['revert', '--overwrite', '--dry-run'];
   const commands = {
     'history of ten minutes of yesterday': ['history', ...period],
     'plan of a revert of one change there': [...plan, `--rev=${revision}`],
-    'plan of a revert of a namespace there': [...plan, '--namespace=team-1', ...period],
+    'plan of a revert of a namespace there': [
+      ...plan,
+      `--namespace=${cluster.namespaceOf(revision)}`,
+      ...period,
+    ],
     'start of ui and its first view': undefined,
   };
   const measureAll = async (): Promise<ToolRun[][]> => {

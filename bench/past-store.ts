@@ -122,14 +122,23 @@ export class SimulatedCluster {
       yield keys.slice(at, at + BATCH_ROWS).map((key) => this.#rowOf(key));
   }
 
-  #change(): Row {
-    const revision = ++this.revision;
+  /** Returns the namespace of the object that a revision changes. */
+  namespaceOf(revision: number): string {
+    return this.#keyOf(revision).path.split('/')[1] ?? '';
+  }
+
+  #keyOf(revision: number): SimulatedKey {
     const others = NODES + NAMESPACES;
     const at =
       revision % CHANGES_PER_OBJECT === 0
         ? others + (noise(`${revision}`, 4).readUInt32LE() % (this.#keys.length - others))
         : revision % NODES;
-    const key = this.#keys[at] as SimulatedKey;
+    return this.#keys[at] as SimulatedKey;
+  }
+
+  #change(): Row {
+    const revision = ++this.revision;
+    const key = this.#keyOf(revision);
     key.modRevision = revision;
     key.version++;
     return this.#rowOf(key);
