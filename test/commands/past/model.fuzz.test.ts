@@ -1,6 +1,6 @@
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { prefixRange } from '../../../src/base/key-range.js';
 import type { Random } from '../../../src/base/platform/random/random.js';
 import { operation } from '../../../src/client/transactions.js';
@@ -11,6 +11,7 @@ import { seededRandom } from '../../support/seeded-random.js';
 import type { BackedUp } from '../sources/support.js';
 import { output, undoOf } from '../time/support.js';
 import { Knowledge, type ModelChange, type Reach, type State } from './model.js';
+import { openPage } from './page.js';
 import { type Run, restoreAs, startMember, workplace } from './support.js';
 
 const SEEDS = Number(process.env.ETCDKIT_PAST_SEEDS ?? 3);
@@ -18,11 +19,36 @@ const KEYS = ['/a', '/b', '/c', '/d1', '/d2', '/d3', '/e', '/f'];
 /** How a command says that it lacks a revision. */
 const LACKS = /has a gap at|compacted|do not have revision/;
 
+/** How it says that it cannot tell the revision of a time. */
+const LACKS_TIME = /is not known|has no times/;
+/** The clock jumps by this much between pieces, which no load can blur. */
+const PAUSE_MILLIS = 600_000;
+
+/** A time in the middle of a pause, and the revision of then. */
+interface Pause {
+  readonly millis: number;
+  readonly revision: number;
+}
+
+/** Sets the clock back by a day until the test ends. Returns a function that moves it on. */
+function movableClock(): (millis: number) => void {
+  const { now } = Date;
+  let offset = -86_400_000;
+  Date.now = () => now() + offset;
+  onTestFinished(() => {
+    Date.now = now;
+  });
+  return (millis) => {
+    offset += millis;
+  };
+}
+
 /** The life of a cluster up to a restore, and the pieces that it leaves behind. */
 class Life {
   /** By revision. */
   readonly states: State[];
   readonly pieces = new Map<string, Reach[]>();
+  readonly pauses: Pause[] = [];
   cluster: BackedUp;
   compacted = 0;
   readonly #random: Random;
@@ -75,8 +101,15 @@ class Life {
     this.compacted = revision;
   }
 
-  async leavePieces(stores: readonly string[], count: number): Promise<void> {
+  async leavePieces(
+    stores: readonly string[],
+    count: number,
+    pass?: (millis: number) => void,
+  ): Promise<void> {
     for (let left = count; left > 0; left--) {
+      if (pass)
+        this.pauses.push({ millis: Date.now() + PAUSE_MILLIS / 2, revision: this.revision });
+      pass?.(PAUSE_MILLIS);
       await this.goOn();
       await this.compact();
       const store = this.pick(stores);
@@ -157,6 +190,7 @@ class Life {
 }
 
 const fromWords = (names: readonly string[]) => names.map((name) => `--from=${name}`).join(' ');
+const timeOf = ({ millis }: Pause) => new Date(millis).toISOString();
 const linesOf = (text: string) => text.split('\n').filter(Boolean);
 const recordsOf = (text: string) => linesOf(text).map((line) => JSON.parse(line));
 const sorted = (changes: readonly ModelChange[]) =>
@@ -206,6 +240,95 @@ async function checkState(run: Run, model: Knowledge, revision: number, key: str
     if (exitCode !== 0 && LACKS.test(stderr) && !model.known.includes(revision)) continue;
     expect(stderr, line).not.toContain('Error');
     expect(read(stdout), `${line} at ${revision}`).toEqual(expected);
+  }
+}
+
+/** Returns whether the state at `since` was told. */
+async function checkPeriod(
+  run: Run,
+  model: Knowledge,
+  since: Pause,
+  until: Pause,
+): Promise<boolean> {
+  const listed = await run(`history --since=${timeOf(since)} --until=${timeOf(until)} -w=jsonl`);
+  if (listed.exitCode === 0) {
+    const records = recordsOf(listed.stdout);
+    const { summary } = records.pop();
+    const isInside = (revision: number) => since.revision < revision && revision <= until.revision;
+    const wanted = model.changes.filter(({ revision }) => isInside(revision));
+    expect(
+      records.map((each) => [each.key, each.mod_revision]),
+      listed.stderr,
+    ).toEqual(expect.arrayContaining(wanted.map((each) => [each.key, each.revision])));
+    for (const { mod_revision: revision, gap, time_not_before, time_not_after } of records) {
+      if (gap !== undefined) continue;
+      if (!isInside(revision)) expect(listed.stderr).toContain('includes what is in doubt');
+      for (const { millis, revision: last } of [since, until]) {
+        const isMisdated =
+          revision > last
+            ? Date.parse(time_not_after) < millis
+            : Date.parse(time_not_before) > millis;
+        expect(isMisdated, `revision ${revision}`).toBe(false);
+      }
+    }
+    const gaps = model.gaps.filter(
+      ({ from, to }) => Math.max(from, since.revision + 1) <= Math.min(to, until.revision),
+    );
+    expect(summary.gaps?.length ?? 0).toBeGreaterThanOrEqual(gaps.length);
+  } else if (!LACKS_TIME.test(listed.stderr)) {
+    expect(until.revision, listed.stderr).toBeLessThan(model.first);
+  }
+  const { stdout, stderr, exitCode } = await run(`get / --prefix --time=${timeOf(since)}`);
+  const values = Object.entries(model.values(Math.min(since.revision, model.last)));
+  if (exitCode === 0) expect(linesOf(stdout), stderr).toEqual(values.sort().flat());
+  else if (!LACKS.test(stderr)) expect(stderr).toMatch(LACKS_TIME);
+  return exitCode === 0;
+}
+
+/** Returns how many of the times were found. */
+async function checkTimes({ pauses }: Life, run: Run, model: Knowledge): Promise<number> {
+  let found = 0;
+  for (const [at, since] of pauses.entries())
+    found += Number(await checkPeriod(run, model, since, pauses[at + 1] ?? since));
+  return found;
+}
+
+async function checkPage(life: Life, names: readonly string[], model: Knowledge): Promise<void> {
+  const ask = await openPage(names, life.cluster.client);
+  const shown: Pick<ModelChange, 'key' | 'revision' | 'gap'>[] = [];
+  let before: string | undefined;
+  do {
+    const list = await ask('changes', { from: '1', before });
+    expect(list.hasGap).toBe(model.gaps.length > 0);
+    shown.push(...list.changes);
+    before = list.next;
+  } while (before !== undefined);
+  const linesFor = (changes: typeof shown) =>
+    changes.map(({ key, revision, gap }) => `${key} ${revision} ${gap?.from}..${gap?.to}`).sort();
+  expect(linesFor(shown)).toEqual(linesFor(model.changes));
+  expect((await ask('activity', { from: '1' })).gaps).toMatchObject(model.gaps);
+  for (const change of model.changes.filter((_, at) => at % 5 === 0)) {
+    const { diff } = await ask('change', { key: change.key, rev: `${change.revision}` });
+    expect(diff.filter((line) => /^[-+]v/.test(line))).toEqual(
+      [change.before && `-${change.before}`, change.after && `+${change.after}`].filter(Boolean),
+    );
+  }
+  for (const pause of life.pauses.filter(({ revision }) => revision <= model.last)) {
+    const [rev, key, values] = [`${pause.revision}`, life.pick(KEYS), model.values(pause.revision)];
+    if (!model.known.includes(pause.revision)) {
+      await expect(ask('level', { prefix: '/', rev })).rejects.toThrow(LACKS);
+      continue;
+    }
+    const { entries } = await ask('level', { prefix: '/', rev });
+    expect(entries.map(({ name }) => name)).toEqual(Object.keys(values).sort());
+    expect((await ask('value', { key, rev })).value?.text).toBe(values[key]);
+    await ask('point', { at: timeOf(pause) }).then(
+      ({ revision, latest }) => {
+        expect(revision).toBeLessThanOrEqual(pause.revision);
+        expect(latest).toBeGreaterThanOrEqual(pause.revision);
+      },
+      (error: Error) => expect(error.message).toMatch(/has no times|has a gap/),
+    );
   }
 }
 
@@ -272,7 +395,8 @@ async function checkWrites(life: Life, run: Run): Promise<void> {
   }
 }
 
-async function checkLife(life: Life, run: Run, stores: readonly string[]): Promise<void> {
+/** Returns how many times the context has turned into states. */
+async function checkLife(life: Life, run: Run, stores: readonly string[]): Promise<number> {
   const { endpoints } = life.cluster;
   for (const isLive of [false, true]) {
     const { names, model } = life.choose(isLive);
@@ -281,34 +405,46 @@ async function checkLife(life: Life, run: Run, stores: readonly string[]): Promi
     if (names.length === 1) continue;
     await checkReads(life, run, fromWords(names), model);
     await checkVersions(run, names, model);
+    if (!isLive) await checkTimes(life, (line) => run(`${line} ${fromWords(names)}`), model);
+    if (life.pauses.length > 0) await checkPage(life, names, model);
   }
   const backups = stores.filter((store) => life.pieces.has(store));
   const directory = [...life.pieces.keys()].findLast((name) => name.endsWith('.etcd')) ?? '';
   const flags = stores.map((store) => `--backups=${store}`).join(' ');
   await output(run(`context set prod ${endpoints} ${flags} --data-dir=${directory}`));
-  await checkReads(life, run, '--context=prod', life.knowledge([...backups, directory], true));
+  const model = life.knowledge([...backups, directory], true);
+  await checkReads(life, run, '--context=prod', model);
+  const found = await checkTimes(life, (line) => run(`${line} --context=prod`), model);
+  // The member has recorded the times of all that it has not compacted.
+  const recorded = life.pauses.slice(1).filter(({ revision }) => revision > life.compacted);
+  expect(found).toBeGreaterThanOrEqual(recorded.length);
+  return found;
 }
 
 it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
   'any pieces of a history give its answers, or name what they lack: seed %i',
   async (seed) => {
     const random = seededRandom(seed);
+    // Times and the page are costly, so every third seed has them.
+    const pass = seed % 3 === 1 ? movableClock() : undefined;
     const { home, run } = await workplace();
     const stores = [join(home, 'one'), join(home, 'two')];
     const first = new Life(random, await startMember(join(home, 'data')), join(home, 'data'));
     await first.write('put');
-    await first.leavePieces(stores, 3);
+    await first.leavePieces(stores, 3, pass);
     const fork = {
       path: await first.snapshot(),
       revision: first.revision,
       compacted: first.compacted,
     };
     await first.write('put');
-    await first.leavePieces(stores, 3);
+    await first.leavePieces(stores, 3, pass);
     for (const store of stores) await first.backUp(store);
     await first.goOn();
     await first.compact();
-    await checkLife(first, run, stores);
+    const found = await checkLife(first, run, stores);
+    // Refusing every time is no answer. The pieces of this seed have times.
+    if (seed === 1) expect(found).toBeGreaterThan(0);
     await checkWrites(first, run);
 
     const directory = await restoreAs(first.cluster, fork.path);
@@ -327,7 +463,7 @@ it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
       const line = `revert --rev=${second.revision} --yes --from=${name} ${second.cluster.endpoints}`;
       expect((await run(line)).stderr, name).toContain('are not one history');
     }
-    await second.leavePieces(stores, 4);
+    await second.leavePieces(stores, 4, pass);
     await second.goOn();
     await second.compact();
     await checkLife(second, run, stores);
