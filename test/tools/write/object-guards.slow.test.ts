@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
+import { prefixRange } from '../../../src/base/key-range.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { ALL_KEYS } from '../../../src/tools/sources/source.js';
 import { planRevert } from '../../../src/tools/write/revert-plan.js';
@@ -12,6 +13,7 @@ const MARKS: Readonly<Record<string, Fields>> = {
   status: { status: { seen: 1 } },
   ending: TERMINATING,
   owned: { metadata: { ownerReferences: [{ ...OWNER, controller: true }] } },
+  ofC: { owners: ['configmaps/shop/c'] },
   label: { metadata: { labels: { app: 'web' } } },
   anew: { metadata: { uid: 'another' } },
 };
@@ -55,6 +57,8 @@ it.each([
   ['c=1 c c=2:anew c=3:anew', 'revert --rev=4..5', 7, 'c=3', 0],
   ['o=1 o=2 c=1:owned', 'revert --rev=4..5', 0, 'c=1 o=1', 1],
   ['o=1 c=1:owned c=2:owned', 'revert --rev=5', 0, 'c=1 o=1', 0],
+  ['o=1 c=1:owned d=1:ofC o d', 'revert --rev=6', 0, 'c=1 d=1 o=1', 0],
+  ['o=1 c=1:owned d=1:ofC o d c=2:anew', 'revert --rev=6', 0, 'c=2 o=1', 0],
   ['o=1 c=1:owned o c', 'revert --rev=5', 0, 'c=1 o=1', 0],
   ['o=1 c=1:owned o c=2:owned', 'revert --rev=5', 0, 'c=2 o=1', 0],
   ['o=1 c=1:owned o c=2:owned c', 'revert --rev=5..6', 7, 'o=1', 0],
@@ -131,4 +135,32 @@ it('revert sees what has changed in a gap after the chosen revisions, and after 
   const { stderr } = await run(`revert --rev=8..12 -y --settle=0 --from=${file}`);
   expect(stderr).toMatch(/c" .* by revision 13\n.*d" .* by revision 15\n.*e" .* at revision 16\n/);
   expect(await maps()).toBe('c=3 e=3 f=1 g=1 x=1');
+});
+
+it('revert reads no earlier changes, and takes no failed read for the absence of Kubernetes', async () => {
+  const source = new ClusterSource({ client: (await siteAfter('c=1 c=2')).client, name: '' });
+  const chosen = {
+    source,
+    runs: [{ first: 4, last: 4 }],
+    range: prefixRange(Buffer.from('/registry/')),
+  };
+  const plan = () => planRevert({ ...chosen, into: source, decoding: {}, nowMillis: 0 });
+  const changes = vi.spyOn(source, 'changes');
+  await plan();
+  expect(changes.mock.calls[0]).toMatchObject([{ from: 4, to: 4 }]);
+  const page = source.page.bind(source);
+  vi.spyOn(source, 'page').mockImplementation((request) =>
+    String(request.range.key) === '/namespaces/' ? Promise.reject(new Error('cut')) : page(request),
+  );
+  await expect(plan()).rejects.toThrow('cut');
+});
+
+it('undelete brings back an event only if a flag says what becomes of its lease', async () => {
+  const { client, run, contents } = await siteAfter('c=1');
+  await client.put('/registry/events/shop/e', objectAt('events/shop/e'), { lease: 7n });
+  await client.lease.revoke(7n);
+  for (const [count, flag] of ['', ' --without-leases'].entries()) {
+    await run(`undelete /registry/events/ --rev=4 --settle=0${flag}`);
+    expect(await contents('/registry/events/')).toHaveLength(count);
+  }
 });
