@@ -49,8 +49,8 @@ export class WindowBench {
           `window-${name}`,
         );
         await server.start();
-        await measure.call(this, server.port, join(this.#parts.directory, `store-${name}`));
-        await end(server);
+        const store = join(this.#parts.directory, `store-${name}`);
+        await measure.call(this, server.port, store).finally(() => end(server));
       });
     }
     return this.#figures;
@@ -122,7 +122,10 @@ export class WindowBench {
   async #startFollower(port: number, location: string): Promise<void> {
     const { command, args } = this.#parts.tool('ours', 'etcdkit');
     const argv = [...args, 'backup', 'follow', `--endpoints=127.0.0.1:${port}`, `--to=${location}`];
-    const child = spawn(command, argv, { env: { ...process.env, ...BUCKET_KEYS } });
+    const child = spawn(command, argv, {
+      env: { ...process.env, ...BUCKET_KEYS },
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     const [line] = await Promise.race([once(child.stdout, 'data'), once(child, 'exit')]);
     child.kill('SIGKILL');
     if (!String(line).startsWith('Storing')) throw new Error(`backup follow began with ${line}`);
@@ -150,6 +153,8 @@ export class WindowBench {
       { workload: 'window', title, unit, target },
       new Map([['ours', samples]]),
     );
+    const relative = ratio === undefined ? '' : `, ratio ${ratio.toFixed(2)}`;
+    this.#parts.progress(`${title}: ${figure.values.ours?.toFixed(1)} ${unit}${relative}`);
     this.#figures.push({ ...figure, ratio });
   }
 
