@@ -44,11 +44,13 @@ interface Written {
   readonly path: string;
   /**
    * What is there before: the result of an `earlier run`, an `earlier backup` from the revision
-   * {@link EARLIER}, a copy of a path below `IN`, or nothing.
+   * {@link EARLIER}, `two backups`, a copy of a path below `IN`, or nothing.
    */
   readonly old?: string | undefined;
   /** Whether the command succeeds with a warning if it cannot write. */
   readonly isOptional?: boolean;
+  /** Whether the command makes only empty files, so that it works without a free byte. */
+  readonly onlyRemoves?: boolean;
   /** Returns the same for all good results, and for the old one. May throw for a bad one. */
   readonly read: (path: string) => Promise<unknown>;
   /** Returns the same for all good results, and something else for the old one. */
@@ -93,6 +95,8 @@ const digestOf = async (path: string) =>
 const verified = async (path: string) => (await output('backup verify', path)) !== '';
 const backupRevisions = async (path: string): Promise<unknown> =>
   new Set((await output('backup list', path, '-w=json')).match(/"revision":\d+/g));
+const backupCount = async (path: string) =>
+  (await output('backup list', path, '-w=json')).trim().split('\n').length;
 const wholeReport = async (path: string) => /<\/testsuites>\n$/.test(await readFile(path, 'utf8'));
 const isProgram = async (path: string) =>
   (await readFile(join(path, 'etcdctl'), 'utf8')).startsWith('#!');
@@ -150,6 +154,11 @@ const follower = (path: string, old: string, readNew = latestKeys): Row => ({
   ),
   stopAt: new RegExp(`"revision":${LATEST}\\b`),
 });
+const pruner = (path: string): Row =>
+  cluster('backup prune', `${path} --keep=1d:1`, {
+    peer: 'none',
+    writes: { path, read: soundStore, old: 'two backups', readNew: backupCount, onlyRemoves: true },
+  });
 const surgery = (command: string, line: string): Row =>
   writer(`bbolt surgery ${command}`, `${line} --output=OUT/db`, 'OUT/db', digestOf);
 
@@ -268,6 +277,8 @@ export const TABLE: readonly Row[] = [
     'earlier run',
   ),
   writer('backup verify', 'OUT/backups', 'OUT/backups', soundStore, 'IN/backups'),
+  pruner('OUT/backups'),
+  pruner('NEW_BUCKET'),
   follower('OUT/backups', 'earlier backup'),
   // The backups of another cluster cannot be extended, so this one begins with a full backup.
   follower('OUT/backups', 'IN/backups', backupRevisions),

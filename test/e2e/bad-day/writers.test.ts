@@ -160,6 +160,7 @@ async function sceneOf<T>(row: Row, from: string, work: (scene: Scene) => Promis
     const needsProcess = row.stopAt !== undefined || row.command === 'link';
     const runHere = () => (needsProcess ? runProcess() : run(row.command, rest));
     if (old === 'earlier run') await output(row.command, ...rest);
+    else if (old === 'two backups') await earlier(endpoint).then(() => earlier(endpoint));
     else if (old?.startsWith('IN/')) await cp(place(old), place(path), { recursive: true });
     return await work({ out, cluster, place, runProcess, runHere });
   } finally {
@@ -236,10 +237,10 @@ describe.concurrent('a command that writes', () => {
       const files = pathsIn(out)
         .map((path) => lstatSync(path))
         .filter((stats) => stats.isFile());
-      const largestBytes = Math.max(0, ...files.map(({ size }) => size));
+      const largestBytes = writes?.onlyRemoves ? 0 : Math.max(0, ...files.map(({ size }) => size));
       const written = await writes?.read(place(writes.path));
       const writtenNew = await writes?.readNew?.(place(writes.path));
-      const newFiles = pathsIn(out).length - oldFiles;
+      const newFiles = Math.max(0, pathsIn(out).length - oldFiles);
       const contents = await cluster.contents();
       return { ...ended, contents, written, writtenNew, largestBytes, newFiles };
     });
@@ -294,6 +295,9 @@ describe.concurrent('a command that writes', () => {
       const files = row.stopAt ? 0 : Math.floor(random.float() * good.newFiles);
       await refuse(`room for ${files} files`, { free: ['files', files] }, NO_SPACE);
       if (bytes > 0) await refuse('full disk', { free: ['bytes', bytes] }, NO_SPACE);
+      if (writes.onlyRemoves) {
+        expect.soft((await suffer('full disk', { free: ['bytes', 0] })).exitCode).toBe(success);
+      }
     }
     if (bytes > 0) await refuse('limited size', { maxFileBytes: bytes }, /file too large/i);
 
