@@ -2,7 +2,7 @@
 export const AREAS = {
   deleted: {
     sources: ['src/tools/backup/{retention,recovery-window,prune,spans}.ts'],
-    tests: ['test/tools/backup/window/{spans,verdicts,prune}.test.ts'],
+    tests: ['test/tools/backup/window/{spans,verdicts,prune,guards}.test.ts'],
   },
   written: {
     sources: [

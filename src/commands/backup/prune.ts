@@ -52,27 +52,37 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
       print({ name, action, reason }, `${name} ${WORDS[action][isDryRun ? 1 : 0]}: ${reason}`);
     const summary = await undoneBySignals(async (signal) => {
       const store = await openStore(location);
-      const pruned = await pruneStore(store, { ...retention, isDryRun, signal }, printBackup);
+      const onWarning = (warning: string) => this.terminal.error(`Warning: ${warning}\n`);
+      const options = { ...retention, isDryRun, signal, onWarning };
+      const pruned = await pruneStore(store, options, printBackup);
       if (pruned !== undefined) return pruned;
       throw new CommandFailure(ExitCode.Error, (await noBackups(location, store)).message);
     }).catch((error: unknown) => {
       throw backupError(error);
     });
-    const { replacedFiles: replaced_files, lockedFiles: locked_files, ...backups } = summary;
-    const json = { summary: { ...backups, replaced_files, locked_files, dry_run: isDryRun } };
+    const {
+      replacedFiles: replaced_files,
+      lockedFiles: locked_files,
+      uncheckedFiles: unchecked_files,
+      ...backups
+    } = summary;
+    const json = {
+      summary: { ...backups, replaced_files, locked_files, unchecked_files, dry_run: isDryRun },
+    };
     await print(json, summaryText(summary, isDryRun));
   }
 }
 
 function summaryText(summary: PruneSummary, isDryRun: boolean): string {
-  const { kept, removed, locked, replacedFiles, lockedFiles } = summary;
+  const { kept, removed, locked, replacedFiles, lockedFiles, uncheckedFiles } = summary;
   const went = isDryRun ? 'would go' : 'removed';
   return [
     `${kept} kept, ${removed} ${went}`,
     locked === 0 ? '' : `, ${locked} locked`,
-    replacedFiles + lockedFiles === 0
+    replacedFiles + lockedFiles + uncheckedFiles === 0
       ? ''
       : `; replaced files of changes: ${replacedFiles} ${went}`,
     lockedFiles === 0 ? '' : `, ${lockedFiles} locked`,
+    uncheckedFiles === 0 ? '' : `, ${uncheckedFiles} kept (the merged file is not proven sound)`,
   ].join('');
 }

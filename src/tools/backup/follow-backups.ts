@@ -11,7 +11,10 @@ import type { FollowerOptions } from './segments/follower-options.js';
 const REMEMBERED_WARNINGS = 16;
 
 export interface FollowJob
-  extends Omit<FollowerOptions, 'backUp' | 'onOutcome' | 'onRestorable' | 'onAdopted'>,
+  extends Omit<
+      FollowerOptions,
+      'backUp' | 'windowMillis' | 'onOutcome' | 'onRestorable' | 'onAdopted'
+    >,
     Pick<BackupJob, 'compression' | 'retention' | 'environment'> {
   /** Connects to a member for one full backup. */
   readonly connect: () => Pick<BackupJob, 'source'> & { close(): void };
@@ -55,6 +58,7 @@ export async function followBackups(job: FollowJob): Promise<void> {
   };
   const follower = new Follower({
     ...job,
+    windowMillis: retention?.withinMillis,
     async backUp(signal, leftBackup) {
       const { source, close } = job.connect();
       const { manifest, laterFailures } = await makeBackup({

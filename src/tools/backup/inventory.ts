@@ -5,6 +5,7 @@ import { historiesOf } from './history-change.js';
 import { type Chain, chainOf } from './segments/chain.js';
 import { parseMark } from './segments/marks.js';
 import { parseSegment, type Segment } from './segments/segment.js';
+import { KEY_SUFFIX, keyFiles } from './segments/segment-keys.js';
 import { type Span, spansOf } from './spans.js';
 import type { BackupStore, StoredFile } from './store.js';
 
@@ -64,9 +65,14 @@ export function inventoryOf(
   const marks = byBackup(files.flatMap(({ name }) => parseMark(name) ?? []));
   const unreadable = new Set(lost);
   for (const { name, isArchived } of files) if (isArchived) unreadable.add(name);
+  const keys = files.filter(({ name }) => name.endsWith(KEY_SUFFIX) && !unreadable.has(name));
   const chains = entries.flatMap(({ name, manifest }) => {
     if (manifest instanceof Error) return [];
-    const chain = chainOf(manifest, segments.get(name) ?? [], marks.get(name), unreadable);
+    const own = segments.get(name) ?? [];
+    if (manifest.key_kind === 'passphrase' && keyFiles(keys, name).length === 0) {
+      for (const { file, isEncrypted } of own) if (isEncrypted) unreadable.add(file);
+    }
+    const chain = chainOf(manifest, own, marks.get(name), unreadable);
     segments.delete(name);
     return [chain];
   });

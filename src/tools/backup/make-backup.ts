@@ -108,7 +108,7 @@ export async function applyRetention(
   const outcomes = await removeExpired(store, rules, latest, withinMillis);
   const removed = outcomes.filter(({ action }) => action === 'remove');
   if (removed.length > 0) onEvent({ kind: 'removed', count: removed.length });
-  if (withinMillis === undefined && removed.some(({ hasChanges }) => hasChanges)) {
+  if (withinMillis === undefined && removed.some(({ lacksWindow }) => lacksWindow)) {
     onEvent({ kind: 'warning', warning: NO_WINDOW_WARNING });
   }
   const [locked, ...others] = outcomes.filter(({ action }) => action === 'locked');

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isError } from '../../base/errors.js';
 import { COMPRESSIONS, type Compression } from './compression-kind.js';
+import type { EncryptionKeys } from './encryption-keys.js';
 
 /** Version of the manifest's format. A reader refuses any other version. */
 const FORMAT = 1;
@@ -91,6 +92,8 @@ export interface Manifest {
   readonly auth_enabled?: boolean | undefined;
   /** The member's `--quota-backend-bytes`, if it has told it. */
   readonly quota_bytes?: number | undefined;
+  /** What encrypts the backup, and so its stored changes. */
+  readonly key_kind?: 'passphrase' | 'recipients' | undefined;
   readonly verification: Verification;
 }
 
@@ -138,6 +141,10 @@ export function snapshotFiles(name: string): readonly string[] {
 /** Returns the name of the backup to which a file belongs; undefined for other files. */
 export function backupOf(file: string): string | undefined {
   return BACKUP_FILE.exec(file)?.[1];
+}
+
+export function keyKindOf(keys: EncryptionKeys | undefined): Manifest['key_kind'] {
+  return keys && ('passphrase' in keys ? 'passphrase' : 'recipients');
 }
 
 /** Returns what is known to be wrong with a backup. */

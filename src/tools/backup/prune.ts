@@ -1,12 +1,20 @@
 import { writeManifest } from './catalog.js';
-import { mapInParallel } from './chunks.js';
+import { mapInParallel, sha256Of } from './chunks.js';
 import { type Inventory, readInventory } from './inventory.js';
 import { type Manifest, manifestFile, problemOf } from './manifest.js';
 import { judgeBackups, type KeepRule, type Retention, type Verdict } from './retention.js';
 import type { Chain } from './segments/chain.js';
+import { SegmentDamage } from './segments/continuation.js';
 import { parseMark } from './segments/marks.js';
-import { isEmptySegment, parseSegment, type Segment } from './segments/segment.js';
+import {
+  checkedFile,
+  checksumFile,
+  isEmptySegment,
+  parseSegment,
+  type Segment,
+} from './segments/segment.js';
 import { KEY_SUFFIX } from './segments/segment-keys.js';
+import { SegmentReader } from './segments/segment-store.js';
 import {
   type BackupStore,
   isFileRefusal,
@@ -19,19 +27,20 @@ import {
 export interface Pruned extends Omit<Verdict, 'action'> {
   /** `locked`: it should go, but the store protects it, or some of its files. */
   readonly action: Verdict['action'] | 'locked';
-  /** Whether changes were stored after it. */
-  readonly hasChanges: boolean;
+  /** Whether changes were stored after it, and their follower was given no window. */
+  readonly lacksWindow: boolean;
 }
 
 export interface PruneOptions extends Retention {
   readonly isDryRun?: boolean | undefined;
   /** Ends the work between two backups. */
   readonly signal?: AbortSignal | undefined;
+  readonly onWarning?: ((warning: string) => void) | undefined;
 }
 
 /** Numbers of backups, and of the files of changes that others have replaced. */
 export type PruneSummary = Readonly<
-  Record<'kept' | 'removed' | 'locked' | 'replacedFiles' | 'lockedFiles', number>
+  Record<'kept' | 'removed' | 'locked' | 'replacedFiles' | 'lockedFiles' | 'uncheckedFiles', number>
 >;
 
 /**
@@ -54,7 +63,7 @@ export async function pruneStore(
     await onBackup(pruned);
   }
   const chains = inventory.chains.filter(({ manifest }) => whole.has(manifest.name));
-  const files = await removeReplaced(store, chains, options);
+  const files = await removeReplaced(store, { ...inventory, chains }, options);
   if (!options.isDryRun) await store.prepare();
   const kept = counts.keep + counts['remove-changes'];
   return { kept, removed: counts.remove, locked: counts.locked, ...files };
@@ -78,7 +87,8 @@ async function* pruneBackups(
   for (const verdict of judgeBackups(inventory, options, latest)) {
     options.signal?.throwIfAborted();
     const chain = chains.get(verdict.name);
-    const pruned = { ...verdict, hasChanges: chain?.stored.length !== 0 };
+    const lacksWindow = chain?.stored.length !== 0 && !chain?.windowMillis;
+    const pruned = { ...verdict, lacksWindow };
     try {
       if (!options.isDryRun) await carryOut(store, inventory, verdict, chain?.manifest);
     } catch (error) {
@@ -101,7 +111,9 @@ async function carryOut(
   if (action === 'remove-changes') {
     const own = files.filter((file) => file.name.startsWith(`${name}.`));
     const changes = own.flatMap((file) => parseSegment(file) ?? []);
-    const others = own.filter((file) => parseMark(file.name) || file.name.endsWith(KEY_SUFFIX));
+    const others = own.filter(
+      (file) => parseMark(file.name) || checkedFile(file.name) || file.name.endsWith(KEY_SUFFIX),
+    );
     // From the end, and keys and marks last, so that an interruption leaves a shorter chain.
     changes.sort((a, b) => b.firstRevision - a.firstRevision);
     for (const { file } of changes) await store.remove(file);
@@ -167,12 +179,6 @@ export function replacedSegments({ manifest, restorable, stored }: Chain): Segme
   if (restorable === undefined || manifest.verification.changes_problem !== undefined) return [];
   const { segments, end } = restorable;
   const used = new Set(segments);
-  const length = (segment: Segment): number => segment.end.revision - segment.firstRevision;
-  const contains = (outer: Segment, inner: Segment): boolean =>
-    outer.firstRevision <= inner.firstRevision &&
-    outer.end.revision >= inner.end.revision &&
-    // Of two equal files, two programs might each remove one.
-    length(outer) > length(inner);
   return stored.filter((segment) => {
     if (used.has(segment)) return false;
     if (isEmptySegment(segment)) return segment.end.revision <= end.revision;
@@ -181,23 +187,84 @@ export function replacedSegments({ manifest, restorable, stored }: Chain): Segme
   });
 }
 
+function contains(outer: Segment, inner: Segment): boolean {
+  const length = (segment: Segment): number => segment.end.revision - segment.firstRevision;
+  return (
+    outer.firstRevision <= inner.firstRevision &&
+    outer.end.revision >= inner.end.revision &&
+    // Of two equal files, two programs might each remove one.
+    length(outer) > length(inner)
+  );
+}
+
 /**
- * Removes the files that followers have replaced but could not remove. Returns how many went.
+ * Removes the files that followers have replaced but could not remove, if the file that replaces
+ * them is sound. Returns how many went.
  * @throws StoreError, unless a file is only locked
  */
 async function removeReplaced(
   store: BackupStore,
-  chains: readonly Chain[],
-  { isDryRun, signal }: Pick<PruneOptions, 'isDryRun' | 'signal'>,
-): Promise<Pick<PruneSummary, 'replacedFiles' | 'lockedFiles'>> {
-  const replaced = chains.flatMap(replacedSegments);
-  let locked = 0;
-  await mapInParallel(isDryRun ? [] : replaced, PARALLEL_REQUESTS, async ({ file }) => {
+  { chains, files }: Pick<Inventory, 'chains' | 'files'>,
+  { isDryRun, signal, onWarning }: PruneOptions,
+): Promise<Pick<PruneSummary, 'replacedFiles' | 'lockedFiles' | 'uncheckedFiles'>> {
+  const checksums = new Map(files.map(({ name }) => [checkedFile(name), name]));
+  const needless: Segment[] = [];
+  let [lockedFiles, uncheckedFiles] = [0, 0];
+  for (const chain of chains) {
+    const replaced = replacedSegments(chain);
+    const unchecked = new Set(replaced.filter((segment) => !isEmptySegment(segment)));
+    for (const merged of chain.restorable?.segments ?? []) {
+      signal?.throwIfAborted();
+      const inside = [...unchecked].filter((segment) => contains(merged, segment));
+      const check = { manifest: chain.manifest, checksum: checksums.get(merged.file), onWarning };
+      if (inside.length === 0 || !(await isProvenSound(store, merged, check))) continue;
+      for (const segment of inside) unchecked.delete(segment);
+    }
+    uncheckedFiles += unchecked.size;
+    for (const segment of replaced) if (!unchecked.has(segment)) needless.push(segment);
+  }
+  await mapInParallel(isDryRun ? [] : needless, PARALLEL_REQUESTS, async ({ file }) => {
     signal?.throwIfAborted();
-    await store.remove(file).catch((error: unknown) => {
+    try {
+      await store.remove(file);
+      const checksum = checksums.get(file);
+      if (checksum !== undefined) await store.remove(checksum);
+    } catch (error) {
       if (!isFileRefusal(error) || error.refusal !== 'locked') throw error;
-      locked++;
-    });
+      lockedFiles++;
+    }
   });
-  return { replacedFiles: replaced.length - locked, lockedFiles: locked };
+  return { replacedFiles: needless.length - lockedFiles, lockedFiles, uncheckedFiles };
+}
+
+interface MergedCheck extends Pick<PruneOptions, 'onWarning'> {
+  readonly manifest: Manifest;
+  /** The file's {@link checksumFile}, if it has one. */
+  readonly checksum: string | undefined;
+}
+
+/**
+ * Checks a merged file without a key.
+ * @throws StoreError if the store itself fails
+ */
+async function isProvenSound(
+  store: BackupStore,
+  merged: Segment,
+  { manifest, checksum, onWarning }: MergedCheck,
+): Promise<boolean> {
+  if (merged.isEncrypted && checksum === undefined) return false;
+  try {
+    if (!merged.isEncrypted) {
+      await new SegmentReader(store, manifest, undefined).check(merged);
+    } else if (checksum !== checksumFile(merged, await sha256Of(store.read(merged.file)))) {
+      throw new SegmentDamage(merged, new Error('its SHA-256 has changed'));
+    }
+    return true;
+  } catch (error) {
+    if (!(error instanceof SegmentDamage || isFileRefusal(error))) throw error;
+    // A file that is missing was merged again meanwhile.
+    const isGone = [error, error.cause].some((each) => isFileRefusal(each) && each.isMissing);
+    if (!isGone) onWarning?.(`${error.message}; the files that it replaces stay`);
+    return false;
+  }
 }

@@ -17,14 +17,31 @@ export function chainsWithin(
   windowMillis: number,
   nowMillis: number,
 ): readonly Chain[] {
+  // Changes that cannot be read do not fill the window. They stay, because they may be repaired.
+  const readable = chains.map((chain) => chain.restorable ?? chain);
+  const firsts = [chains, readable].map((each) => firstWithin(each, windowMillis, nowMillis));
+  return chains.slice(Math.min(...firsts));
+}
+
+/** Returns the longest window of a follower that still includes one of its backups, or 0. */
+export function followedWindow(chains: readonly Chain[], nowMillis: number): number {
+  const given = [...new Set(chains.map(({ windowMillis }) => windowMillis))];
+  const current = given.filter(
+    (millis) =>
+      millis > 0 &&
+      chainsWithin(chains, millis, nowMillis).some(({ windowMillis }) => windowMillis === millis),
+  );
+  return Math.max(0, ...current);
+}
+
+function firstWithin(chains: readonly Chain[], windowMillis: number, nowMillis: number): number {
   const newest = chains.at(-1);
-  if (newest === undefined) return [];
+  if (newest === undefined) return 0;
   const endMillis = Math.min(nowMillis, lastMillis(newest));
-  const first = Math.min(
+  return Math.min(
     firstByDate(chains, endMillis - windowMillis, endMillis),
     firstBySteps(chains, windowMillis),
   );
-  return chains.slice(first);
 }
 
 /** Goes by the dates of the backups, except those after the period. */

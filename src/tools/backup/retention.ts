@@ -4,7 +4,7 @@ import { backupsAroundChanges, historyChanges } from './history-change.js';
 import type { Inventory } from './inventory.js';
 import { type Manifest, problemOf } from './manifest.js';
 import { DAY, HOUR, lengthText, MINUTE, parseLength, WEEK } from './period.js';
-import { chainsWithin } from './recovery-window.js';
+import { chainsWithin, followedWindow } from './recovery-window.js';
 import { type Chain, completeMillis } from './segments/chain.js';
 
 /** Without a window, every state stays for this long if changes are stored. */
@@ -130,9 +130,11 @@ export function judgeBackups(inventory: Backups, retention: Retention, made?: Ma
   const latest = made ?? chains.findLast(isSound)?.manifest;
   const own = chains.filter(({ manifest }) => manifest.clusterId === latest?.clusterId);
   const sound = own.filter(isSound);
-  const window = lengthText(withinMillis ?? DEFAULT_WINDOW_MILLIS);
-  const recent = chainsWithin(sound, withinMillis ?? DEFAULT_WINDOW_MILLIS, nowMillis);
-  const within = new Set(withinMillis !== undefined || recent.some(hasChanges) ? recent : []);
+  const givenMillis = withinMillis ?? followedWindow(sound, nowMillis);
+  const windowMillis = withinMillis ?? Math.max(givenMillis, DEFAULT_WINDOW_MILLIS);
+  const window = lengthText(windowMillis);
+  const recent = chainsWithin(sound, windowMillis, nowMillis);
+  const within = new Set(givenMillis > 0 || recent.some(hasChanges) ? recent : []);
   const singles = singleBackups(
     sound.map(({ manifest }) => manifest),
     rules,
@@ -174,6 +176,7 @@ function guardOf(
 ): (chain: Chain) => string | undefined {
   const around = backupsAroundChanges(historyChanges(own));
   const [last, followed] = [own.findLast(isSound), own.findLast(hasChanges)];
+  const readable = own.findLast(({ restorable }) => restorable?.segments.length);
   return (chain) => {
     const { name, clusterId, keys } = chain.manifest;
     if (!isSound(chain)) return `it is damaged: ${problemOf(chain.manifest)}`;
@@ -181,6 +184,7 @@ function guardOf(
       return 'it belongs to another cluster than the latest backup';
     if (chain === last || name === latest.name) return 'it is the latest';
     if (chain === followed) return 'it is the last that backup follow has extended';
+    if (chain === readable) return 'it is the last whose changes can be restored';
     if (around.has(name)) return 'the history has changed right before or after it';
     if (chain.end.revision > latest.revision)
       return 'it has later revisions than the latest backup';

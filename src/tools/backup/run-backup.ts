@@ -7,7 +7,7 @@ import { writeManifest } from './catalog.js';
 import { claimName } from './claims.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 import type { NewestState } from './history-change.js';
-import type { Manifest } from './manifest.js';
+import { keyKindOf, type Manifest } from './manifest.js';
 import type { BackupStore } from './store.js';
 import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
 
@@ -15,7 +15,7 @@ export interface RunBackupOptions extends StoreSnapshotOptions {
   readonly clock: Clock;
   /** Read before the source was known to be up to date, so a lower revision shows a loss. */
   readonly newest?: NewestState | undefined;
-  /** Where  /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
+  /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
   readonly temporaryPath: string;
   /** Called with the text of {@link encryptionWarning}, if there is one. */
   readonly onWarning?: ((warning: string) => void) | undefined;
@@ -73,7 +73,9 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       memberId: source.memberId.toString(16),
       serverVersion: source.serverVersion,
       ...stored,
-      ...(options.keys === undefined ? {} : { hashKv: undefined }),
+      ...(options.keys === undefined
+        ? {}
+        : { hashKv: undefined, key_kind: keyKindOf(options.keys) }),
       raftTerm: stored.raftTerm || source.raftTerm,
       ...(hasDiverged && { diverged: true, diverged_from: newest.backup }),
       made_after: laterNames(files, startedAt.getTime()),

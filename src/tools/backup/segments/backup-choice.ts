@@ -7,9 +7,9 @@ import { BackupDamage } from '../damage.js';
 import { BackupKeyError } from '../encryption-keys.js';
 import { historyOf } from '../history-change.js';
 import { type Inventory, readInventory } from '../inventory.js';
-import type { Manifest } from '../manifest.js';
+import { keyKindOf, type Manifest } from '../manifest.js';
 import { DAY } from '../period.js';
-import { writeStored } from '../store.js';
+import { isFileRefusal, writeStored } from '../store.js';
 import { type Chain, chainOf, completeMillis, furthestOf, lastMillis } from './chain.js';
 import { JUMP_MILLIS } from './chain-clock.js';
 import type { FollowerOptions } from './follower-options.js';
@@ -17,7 +17,7 @@ import { HistoryLostError } from './history-watch.js';
 import { markFile } from './marks.js';
 import { isEmptySegment, type Position, type Segment } from './segment.js';
 import { hashRow } from './segment-content.js';
-import { KEY_SUFFIX } from './segment-keys.js';
+import { KEY_SUFFIX, keyFiles } from './segment-keys.js';
 import { SegmentReader, SegmentRefusal } from './segment-store.js';
 import { UsersWatch } from './users-watch.js';
 
@@ -125,20 +125,35 @@ export class BackupChoice {
     for (const chain of isReached ? [latest] : [followed, latest]) {
       const resumed = chain && (await this.#resume(chain));
       if (resumed === undefined) continue;
+      await this.#markWindow(inventory, resumed.manifest);
       this.#noteSpan(inventory, resumed.manifest);
       return { ...resumed, isContinued };
     }
     const manifest = await this.#backUp(signal);
+    await this.#markWindow(inventory, manifest);
     this.#noteSpan(await this.#list(), manifest);
     this.#options.onOutcome?.(true);
     return followedOf(chainOf(manifest, []));
   }
 
+  /** Tells other programs that remove backups which window this follower was given. */
+  async #markWindow({ files }: Inventory, { name: backup }: Manifest): Promise<void> {
+    const { store, windowMillis: millis } = this.#options;
+    if (millis === undefined) return;
+    const file = markFile({ backup, kind: 'window', millis });
+    if (files.some(({ name }) => name === file)) return;
+    await writeStored(store, file).catch((error: unknown) => {
+      // Another follower has just written it.
+      if (!isFileRefusal(error) || error.refusal !== 'locked') throw error;
+    });
+  }
+
   #isExtensible(chain: Chain): boolean {
-    const { name, file } = chain.manifest;
+    const { name, file, key_kind } = chain.manifest;
     return (
       !this.#lost.has(name) &&
       chain.restorable?.end.revision === chain.end.revision &&
+      (key_kind === undefined || key_kind === keyKindOf(this.#options.keys)) &&
       file.encodings.includes('age') === (this.#options.keys !== undefined)
     );
   }
@@ -333,10 +348,11 @@ export class BackupChoice {
     const own = history.find(isOwn);
     this.#noteSpan(inventory, manifest);
     const isCut = (own?.restorable?.end.revision ?? 0) < end.revision;
-    if (isCut || this.#lacksKey(inventory, manifest)) {
+    const lacksKey = own?.restorable !== undefined && this.#lacksKey(inventory, manifest);
+    if (isCut || lacksKey) {
       this.#fromMillis = undefined;
       this.#options.onOutcome?.(false);
-      const loss = isCut ? lossText(own) : `has lost the key of its changes (*${KEY_SUFFIX})`;
+      const loss = lacksKey ? `has lost the key of its changes (*${KEY_SUFFIX})` : lossText(own);
       throw new HistoryLostError(`the backup ${manifest.name} ${loss}`);
     }
     const latest = history.findLast((chain) => isOwn(chain) || this.#isExtensible(chain));
@@ -348,12 +364,8 @@ export class BackupChoice {
 
   /** With a passphrase, no segment can be read without the file that has its key. */
   #lacksKey({ files }: Inventory, manifest: Manifest): boolean {
-    const { keys } = this.#options;
-    if (keys === undefined || !('passphrase' in keys)) return false;
-    return !files.some(
-      ({ name, isArchived }) =>
-        name.startsWith(`${manifest.name}.`) && name.endsWith(KEY_SUFFIX) && !isArchived,
-    );
+    if (keyKindOf(this.#options.keys) !== 'passphrase') return false;
+    return keyFiles(files, manifest.name).every(({ isArchived }) => isArchived);
   }
 
   /**

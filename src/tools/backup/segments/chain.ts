@@ -19,6 +19,8 @@ export interface Chain {
   readonly untimed: readonly Period[];
   /** From this revision on, the cluster may have had other users than the backup. */
   readonly usersChangedAt: number;
+  /** The longest window that a follower of this backup was given, or 0. */
+  readonly windowMillis: number;
   /**
    * The part that is neither known to be damaged nor archived. A restore still tries the rest,
    * because it may have been repaired.
@@ -68,12 +70,12 @@ export function chainOf(
   );
   const marked = marks.flatMap((mark) => (mark.kind === 'untimed' ? [mark] : []));
   const users = marks.flatMap((mark) => (mark.kind === 'users' ? [mark.revision] : []));
+  const windowMillis = Math.max(0, ...marks.map((at) => (at.kind === 'window' ? at.millis : 0)));
   const of = (some: readonly Segment[]): Omit<Chain, 'restorable'> & { restorable?: Chain } => {
     const run = longestRun(startOf(manifest), Date.parse(manifest.startedAt), some);
-    const { segments, end, untilMillis, cutOff } = run;
-    const untimed = [...marked, ...repeatedTimes(segments)];
+    const untimed = [...marked, ...repeatedTimes(run.segments)];
     const usersChangedAt = Math.min(...users);
-    return { manifest, segments, end, untilMillis, cutOff, stored, untimed, usersChangedAt };
+    return { manifest, ...run, stored, untimed, usersChangedAt, windowMillis };
   };
   const whole = of(stored);
   if (problem !== undefined || unreadable?.has(manifest.file.name)) return whole;

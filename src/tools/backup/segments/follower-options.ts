@@ -31,6 +31,8 @@ export interface FollowerOptions {
   readonly intervalMillis: number;
   /** How long the follower retries if it cannot store anything. 0 or absent: for ever. */
   readonly giveUpMillis?: number | undefined;
+  /** The period of which the store should keep every state. */
+  readonly windowMillis?: number | undefined;
   readonly onEvent: (event: FollowerEvent) => void;
   /** Called after each failure, and whenever the store is known to be up to date. */
   readonly onOutcome?: ((isSuccess: boolean) => void) | undefined;

@@ -11,13 +11,16 @@ export type Mark = { readonly backup: string } & (
   ({ readonly kind: 'untimed' } & Period)
   /** Users, roles or passwords changed while the cluster was at this revision or a later one. */
   | { readonly kind: 'users'; readonly revision: number }
+  /** The follower was told to keep every state of a period of this length. */
+  | { readonly kind: 'window'; readonly millis: number }
 );
 
 const MARK_FILE = new RegExp(
-  `^(${NAME_TIME})\\.(?:(${NAME_TIME})_(${NAME_TIME})\\.untimed|(\\d{1,16})\\.users)$`,
+  `^(${NAME_TIME})\\.(?:(${NAME_TIME})_(${NAME_TIME})\\.untimed|(\\d{1,16})\\.users|(\\d{1,16})s\\.window)$`,
 );
 
 export function markFile(mark: Mark): string {
+  if (mark.kind === 'window') return `${mark.backup}.${Math.ceil(mark.millis / 1000)}s.window`;
   const facts =
     mark.kind === 'users'
       ? mark.revision
@@ -27,8 +30,9 @@ export function markFile(mark: Mark): string {
 
 /** Returns undefined if the file is not a mark. */
 export function parseMark(file: string): Mark | undefined {
-  const [, backup, from = '', until = '', revision] = MARK_FILE.exec(file) ?? [];
+  const [, backup, from = '', until = '', revision, seconds] = MARK_FILE.exec(file) ?? [];
   if (backup === undefined) return undefined;
+  if (seconds !== undefined) return { backup, kind: 'window', millis: 1000 * Number(seconds) };
   if (revision !== undefined) return { backup, kind: 'users', revision: Number(revision) };
   const [fromMillis, untilMillis] = [millisOfName(from), millisOfName(until)];
   return fromMillis < untilMillis

@@ -120,11 +120,25 @@ async function planTime(
 ): Promise<RecoveryPlan> {
   const histories = historiesOf(chains);
   const sound = histories.map((history) => history.flatMap(({ restorable }) => restorable ?? []));
-  const covering = [...histories, ...sound]
-    .flatMap(coveredTimes)
-    .filter(({ fromMillis, untilMillis }) => fromMillis <= timeMillis && timeMillis <= untilMillis);
   const pauseIn = ({ untimed }: Pick<Chain, 'untimed'>): Period | undefined =>
     untimed.find((each) => each.fromMillis < timeMillis && timeMillis < each.untilMillis);
+  // While a snapshot is stored, a follower adds the later changes to the backup before it.
+  const isOvertaken = (chain: Chain, history: readonly Chain[]): boolean =>
+    chain.untilMillis < timeMillis &&
+    history.some(
+      (other) =>
+        other.segments.length > 0 &&
+        other.end.revision > chain.end.revision &&
+        other.untilMillis > chain.untilMillis &&
+        completeMillis(other.manifest) <= timeMillis &&
+        pauseIn(other) === undefined,
+    );
+  const covering = [...histories, ...sound].flatMap((history) =>
+    coveredTimes(history).filter(
+      ({ chain, fromMillis, untilMillis }) =>
+        fromMillis <= timeMillis && timeMillis <= untilMillis && !isOvertaken(chain, history),
+    ),
+  );
   const found = covering.findLast((each) => pauseIn(each) === undefined) ?? covering.at(-1);
   if (found !== undefined) {
     const { chain } = found;
@@ -135,7 +149,9 @@ async function planTime(
     return planWith(chain, revision);
   }
   const wanted = isoText(timeMillis);
-  const earlier = chains.findLast(({ untilMillis }) => untilMillis <= timeMillis);
+  const earlier = chains
+    .toSorted((a, b) => a.untilMillis - b.untilMillis)
+    .findLast(({ untilMillis }) => untilMillis <= timeMillis);
   if (earlier !== undefined) {
     const { untilMillis, end } = earlier;
     const known = isoText(untilMillis);

@@ -1,7 +1,9 @@
 import { oneByOne } from '../chunks.js';
+import { BackupDamage } from '../damage.js';
 import { decrypted, encrypted } from '../encryption.js';
 import { BackupKeyError, type DecryptionKeys, type EncryptionKeys } from '../encryption-keys.js';
-import type { BackupStore } from '../store.js';
+import type { Manifest } from '../manifest.js';
+import type { BackupStore, StoredFile } from '../store.js';
 
 /*
  * Deriving a key from a passphrase takes up to a second, which is too slow to repeat for thousands
@@ -12,6 +14,11 @@ import type { BackupStore } from '../store.js';
 export const KEY_SUFFIX = '.key.age';
 /** Number of trailing characters of the recipient that go into the file name to make it unique. */
 const NAME_CHARACTERS = 8;
+
+/** Returns the files that have keys for the segments of a backup. */
+export function keyFiles(files: readonly StoredFile[], backup: string): StoredFile[] {
+  return files.filter(({ name }) => name.startsWith(`${backup}.`) && name.endsWith(KEY_SUFFIX));
+}
 
 /**
  * Returns the keys for new segments of a backup.
@@ -24,7 +31,7 @@ export async function segmentEncryption(
 ): Promise<EncryptionKeys | undefined> {
   if (keys === undefined || !('passphrase' in keys)) return keys;
   const { generateIdentity, identityToRecipient } = await import('age-encryption');
-  const [known] = await storedIdentities(store, backup, {
+  const [known] = await storedIdentities(store, keyFiles(await store.list(), backup), {
     identities: [],
     passphrase: keys.passphrase,
   });
@@ -45,27 +52,31 @@ export async function segmentEncryption(
 
 /**
  * Returns the keys for reading the segments of a backup.
- * @throws StoreError
+ * @throws BackupDamage if their key is lost; StoreError
  */
 export async function segmentDecryption(
   store: BackupStore,
-  backup: string,
+  { name, key_kind }: Manifest,
   keys: DecryptionKeys | undefined,
 ): Promise<DecryptionKeys | undefined> {
   if (keys?.passphrase === undefined) return keys;
-  const stored = await storedIdentities(store, backup, keys);
+  const files = keyFiles(await store.list(), name);
+  // An earlier release may have extended the backup for a recipient, so identities are tried.
+  if (files.length === 0 && key_kind === 'passphrase' && keys.identities.length === 0) {
+    throw new BackupDamage(`the file with its key, ${name}.*${KEY_SUFFIX}, is missing`);
+  }
+  const stored = await storedIdentities(store, files, keys);
   return { ...keys, identities: [...keys.identities, ...stored] };
 }
 
 /** Returns the stored identities that the passphrase can decrypt. */
 async function storedIdentities(
   store: BackupStore,
-  backup: string,
+  files: readonly StoredFile[],
   keys: DecryptionKeys,
 ): Promise<readonly string[]> {
   const identities: string[] = [];
-  for (const { name } of await store.list()) {
-    if (!name.startsWith(`${backup}.`) || !name.endsWith(KEY_SUFFIX)) continue;
+  for (const { name } of files) {
     try {
       const chunks: Uint8Array[] = [];
       for await (const chunk of decrypted(store.read(name), keys)) {

@@ -1,3 +1,4 @@
+import type { Hash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { gunzip, gunzipSync } from 'node:zlib';
 import { EMPTY_BYTES } from '../../../base/bytes.js';
@@ -33,6 +34,7 @@ const MAX_REPLACEMENTS = 8;
 /**
  * Publishes a segment: nobody sees it before it is complete.
  * @param keys see segmentEncryption
+ * @param hash gets the bytes of the file
  * @throws StoreError
  */
 export async function publishSegment(
@@ -40,12 +42,14 @@ export async function publishSegment(
   facts: Omit<Segment, 'file' | 'bytes'>,
   content: Iterable<Buffer>,
   keys: EncryptionKeys | undefined,
+  hash?: Hash,
 ): Promise<Segment> {
   const name = segmentFile(facts);
   const file = await store.create(name);
   try {
     let bytes = 0;
     for await (const chunk of packed(oneByOne(content), keys)) {
+      hash?.update(chunk);
       await file.write(chunk);
       bytes += chunk.length;
     }
@@ -81,6 +85,11 @@ export class SegmentReader {
    */
   read(segment: Segment): Promise<SegmentContent> {
     return this.#contentOf(segment, this.#fetch(segment));
+  }
+
+  /** Like {@link read}, but no other file stands in. */
+  async check(segment: Segment): Promise<void> {
+    await this.#decode(segment, this.#fetch(segment));
   }
 
   /** Reads segments in order, and fetches the next ones meanwhile. Throws as {@link read}. */
@@ -139,14 +148,14 @@ export class SegmentReader {
     }
   }
 
-  async #unpack(file: Buffer, { isEncrypted, backup }: Segment): Promise<Buffer> {
+  async #unpack(file: Buffer, { isEncrypted }: Segment): Promise<Buffer> {
     if (!isEncrypted && file.length < SMALL_BYTES) return gunzipSync(file);
     if (!isEncrypted) {
       const chunkSize = Math.min(ROOM.factor * file.length, ROOM.bytes);
       noteBufferGarbage(chunkSize);
       return promisify(gunzip)(file, { chunkSize });
     }
-    this.#segmentKeys ??= segmentDecryption(this.#store, backup, this.#keys);
+    this.#segmentKeys ??= segmentDecryption(this.#store, this.#manifest, this.#keys);
     const chunks: Uint8Array[] = [];
     for await (const chunk of unpacked(oneByOne([file]), await this.#segmentKeys)) {
       chunks.push(chunk);

@@ -1,10 +1,11 @@
+import { createHash, type Hash } from 'node:crypto';
 import { mapInParallel } from '../chunks.js';
 import type { EncryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import { type BackupStore, PARALLEL_REQUESTS, StoreError, writeStored } from '../store.js';
 import { markFile } from './marks.js';
 import type { OpenSegment } from './open-segment.js';
-import { isEmptySegment, type Segment } from './segment.js';
+import { checksumFile, isEmptySegment, type Segment } from './segment.js';
 import { segmentContent } from './segment-content.js';
 import { publishSegment } from './segment-store.js';
 
@@ -107,19 +108,24 @@ export class SegmentWriter {
     const { end, untilMillis, isBehind } = (pieces.at(-1) as Piece).segment;
     const facts = { firstRevision: first.firstRevision, end, untilMillis, isBehind };
     const parts = pieces.flatMap((piece) => piece.parts);
-    const segment = await this.#write(facts, previousHash, parts).catch(this.#report);
+    const hash = createHash('sha256');
+    const segment = await this.#write(facts, previousHash, parts, hash).catch(this.#report);
     if (segment === undefined) return undefined;
-    await this.#remove(pieces.map((piece) => piece.segment.file));
+    const areRemoved = await this.#remove(pieces.map((piece) => piece.segment.file));
+    if (!areRemoved && segment.isEncrypted) {
+      const checksum = checksumFile(segment, hash.digest('hex'));
+      await writeStored(this.#options.store, checksum).catch(this.#report);
+    }
     return { segment, previousHash, parts, bytes: sumOf(pieces), level: level + 1 };
   }
 
-  /** A store that refuses the first removal is not asked for the others. */
-  async #remove(files: readonly string[]): Promise<void> {
+  /** Returns true if all are gone. A store that refuses the first is not asked for the others. */
+  #remove(files: readonly string[]): Promise<boolean | undefined> {
     const remove = (some: readonly string[]) =>
       mapInParallel(some, PARALLEL_REQUESTS, (file) => this.#options.store.remove(file));
-    await remove(files.slice(0, 1))
+    return remove(files.slice(0, 1))
       .then(() => remove(files.slice(1)))
-      .catch(this.#report);
+      .then(() => true, this.#report);
   }
 
   readonly #report = (error: unknown): undefined => {
@@ -131,6 +137,7 @@ export class SegmentWriter {
     facts: Pick<Segment, 'firstRevision' | 'end' | 'untilMillis' | 'isBehind'>,
     previousHash: number | undefined,
     parts: readonly Buffer[],
+    hash?: Hash,
   ): Promise<Segment> {
     const { store, manifest, keys } = this.#options;
     const { name: backup, clusterId } = manifest;
@@ -138,7 +145,7 @@ export class SegmentWriter {
     const header = { clusterId, backup, firstRevision, lastRevision: end.revision, previousHash };
     const isEncrypted = keys !== undefined;
     const content = segmentContent(header, parts);
-    return publishSegment(store, { backup, ...facts, isEncrypted }, content, keys);
+    return publishSegment(store, { backup, ...facts, isEncrypted }, content, keys, hash);
   }
 }
 

@@ -76,6 +76,16 @@ export function parseSegment({ name, bytes }: StoredFile): Segment | undefined {
   };
 }
 
+/** Returns the name of an empty file with which an encrypted segment is checked without its key. */
+export function checksumFile({ file }: Segment, sha256: string): string {
+  return `${file}.${sha256}.sha256`;
+}
+
+/** Returns the name of the segment that a {@link checksumFile} is for; undefined for other files. */
+export function checkedFile(name: string): string | undefined {
+  return /^(.+\.log\.gz\.age)\.[0-9a-f]{64}\.sha256$/.exec(name)?.[1];
+}
+
 export function millisOfName(time: string): number {
   return Date.parse(time.replace(/T(\d\d)-(\d\d)-/, 'T$1:$2:'));
 }

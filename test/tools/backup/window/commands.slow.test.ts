@@ -173,15 +173,21 @@ it('without the key of the changes no window is met, and a follower makes a new 
   const { store, follow, files, followers, put } = await scene();
   await writeFile(`${store}.phrase`, 'phrase');
   const key = `--passphrase-file=${store}.phrase`;
-  const verify = async () => (await runCommand(BackupVerify, [store, key, '--window=1m'])).stdout;
+  const verify = async () =>
+    (await runCommand(BackupVerify, [store, key, '--window=1m', '--max-age=90s'])).stdout;
   const running = await follow({ keys: { passphrase: 'phrase', workFactor: 4 } });
   await followers.wait(2 * MINUTE);
   expect([await verify(), followers.problems]).toEqual([
     expect.stringContaining('window: met'),
     [],
   ]);
+  expect((await runCommand(BackupVerify, [store, '--window=1m'])).stdout).toContain(
+    'window: not checked',
+  );
   await rm((await files(/\.key\./))[0] ?? '');
-  expect(await verify()).toContain('window: not checked');
+  expect(await verify()).toMatch(
+    /later changes: damaged: .*\.key\.age, is missing\nwindow: not met/,
+  );
   await followers.wait(MINUTE);
   await followers.stored(await put());
   await running.stop();

@@ -1,10 +1,14 @@
+import { gzipSync } from 'node:zlib';
 import { MemoryFs } from '../../../../src/base/platform/files/memory-fs.js';
 import { nodeRandom } from '../../../../src/base/platform/random/node-random.js';
 import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { writeManifest } from '../../../../src/tools/backup/catalog.js';
 import { DirectoryStore } from '../../../../src/tools/backup/directory-store.js';
+import { parseSegment } from '../../../../src/tools/backup/segments/segment.js';
+import { segmentContent } from '../../../../src/tools/backup/segments/segment-content.js';
 import {
   type FileRefusal,
+  type StoredFile,
   StoreError,
   type UnpublishedFile,
   writeStored,
@@ -12,6 +16,15 @@ import {
 import type { Listed } from './listing.js';
 
 type Operation = 'read' | 'create' | 'remove';
+
+/** A file of changes is sound, but has no records. Other files are empty. */
+function contentOf(file: StoredFile, clusterId: string): Buffer | undefined {
+  const segment = parseSegment(file);
+  if (segment === undefined) return undefined;
+  const { backup, firstRevision, end } = segment;
+  const header = { clusterId, backup, firstRevision, lastRevision: end.revision };
+  return gzipSync(Buffer.concat([...segmentContent(header, [])]));
+}
 
 /** A store that records its requests, and refuses those that a test chooses. */
 export class MemoryStore extends DirectoryStore {
@@ -29,7 +42,8 @@ export class MemoryStore extends DirectoryStore {
     await store.prepare();
     for (const { manifest, files } of backups) {
       await writeManifest(store, manifest);
-      for (const { name } of files) await writeStored(store, name);
+      for (const file of files)
+        await writeStored(store, file.name, contentOf(file, manifest.clusterId));
     }
     store.requests.length = 0;
     return store;

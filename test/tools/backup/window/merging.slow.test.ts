@@ -1,46 +1,20 @@
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, it } from 'vitest';
 import { mainRevisionOf } from '../../../../src/storage/mvcc/revision-key.js';
-import type {
-  DecryptionKeys,
-  EncryptionKeys,
-} from '../../../../src/tools/backup/encryption-keys.js';
+import type { DecryptionKeys } from '../../../../src/tools/backup/encryption-keys.js';
 import { readInventory } from '../../../../src/tools/backup/inventory.js';
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
 import { ChainClock } from '../../../../src/tools/backup/segments/chain-clock.js';
 import { readHistory } from '../../../../src/tools/backup/segments/history.js';
-import { OpenSegment } from '../../../../src/tools/backup/segments/open-segment.js';
 import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
-import type { Position } from '../../../../src/tools/backup/segments/segment.js';
 import { SegmentReader } from '../../../../src/tools/backup/segments/segment-store.js';
-import { SegmentWriter } from '../../../../src/tools/backup/segments/segment-writer.js';
 import { writeStored } from '../../../../src/tools/backup/store.js';
 import { ManualClock } from '../../../support/manual-clock.js';
-import { keyRow } from '../../files/support.js';
-import { backup, timeOf } from './listing.js';
+import { BASE, follower } from './daily-changes.js';
+import { timeOf } from './listing.js';
 import { MemoryStore } from './memory-store.js';
 
-const BASE = backup(0, 0);
 const { manifest } = BASE;
-
-/** Returns a function that stores files of changes. Revision N is made on day N. */
-function follower(store: MemoryStore, keys?: EncryptionKeys) {
-  const writer = new SegmentWriter({ store, manifest, keys, onUntidy() {} });
-  let end: Position = { revision: 0, hash: undefined };
-  return async (files: number, revisions = 1, value = 'value'): Promise<void> => {
-    for (let file = 0; file < files; file++) {
-      const open = new OpenSegment(end, 0);
-      for (let revision = end.revision + 1; revision <= end.revision + revisions; revision++) {
-        const rows = [0, 1].map((sub) => keyRow({ main: revision, sub, key: `${sub}`, value }));
-        const time = { millis: timeOf(revision), sinceMillis: timeOf(revision) };
-        open.add({ revision, rows, leases: new Set(), isComplete: true }, time, new Map(), false);
-      }
-      await writer.publish(open, end.hash);
-      await writer.tidy();
-      end = open.end;
-    }
-  };
-}
 
 const chainIn = async (store: MemoryStore) => (await readInventory(store)).chains[0] as Chain;
 const ranges = ({ stored }: Chain) => stored.map((at) => `${at.firstRevision}-${at.end.revision}`);

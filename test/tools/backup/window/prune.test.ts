@@ -55,7 +55,7 @@ describe('pruning', () => {
     const planned = await prune(store, { isDryRun: true });
     expect(planned).toEqual({
       actions: ['remove', 'remove-changes', 'remove', 'keep'],
-      ...{ kept: 2, removed: 2, locked: 0, replacedFiles: 2, lockedFiles: 0 },
+      ...{ kept: 2, removed: 2, locked: 0, replacedFiles: 2, lockedFiles: 0, uncheckedFiles: 0 },
     });
     expect([await store.names(), prepare.mock.calls.length]).toEqual([before, 0]);
     expect(await prune(store)).toEqual(planned);
@@ -122,7 +122,8 @@ describe('pruning', () => {
 
   it('reports locked changes in each run, and lists no backup whose snapshot is gone', async () => {
     const store = await filled();
-    store.refuses = (_operation, name) => name.endsWith('.log.gz') && 'locked';
+    store.refuses = (operation, name) =>
+      operation === 'remove' && name.endsWith('.log.gz') && 'locked';
     for (let run = 0; run < 2; run++) {
       expect(await prune(store)).toMatchObject({ locked: 2, replacedFiles: 0, lockedFiles: 2 });
     }

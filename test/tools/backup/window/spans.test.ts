@@ -325,6 +325,6 @@ describe('a time', () => {
   it('during a long backup comes from the changes, not from its snapshot', async () => {
     const slow = backup(2, 15, [], { durationMillis: 2 * DAY });
     expect(await revisionOn(3, FIRST, slow)).toBe(20);
-    await expect(revisionOn(3.5, FIRST, slow)).rejects.toThrow('it is unknown');
+    await expect(revisionOn(3.5, FIRST, slow)).rejects.toThrow('do not have the changes');
   });
 });
