@@ -14,6 +14,8 @@ import { runTool, type ToolRun } from './tool-process.js';
 import { firstView } from './ui-first-view.js';
 
 const SHOWN_MILLIS = 600_000;
+/** The changes since the last compaction, which the page shows first. */
+const RECENT_CHANGES = 2000;
 const MORE_DAYS = 10;
 const MAX_MEGABYTES = 300;
 const MAX_GROWTH = 1.5;
@@ -70,6 +72,7 @@ async function measure(parts: BenchParts, server: ServerProcess, root: string): 
   }
   await cluster.save(snapshot);
   await startOn(parts, server, snapshot);
+  await writeRecentChanges(endpoint);
 
   const program = parts.tool('ours', 'etcdkit');
   const file = `--contexts-file=${join(root, 'contexts.yaml')}`;
@@ -129,6 +132,14 @@ async function measure(parts: BenchParts, server: ServerProcess, root: string): 
       figure(`  with ${MORE_DAYS} times the days`, 'times', { ceiling: MAX_GROWTH }, growth),
     ];
   });
+}
+
+async function writeRecentChanges(endpoint: string): Promise<void> {
+  const client = new Client({ endpoints: endpoint });
+  const puts = Array.from({ length: RECENT_CHANGES }, (_, at) =>
+    client.put(`/recent/${at % 100}`, String(at).padEnd(2000)),
+  );
+  await Promise.all(puts).finally(() => client.close());
 }
 
 /** Restores and removes a snapshot, starts the server on it, and returns the seconds for both. */
