@@ -20,8 +20,14 @@ spec:
       tolerations:
         - { key: node-role.kubernetes.io/control-plane, effect: NoSchedule }
         # Move to another node before the API server compacts what is not stored yet.
-        - { key: node.kubernetes.io/unreachable, effect: NoExecute, operator: Exists, tolerationSeconds: 30 }
-        - { key: node.kubernetes.io/not-ready, effect: NoExecute, operator: Exists, tolerationSeconds: 30 }
+        - key: node.kubernetes.io/unreachable
+          effect: NoExecute
+          operator: Exists
+          tolerationSeconds: 30
+        - key: node.kubernetes.io/not-ready
+          effect: NoExecute
+          operator: Exists
+          tolerationSeconds: 30
       containers:
         - name: follow
           image: registry.example.com/etcdkit:0.1.0

@@ -21,7 +21,10 @@ export const AREAS = {
       'src/tools/replay/examination/{agreement,compare-members,compare-with-outcomes,last-writes}.ts',
       'src/tools/replay/state/row-comparison.ts',
     ],
-    tests: ['test/tools/replay/agreement.test.ts', 'test/tools/diagnose/salvage/verdicts.slow.test.ts'],
+    tests: [
+      'test/tools/replay/agreement.test.ts',
+      'test/tools/diagnose/salvage/verdicts.slow.test.ts',
+    ],
   },
   synced: {
     sources: [

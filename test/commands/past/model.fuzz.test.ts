@@ -300,7 +300,7 @@ async function checkPage(life: Life, names: readonly string[], model: Knowledge)
   do {
     const list = await ask('changes', { from: '1', before });
     expect(list.hasGap).toBe(model.gaps.length > 0);
-    shown.push(...list.changes);
+    shown.push(...list.changes.map(({ key, revision, gap }) => ({ key, revision, gap })));
     before = list.next;
   } while (before !== undefined);
   const linesFor = (changes: typeof shown) =>

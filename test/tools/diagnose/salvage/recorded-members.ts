@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import { type Aged, agedDirectory } from '../../../support/aged/aged-directory.js';
-import { type AgedServer, type AgedShape } from '../../../support/aged/aged-member.js';
+import type { AgedServer, AgedShape } from '../../../support/aged/aged-member.js';
 
 const RECORDING = join(import.meta.dirname, '../../../fixtures/aged-members.json.br');
 const PLACE = '@directory';
