@@ -163,6 +163,11 @@ export class Cluster implements FaultTarget {
     });
   }
 
+  /** Starts all members that are not running. */
+  start(): Promise<void> {
+    return this.startMembers(this.members);
+  }
+
   /** Starts members. If they are the whole cluster, its first election needs no timeout. */
   async startMembers(servers: readonly TestServer[]): Promise<void> {
     if (this.#isStopped) throw new ToolError('failed', 'the server is not running');
@@ -255,7 +260,7 @@ export class Cluster implements FaultTarget {
       const { restoreMember } = await import('./restore-snapshot.js');
       for (const { config } of this.members) await restoreMember(snapshot, config);
     }
-    await this.startMembers(this.members);
+    await this.start();
     if (seed !== undefined) {
       const listener = createServer({ noDelay: true }, (socket) =>
         this.member(0).running?.acceptRpc(socket),
