@@ -93,14 +93,11 @@ export interface Summary {
 export async function printReport(
   report: WriteReport,
   { lines, fields }: Summary,
-  { isJson, write, terminal }: WriteTarget,
+  { isJson, write }: WriteTarget,
 ): Promise<void> {
   const { undo, written } = report;
   if (!isJson) {
-    const text = lines.map((line) => (line ? `${line}\n` : '')).join('');
-    await write(text);
-    if (undo && terminal.errorIsTerminal && !text.includes(undo))
-      terminal.error(`to undo this: ${undo}\n`);
+    await write(lines.map((line) => (line ? `${line}\n` : '')).join(''));
     return;
   }
   const members = Object.entries({

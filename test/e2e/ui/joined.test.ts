@@ -8,7 +8,8 @@ import { server } from '../../tools/cluster/mirror/scene.js';
 import { output } from '../bad-day/scene.js';
 
 const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
-const follow = (command = '') => output(command.replace('etcdkit ', ''), '--yes', ...PATIENT);
+const follow = (command = '') =>
+  output(command.replace(/^etcdkit (\w+)/, `$1 --yes ${PATIENT.join(' ')}`));
 
 /** A backup has the revisions up to 4, nobody has 5 to 8, and the cluster has 9. */
 async function withGap(...flags: string[]) {
