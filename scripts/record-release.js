@@ -236,17 +236,18 @@ async function recordCommandLines() {
     [`--${flag}`, ...(char ? [`-${char}`] : [])].map((word) => (value ? `${word}=${value}` : word));
   const manifest = JSON.parse(readFileSync(join(checkout, 'oclif.manifest.json'), 'utf8'));
   const commandLines = {};
-  for (const { id, programs, flags } of Object.values(manifest.commands)) {
-    const words = Object.entries(flags).flatMap(
-      ([flag, { char, helpValue, options, aliases = [] }]) => {
-        const value = options?.[0] ?? FLAG_VALUES[helpValue];
-        return [
-          ...spellings(flag, char, value),
-          ...aliases.flatMap((alias) => spellings(alias, undefined, value)),
-        ];
-      },
-    );
+  for (const { id, programs, flags, etcdkitFlags = [] } of Object.values(manifest.commands)) {
     for (const program of programs) {
+      const words = Object.entries(flags).flatMap(
+        ([flag, { char, helpValue, options, aliases = [] }]) => {
+          if (program !== 'etcdkit' && etcdkitFlags.includes(flag)) return [];
+          const value = options?.[0] ?? FLAG_VALUES[helpValue];
+          return [
+            ...spellings(flag, char, value),
+            ...aliases.flatMap((alias) => spellings(alias, undefined, value)),
+          ];
+        },
+      );
       const command = id.split(':').filter((word) => `etcd-${word}` !== program);
       commandLines[[program, ...command].join(' ')] = words.join(' ');
     }

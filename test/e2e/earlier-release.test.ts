@@ -15,12 +15,14 @@ const recorded = (name: string) =>
   JSON.parse(readFileSync(fixturePath(`etcdkit-${name}.json`), 'utf8'));
 const first = recorded('0.1.0');
 const second = recorded('49d086c7');
-const latest = recorded('4cc9200d');
+const third = recorded('4cc9200d');
+const latest = recorded('ff49025a');
 
 const RELEASES = [
   { name: '0.1.0', offered: first, archive: 'etcdkit-0.1.0.data-dir.tar.gz' },
   { name: '49d086c7', offered: second, archive: 'etcdkit-49d086c7.tar.gz' },
-  { name: '4cc9200d', offered: latest, archive: 'etcdkit-4cc9200d.tar.gz' },
+  { name: '4cc9200d', offered: third, archive: 'etcdkit-4cc9200d.tar.gz' },
+  { name: 'ff49025a', offered: latest, archive: 'etcdkit-ff49025a.tar.gz' },
 ];
 
 function expectMembers(object: unknown, names: readonly string[]): void {
@@ -107,7 +109,7 @@ it('servers and clusters for tests have the methods of earlier releases', async 
   onTestFinished(() => etcd.stop());
   const cluster = await testing.startCluster();
   onTestFinished(() => cluster.stop());
-  for (const { testing: offered } of [second, latest]) {
+  for (const { testing: offered } of [second, third, latest]) {
     expectMembers(etcd, offered.etcd);
     expectMembers(cluster, offered.cluster);
     expectMembers(cluster.members[0], offered.member);
@@ -137,8 +139,12 @@ describe('the commands and flags of earlier releases', () => {
   );
 
   /** One line for each command, with the flags of both releases. */
-  const lines = Object.keys({ ...second.commandLines, ...latest.commandLines }).map((command) => {
-    const words = [second, latest].flatMap(
+  const lines = Object.keys({
+    ...second.commandLines,
+    ...third.commandLines,
+    ...latest.commandLines,
+  }).map((command) => {
+    const words = [second, third, latest].flatMap(
       ({ commandLines }) => commandLines[command]?.split(' ') ?? [],
     );
     return [command, [...new Set(words)].join(' ')];
