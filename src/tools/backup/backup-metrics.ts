@@ -64,10 +64,16 @@ export class RestorableGauges {
   readonly #until: { with(): Gauge };
 
   constructor(registry: GaugeRegistry) {
-    const gauge = (end: string, help: string) =>
-      registry.labelledGauge(`${METRIC_PREFIX}restorable_${end}_timestamp_seconds`, help);
-    this.#from = gauge('from', 'Since when every state can be restored; 0 if none can.');
-    this.#until = gauge('until', 'Time of the newest state that can be restored; 0 if none can.');
+    const gauge = (name: string, help: string) =>
+      registry.labelledGauge(`${METRIC_PREFIX}${name}`, help);
+    this.#from = gauge(
+      'restorable_from_timestamp_seconds',
+      'Since when every state can be restored; 0 if none can.',
+    );
+    this.#until = gauge(
+      'restorable_until_timestamp_seconds',
+      'Time of the newest state that can be restored; 0 if none can.',
+    );
   }
 
   record({ fromMillis, untilMillis }: Period): void {
