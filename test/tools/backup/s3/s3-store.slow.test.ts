@@ -70,7 +70,7 @@ describe.skipIf(!hasS3Server)('S3Store', () => {
     await put(store, 'empty.json');
     await put(other, 'other.json', Buffer.from('x'));
     expect(await store.list()).toEqual([
-      { name: `${NAME}.json`, bytes: 6 },
+      { name: `${NAME}.json`, bytes: 6, version: expect.any(String) },
       { name: 'empty.json', bytes: 0 },
     ]);
     expect((await contentOf(store, `${NAME}.json`)).toString()).toBe('onetwo');
