@@ -15,6 +15,11 @@ export function hasProgram(name) {
   return spawnSync(name, ['--version'], { stdio: 'ignore' }).error === undefined;
 }
 
+export function requirePrograms(...names) {
+  const missing = names.filter((name) => !hasProgram(name));
+  if (missing.length > 0) throw new Error(`these programs are missing: ${missing.join(', ')}`);
+}
+
 export function isCached(name) {
   return existsSync(join(CACHE, name, 'complete'));
 }
