@@ -28,11 +28,10 @@ import {
   type EndpointHealth,
   type EndpointStatus,
   type FileHashKv,
+  type HasHeader,
   Printer,
   type SplitOutput,
 } from './printer.js';
-
-type HasHeader = { readonly header: ResponseHeader | undefined };
 
 /** Prints lines of the form `"Name" : value`. */
 export class FieldsPrinter extends Printer {
@@ -76,7 +75,7 @@ export class FieldsPrinter extends Printer {
     return this.#withHeader(response, [this.#leaseField(response.ID), field('TTL', response.TTL)]);
   }
 
-  override leaseRevoke(_id: bigint, response: HasHeader): Buffer {
+  protected override headerOnly(response: HasHeader): Buffer {
     return this.#withHeader(response);
   }
 
@@ -173,30 +172,6 @@ export class FieldsPrinter extends Printer {
     );
   }
 
-  override userAdd(_user: string, response: HasHeader): Buffer {
-    return this.#withHeader(response);
-  }
-
-  override userDelete(_user: string, response: HasHeader): Buffer {
-    return this.#withHeader(response);
-  }
-
-  override userChangePassword(response: HasHeader): Buffer {
-    return this.#withHeader(response);
-  }
-
-  override userGrantRole(_user: string, _role: string, response: HasHeader): Buffer {
-    return this.#withHeader(response);
-  }
-
-  override userRevokeRole(_user: string, _role: string, response: HasHeader): Buffer {
-    return this.#withHeader(response);
-  }
-
-  override roleAdd(_role: string, response: HasHeader): Buffer {
-    return this.#withHeader(response);
-  }
-
   override roleGet(_role: string, response: AuthRoleGetResponse): Buffer {
     return this.#withHeader(
       response,
@@ -212,18 +187,6 @@ export class FieldsPrinter extends Printer {
   override roleList(response: AuthRoleListResponse): Buffer {
     const roles = response.roles.map((role) => ` ${quoteGo(role)}`).join('');
     return this.#withHeader(response, [`"Roles" :${roles}`]);
-  }
-
-  override roleDelete(_role: string, response: HasHeader): Buffer {
-    return this.#withHeader(response);
-  }
-
-  override roleGrantPermission(_role: string, response: HasHeader): Buffer {
-    return this.#withHeader(response);
-  }
-
-  override roleRevokePermission(_role: string, _range: unknown, response: HasHeader): Buffer {
-    return this.#withHeader(response);
   }
 
   override snapshotStatus(status: SnapshotSummary): Buffer {

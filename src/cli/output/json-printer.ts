@@ -17,7 +17,6 @@ import type {
   MemberListResponse,
   PutResponse,
   RangeResponse,
-  ResponseHeader,
   TxnResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
@@ -48,11 +47,10 @@ import {
   type EndpointHealth,
   type EndpointStatus,
   type FileHashKv,
+  type HasHeader,
   Printer,
   type SplitOutput,
 } from './printer.js';
-
-type HasHeader = { readonly header: ResponseHeader | undefined };
 
 type MemberResponse = HasHeader & {
   readonly member?: Member | undefined;
@@ -108,10 +106,6 @@ export class JsonPrinter extends Printer {
         .requiredNumber('TTL', response.TTL)
         .requiredString('Error', response.error),
     );
-  }
-
-  override leaseRevoke(_id: bigint, response: HasHeader): Buffer {
-    return this.#header(response);
   }
 
   override leaseKeepAlive(response: LeaseKeepAliveResponse): Buffer {
@@ -195,7 +189,7 @@ export class JsonPrinter extends Printer {
   }
 
   override moveLeader(_leader: bigint, _target: bigint, response: HasHeader): Buffer {
-    return this.#header(response);
+    return this.headerOnly(response);
   }
 
   override downgradeValidate(response: DowngradeResponse): Buffer {
@@ -218,10 +212,6 @@ export class JsonPrinter extends Printer {
     );
   }
 
-  override userAdd(_user: string, response: HasHeader): Buffer {
-    return this.#header(response);
-  }
-
   override userGet(_user: string, response: AuthUserGetResponse): Buffer {
     return this.line(withHeader(response).strings('roles', response.roles));
   }
@@ -230,44 +220,12 @@ export class JsonPrinter extends Printer {
     return this.line(withHeader(response).strings('users', response.users));
   }
 
-  override userDelete(_user: string, response: HasHeader): Buffer {
-    return this.#header(response);
-  }
-
-  override userChangePassword(response: HasHeader): Buffer {
-    return this.#header(response);
-  }
-
-  override userGrantRole(_user: string, _role: string, response: HasHeader): Buffer {
-    return this.#header(response);
-  }
-
-  override userRevokeRole(_user: string, _role: string, response: HasHeader): Buffer {
-    return this.#header(response);
-  }
-
-  override roleAdd(_role: string, response: HasHeader): Buffer {
-    return this.#header(response);
-  }
-
   override roleGet(_role: string, response: AuthRoleGetResponse): Buffer {
     return this.line(withHeader(response).list('perm', response.perm, permissionJson));
   }
 
   override roleList(response: AuthRoleListResponse): Buffer {
     return this.line(withHeader(response).strings('roles', response.roles));
-  }
-
-  override roleDelete(_role: string, response: HasHeader): Buffer {
-    return this.#header(response);
-  }
-
-  override roleGrantPermission(_role: string, response: HasHeader): Buffer {
-    return this.#header(response);
-  }
-
-  override roleRevokePermission(_role: string, _range: unknown, response: HasHeader): Buffer {
-    return this.#header(response);
   }
 
   override access({ user, access, range, verdict }: AccessAnswer): Buffer {
@@ -312,7 +270,7 @@ export class JsonPrinter extends Printer {
     yield '\n';
   }
 
-  #header(response: HasHeader): Buffer {
+  protected override headerOnly(response: HasHeader): Buffer {
     return this.line(withHeader(response));
   }
 

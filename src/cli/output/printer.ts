@@ -32,6 +32,7 @@ import type {
   MoveLeaderResponse,
   PutResponse,
   RangeResponse,
+  ResponseHeader,
   StatusResponse,
   TxnResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -48,6 +49,8 @@ export class UnsupportedFormatError extends Error {
     this.name = 'UnsupportedFormatError';
   }
 }
+
+export type HasHeader = { readonly header: ResponseHeader | undefined };
 
 /** The arguments of `member add` that the response does not repeat. */
 export interface NewMember {
@@ -162,8 +165,8 @@ export abstract class Printer {
     return this.unsupported();
   }
 
-  leaseRevoke(_id: bigint, _response: LeaseRevokeResponse): Buffer {
-    return this.unsupported();
+  leaseRevoke(_id: bigint, response: LeaseRevokeResponse): Buffer {
+    return this.headerOnly(response);
   }
 
   leaseKeepAlive(_response: LeaseKeepAliveResponse): Buffer {
@@ -235,8 +238,8 @@ export abstract class Printer {
     return this.unsupported();
   }
 
-  userAdd(_user: string, _response: AuthUserAddResponse): Buffer {
-    return this.unsupported();
+  userAdd(_user: string, response: AuthUserAddResponse): Buffer {
+    return this.headerOnly(response);
   }
 
   userGet(_user: string, _response: AuthUserGetResponse): Buffer {
@@ -247,24 +250,24 @@ export abstract class Printer {
     return this.unsupported();
   }
 
-  userDelete(_user: string, _response: AuthUserDeleteResponse): Buffer {
-    return this.unsupported();
+  userDelete(_user: string, response: AuthUserDeleteResponse): Buffer {
+    return this.headerOnly(response);
   }
 
-  userChangePassword(_response: AuthUserChangePasswordResponse): Buffer {
-    return this.unsupported();
+  userChangePassword(response: AuthUserChangePasswordResponse): Buffer {
+    return this.headerOnly(response);
   }
 
-  userGrantRole(_user: string, _role: string, _response: AuthUserGrantRoleResponse): Buffer {
-    return this.unsupported();
+  userGrantRole(_user: string, _role: string, response: AuthUserGrantRoleResponse): Buffer {
+    return this.headerOnly(response);
   }
 
-  userRevokeRole(_user: string, _role: string, _response: AuthUserRevokeRoleResponse): Buffer {
-    return this.unsupported();
+  userRevokeRole(_user: string, _role: string, response: AuthUserRevokeRoleResponse): Buffer {
+    return this.headerOnly(response);
   }
 
-  roleAdd(_role: string, _response: AuthRoleAddResponse): Buffer {
-    return this.unsupported();
+  roleAdd(_role: string, response: AuthRoleAddResponse): Buffer {
+    return this.headerOnly(response);
   }
 
   roleGet(_role: string, _response: AuthRoleGetResponse): Buffer {
@@ -275,21 +278,21 @@ export abstract class Printer {
     return this.unsupported();
   }
 
-  roleDelete(_role: string, _response: AuthRoleDeleteResponse): Buffer {
-    return this.unsupported();
+  roleDelete(_role: string, response: AuthRoleDeleteResponse): Buffer {
+    return this.headerOnly(response);
   }
 
-  roleGrantPermission(_role: string, _response: AuthRoleGrantPermissionResponse): Buffer {
-    return this.unsupported();
+  roleGrantPermission(_role: string, response: AuthRoleGrantPermissionResponse): Buffer {
+    return this.headerOnly(response);
   }
 
   /** @param _range the revoked key as typed, and the range end that was sent */
   roleRevokePermission(
     _role: string,
     _range: Pick<Permission, 'key' | 'rangeEnd'>,
-    _response: AuthRoleRevokePermissionResponse,
+    response: AuthRoleRevokePermissionResponse,
   ): Buffer {
-    return this.unsupported();
+    return this.headerOnly(response);
   }
 
   access(_answer: AccessAnswer): Buffer {
@@ -301,6 +304,11 @@ export abstract class Printer {
   }
 
   fileHashKv(_hash: FileHashKv): Buffer {
+    return this.unsupported();
+  }
+
+  /** Formats the responses that have nothing but a header. */
+  protected headerOnly(_response: HasHeader): Buffer {
     return this.unsupported();
   }
 

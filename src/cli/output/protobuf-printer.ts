@@ -2,9 +2,7 @@ import type { WatchUpdate } from '../../client/watcher.js';
 import * as rpc from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { MessageCodec } from '../../protocol/proto/wire/message.js';
 import type { Output } from './output.js';
-import { Printer } from './printer.js';
-
-type HasHeader = { readonly header: rpc.ResponseHeader | undefined };
+import { type HasHeader, Printer } from './printer.js';
 
 /** Prints the encoded response message. */
 export class ProtobufPrinter extends Printer {
@@ -46,7 +44,8 @@ export class ProtobufPrinter extends Printer {
     return leaseHeader(response);
   }
 
-  override leaseRevoke(_id: bigint, response: rpc.LeaseRevokeResponse): Buffer {
+  protected override headerOnly(response: HasHeader): Buffer {
+    // All these messages have the same encoding.
     return encode(rpc.LeaseRevokeResponse, response);
   }
 
@@ -106,10 +105,6 @@ export class ProtobufPrinter extends Printer {
     return encode(rpc.AuthStatusResponse, response);
   }
 
-  override userAdd(_user: string, response: rpc.AuthUserAddResponse): Buffer {
-    return encode(rpc.AuthUserAddResponse, response);
-  }
-
   override userGet(_user: string, response: rpc.AuthUserGetResponse): Buffer {
     return encode(rpc.AuthUserGetResponse, response);
   }
@@ -118,59 +113,12 @@ export class ProtobufPrinter extends Printer {
     return encode(rpc.AuthUserListResponse, response);
   }
 
-  override userDelete(_user: string, response: rpc.AuthUserDeleteResponse): Buffer {
-    return encode(rpc.AuthUserDeleteResponse, response);
-  }
-
-  override userChangePassword(response: rpc.AuthUserChangePasswordResponse): Buffer {
-    return encode(rpc.AuthUserChangePasswordResponse, response);
-  }
-
-  override userGrantRole(
-    _user: string,
-    _role: string,
-    response: rpc.AuthUserGrantRoleResponse,
-  ): Buffer {
-    return encode(rpc.AuthUserGrantRoleResponse, response);
-  }
-
-  override userRevokeRole(
-    _user: string,
-    _role: string,
-    response: rpc.AuthUserRevokeRoleResponse,
-  ): Buffer {
-    return encode(rpc.AuthUserRevokeRoleResponse, response);
-  }
-
-  override roleAdd(_role: string, response: rpc.AuthRoleAddResponse): Buffer {
-    return encode(rpc.AuthRoleAddResponse, response);
-  }
-
   override roleGet(_role: string, response: rpc.AuthRoleGetResponse): Buffer {
     return encode(rpc.AuthRoleGetResponse, response);
   }
 
   override roleList(response: rpc.AuthRoleListResponse): Buffer {
     return encode(rpc.AuthRoleListResponse, response);
-  }
-
-  override roleDelete(_role: string, response: rpc.AuthRoleDeleteResponse): Buffer {
-    return encode(rpc.AuthRoleDeleteResponse, response);
-  }
-
-  override roleGrantPermission(
-    _role: string,
-    response: rpc.AuthRoleGrantPermissionResponse,
-  ): Buffer {
-    return encode(rpc.AuthRoleGrantPermissionResponse, response);
-  }
-
-  override roleRevokePermission(
-    _role: string,
-    _range: unknown,
-    response: rpc.AuthRoleRevokePermissionResponse,
-  ): Buffer {
-    return encode(rpc.AuthRoleRevokePermissionResponse, response);
   }
 }
 

@@ -19,7 +19,6 @@ import {
   type MemberListResponse,
   type PutResponse,
   type RangeResponse,
-  type ResponseHeader,
   type ResponseOp,
   type TxnResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -36,6 +35,7 @@ import {
   type EndpointStatus,
   type FileHashKv,
   type GetOptions,
+  type HasHeader,
   type NewMember,
   Printer,
   type SplitOutput,
@@ -58,7 +58,6 @@ const TITLES: Readonly<Record<Reason, string>> = {
 };
 
 type ShowKey = (key: Buffer) => Buffer;
-type HasHeader = { readonly header: ResponseHeader | undefined };
 
 const NEWLINE = Buffer.from('\n');
 
