@@ -1,5 +1,5 @@
 import { boolFlag, type Flags, valueFlag } from '../base/flags/declaration.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { findCommand, UnknownCommandError } from '../cli/frame/args/command-tree.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { BaseCommand, type BatchContext } from '../cli/frame/bases/base-command.js';
@@ -50,11 +50,11 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
     if (positionals.length > 1) {
-      throw new CommandFailure(ExitCode.BadArguments, 'batch takes one file, or - for stdin');
+      throw badArguments('batch takes one file, or - for stdin');
     }
     const jobs = Number(flags.jobs);
     if (jobs < 1 || jobs > MAX_JOBS) {
-      throw new CommandFailure(ExitCode.BadArguments, `--jobs must be from 1 to ${MAX_JOBS}`);
+      throw badArguments(`--jobs must be from 1 to ${MAX_JOBS}`);
     }
     const path = positionals[0] ?? '-';
     const keepsOutput = flags.results || jobs > 1;

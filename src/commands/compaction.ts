@@ -1,6 +1,6 @@
 import { boolFlag } from '../base/flags/declaration.js';
 import { clampToSafe, parseGoInt } from '../base/flags/flag-values.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
@@ -21,7 +21,7 @@ export default class Compaction extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const [text] = input.positionals;
     if (text === undefined || input.positionals.length !== 1) {
-      throw new CommandFailure(ExitCode.BadArguments, 'compaction command needs 1 argument');
+      throw badArguments('compaction command needs 1 argument');
     }
     // As in etcdctl, an invalid number exits with 1 here, while most commands exit with 128.
     const revision = clampToSafe(parseGoInt(text, 10));

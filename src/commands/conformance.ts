@@ -1,7 +1,7 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { nodeRandom } from '../base/platform/random/node-random.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
 import { noArguments } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
@@ -97,7 +97,7 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
     const [endpoint, another] = session.endpoints;
     if (endpoint === undefined || another !== undefined) {
       const text = 'conformance checks one server: give it with --endpoints';
-      throw new CommandFailure(ExitCode.BadArguments, text);
+      throw badArguments(text);
     }
     // Some checks write over HTTP, past the client.
     session.requireWritable();
@@ -126,5 +126,5 @@ function areasOf(names: readonly string[]): readonly AreaName[] {
   const unknown = names.find((name) => !AREA_NAMES.some((known) => known === name));
   if (unknown === undefined) return AREA_NAMES.filter((known) => names.includes(known));
   const text = `unknown --area ${unknown}: must be ${AREA_NAMES.join(', ')}`;
-  throw new CommandFailure(ExitCode.BadArguments, text);
+  throw badArguments(text);
 }

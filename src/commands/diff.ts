@@ -5,7 +5,7 @@ import { type PlainObject, plainObject } from '../base/plain-value.js';
 import { type Colours, coloursFor } from '../base/platform/colours.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
-import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
 import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
@@ -206,7 +206,7 @@ async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side
     return { names: namesOf(text), state: chosenState(flags) };
   }
   if (flags.time !== '') {
-    throw new CommandFailure(ExitCode.BadArguments, '@TIME excludes --time, --since and --until');
+    throw badArguments('@TIME excludes --time, --since and --until');
   }
   return { names: namesOf(place), state: chosenState({ ...flags, time }) };
 }

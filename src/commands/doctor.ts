@@ -3,7 +3,7 @@ import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { coloursFor } from '../base/platform/colours.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { memberPlaces, WAL_DIRS_FLAG } from '../cli/diagnose/member-places.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
@@ -85,12 +85,11 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     const paths = places.map(({ dataDirectory }) => dataDirectory);
     for (const path of paths) {
       if ((await nodeFs.stat(path))?.isDirectory !== true) {
-        const message = `${path}: no such directory, and no endpoint like 127.0.0.1:2379`;
-        throw new CommandFailure(ExitCode.BadArguments, message);
+        throw badArguments(`${path}: no such directory, and no endpoint like 127.0.0.1:2379`);
       }
       if ((await nodeFs.stat(join(path, 'member'))) === undefined) {
         const message = `${path}: this is not the data directory of a member: it has no directory "member"`;
-        throw new CommandFailure(ExitCode.BadArguments, message);
+        throw badArguments(message);
       }
     }
     const format = this.requireFormat('simple', 'json');

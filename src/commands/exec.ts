@@ -2,7 +2,7 @@ import { constants } from 'node:os';
 import { boolFlag, type FlagValues, type ValueType, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { shellWord } from '../base/shell-word.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
@@ -93,8 +93,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     if (positionals.length === 0) {
-      const message = 'exec requires a program: etcdkit exec -- npm test';
-      throw new CommandFailure(ExitCode.BadArguments, message);
+      throw badArguments('exec requires a program: etcdkit exec -- npm test');
     }
     const environment = new ProgramEnvironment(flags);
     const kept = flags['keep-failed'] === '' ? undefined : await keepRunIn(flags['keep-failed']);
@@ -196,10 +195,7 @@ async function start(request: ClusterRequest): Promise<Cluster> {
   return Cluster.start(request).catch((error: unknown) => {
     if (!(error instanceof RangeError)) throw error;
     if ('option' in error) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
-        `invalid --${error.option}: ${error.message}`,
-      );
+      throw badArguments(`invalid --${error.option}: ${error.message}`);
     }
     throw new CommandFailure(ExitCode.Error, `the etcd cannot start: ${error.message}`, {
       cause: error,

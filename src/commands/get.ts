@@ -1,6 +1,6 @@
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/etcdctl/kv/get.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
@@ -94,5 +94,5 @@ function checkValues(flags: GetFlags, format: OutputFormat): void {
 }
 
 function wrongFormat(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
+  return badArguments(message);
 }

@@ -7,7 +7,7 @@ import { programTree } from '../cli/frame/catalog/program-tree.js';
 import type { ProgramName } from '../cli/frame/catalog/programs.js';
 
 /** `help [command]`: prints the same as `<command> --help`. */
-export default class Help extends BaseCommand<Record<string, never>> {
+export default class Help extends BaseCommand {
   static override summary = 'Explains a command';
   static override description =
     'Shows what a command does, with its flags and examples. Name a subcommand after its group.';
@@ -20,9 +20,7 @@ export default class Help extends BaseCommand<Record<string, never>> {
     'etcd-dump-db',
   ];
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const { program, commands } = this.invocation;
     const root = programTree(program, commands);
     try {

@@ -1,5 +1,5 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
@@ -76,8 +76,7 @@ const KEPT_NOTE =
 function recordOptions(flags: Input['flags']): RecordOptions {
   const encoding = ENCODINGS.find((each) => each === flags.encoding);
   if (encoding === undefined && flags.encoding !== '') {
-    const message = `unknown --encoding ${flags.encoding}: must be ${ENCODINGS.join(' or ')}`;
-    throw new CommandFailure(ExitCode.BadArguments, message);
+    throw badArguments(`unknown --encoding ${flags.encoding}: must be ${ENCODINGS.join(' or ')}`);
   }
   return { encoding, hasEmptyValues: flags['empty-values'] };
 }

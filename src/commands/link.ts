@@ -10,7 +10,7 @@ import {
   programsOf,
   unlinkName,
 } from '../cli/drop-in-names.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { BaseCommand } from '../cli/frame/bases/base-command.js';
 import type { ProgramName } from '../cli/frame/catalog/programs.js';
@@ -52,8 +52,7 @@ export default class Link extends BaseCommand<typeof FLAGS> {
     const programs = programsOf(program);
     const directory = dir === '' ? dirname(program) : resolve(dir);
     if (directory === programs) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
+      throw badArguments(
         'etcdkit was not started from a directory on the PATH: set the directory for the links with --dir',
       );
     }
@@ -79,6 +78,6 @@ function namesOf(words: readonly string[]): readonly DropInName[] {
     const name = DROP_IN_NAMES.find((known) => known === word);
     if (name !== undefined) return name;
     const known = DROP_IN_NAMES.join(', ');
-    throw new CommandFailure(ExitCode.BadArguments, `unknown name ${word}; there are ${known}`);
+    throw badArguments(`unknown name ${word}; there are ${known}`);
   });
 }

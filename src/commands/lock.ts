@@ -49,10 +49,7 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: Input): Promise<void> {
     const [name, ...words] = input.positionals;
     if (name === undefined) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
-        'lock takes a lock name argument and an optional command to execute',
-      );
+      throw badArguments('lock takes a lock name argument and an optional command to execute');
     }
     const patience = patienceOf(input);
     // Import the module before acquiring the lock, so that other clients do not wait for the

@@ -3,7 +3,7 @@ import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { checkTrackingFlags, isTracked, TRACKING_FLAGS } from '../cli/cluster/mirror-flags.js';
 import type { MirrorClients } from '../cli/cluster/tracked-mirror.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
@@ -136,8 +136,7 @@ function prefixesOf(flags: Values): { prefix: Buffer; destinationPrefix: Buffer 
  */
 function destinationPrefix(flags: Values): string {
   if (flags['no-dest-prefix'] && flags['dest-prefix'] !== '') {
-    throw new CommandFailure(
-      ExitCode.BadArguments,
+    throw badArguments(
       '`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one',
     );
   }

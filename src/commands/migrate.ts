@@ -1,7 +1,7 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { parseGoInt } from '../base/flags/flag-values.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -78,5 +78,5 @@ function targetVersion(text: string): TargetVersion {
 }
 
 function badVersion(message: string): CommandFailure {
-  return new CommandFailure(ExitCode.BadArguments, message);
+  return badArguments(message);
 }

@@ -1,6 +1,6 @@
 import { errorMessage } from '../base/errors.js';
 import { parseGoUint } from '../base/flags/flag-values.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
@@ -10,16 +10,14 @@ import type { CallOptions } from '../client/caller.js';
 import type { Client } from '../client/client.js';
 
 /** `move-leader` (etcd: etcdctl/ctlv3/command/move_leader_command.go). */
-export default class MoveLeader extends ClientCommand<Record<string, never>> {
+export default class MoveLeader extends ClientCommand {
   static override summary = 'Makes another member the leader';
   static override usage = 'move-leader <transferee-member-id>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> move-leader 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const target = targetArgument(positionals);
     await this.withSession(async (session, printer) => {
       this.checkFormat(printer.format);
@@ -36,8 +34,7 @@ function targetArgument(positionals: readonly string[]): bigint {
   try {
     return parseGoUint(text, 16);
   } catch (error) {
-    const message = errorMessage(error);
-    throw new CommandFailure(ExitCode.BadArguments, message);
+    throw badArguments(errorMessage(error));
   }
 }
 
@@ -55,5 +52,5 @@ async function findLeader(
     if (header?.memberId === leader) return { client, leader };
   }
   const given = session.endpoints.join(' ');
-  throw new CommandFailure(ExitCode.BadArguments, `no leader endpoint given at [${given}]`);
+  throw badArguments(`no leader endpoint given at [${given}]`);
 }

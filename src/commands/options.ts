@@ -7,7 +7,7 @@ import { PROGRAMS, type ProgramName } from '../cli/frame/catalog/programs.js';
  * `options`: prints the global flags, which help pages omit (etcd:
  * etcdctl/ctlv3/command/options_command.go).
  */
-export default class Options extends BaseCommand<Record<string, never>> {
+export default class Options extends BaseCommand {
   static override summary = 'Lists the flags that all commands accept';
   static override usage = 'options';
   static override examples = ['<%= config.bin %> options'];

@@ -3,7 +3,7 @@ import { nodeFs } from '../base/platform/files/node-fs.js';
 import { shellWord } from '../base/shell-word.js';
 import { printable } from '../cli/diagnose/member-findings.js';
 import { memberPlaces, WAL_DIRS_FLAG } from '../cli/diagnose/member-places.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -29,8 +29,7 @@ export default class PickSurvivor extends DatabaseCommand<Flags> {
 
   protected override async execute({ positionals, flags }: ParsedArguments<Flags>): Promise<void> {
     if (positionals.length === 0) {
-      const message = 'pick-survivor requires the data directories of the stopped members';
-      throw new CommandFailure(ExitCode.BadArguments, message);
+      throw badArguments('pick-survivor requires the data directories of the stopped members');
     }
     const format = this.requireFormat('simple', 'json', 'table');
     const places = await memberPlaces(positionals, flags['wal-dir']);

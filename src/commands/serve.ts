@@ -8,7 +8,7 @@ import { exitAs, processServeHost } from '../cli/serve/serve-host.js';
  * `serve`: runs a member of a cluster. It accepts the flags of `etcd`, in the syntax of Go's `flag`
  * package.
  */
-export default class Serve extends BaseCommand<Record<string, never>> {
+export default class Serve extends BaseCommand {
   static override summary = 'Starts an etcd server';
   static override description =
     'Starts a member with the flags of etcd. With --read-only SOURCE, shows a snapshot, a backup or a data directory to any client of etcd, without changing it: --rev N or --time T shows an earlier state, --identity and --passphrase-file decrypt a backup, and --without-auth needs no login.';

@@ -3,7 +3,7 @@ import { type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';
 import { DECODE_FLAGS, decodeOptions } from '../cli/decoding/decode-flags.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
@@ -79,14 +79,14 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     const [name, ...others] = sourceNames(flags.from, rest[0]);
     const isFile = name !== undefined && !(await isEndpoint(nodeFs, name));
     if (rest.length > 1 || (others.length > 0 && !isFile)) {
-      throw new CommandFailure(ExitCode.BadArguments, 'top shows one source at a time');
+      throw badArguments('top shows one source at a time');
     }
     if (flags.separator === '') {
-      throw new CommandFailure(ExitCode.BadArguments, '--separator must not be empty');
+      throw badArguments('--separator must not be empty');
     }
     if (flags.interval < MIN_INTERVAL_MILLIS) {
       const text = `--interval must be at least ${MIN_INTERVAL_MILLIS}ms`;
-      throw new CommandFailure(ExitCode.BadArguments, text);
+      throw badArguments(text);
     }
     const format = this.requireFormat('simple', 'json');
     const state = chosenState(flags);

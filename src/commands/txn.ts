@@ -1,7 +1,7 @@
 import { utf8Stream } from '../base/decode-text.js';
 import { boolFlag } from '../base/flags/declaration.js';
 import { readTxn } from '../cli/etcdctl/txn/read-txn.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
@@ -46,7 +46,7 @@ using =, !=, < or >.`;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     if (input.positionals.length > 0) {
-      throw new CommandFailure(ExitCode.BadArguments, 'txn command does not accept argument');
+      throw badArguments('txn command does not accept argument');
     }
     await this.withClient('none', async ({ client, printer }) => {
       const reader = new LineReader(utf8Stream(this.terminal.stdin));

@@ -6,7 +6,7 @@ import type { ProgramName } from '../cli/frame/catalog/programs.js';
  * `version`. When invoked as `etcdctl` or `etcdutl`, it prints the etcd version that etcdkit
  * corresponds to (etcd: etcdctl/ctlv3/command/version_command.go).
  */
-export default class Version extends BaseCommand<Record<string, never>> {
+export default class Version extends BaseCommand {
   static override summary = 'Shows which release of <%= config.bin %> this is';
   static override usage = 'version';
   static override examples = ['<%= config.bin %> version'];

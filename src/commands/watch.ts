@@ -9,7 +9,7 @@ import {
 } from '../cli/etcdctl/watch/arguments.js';
 import { watchInteractively } from '../cli/etcdctl/watch/interactive.js';
 import { showWatch } from '../cli/etcdctl/watch/show.js';
-import { CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { FROM_CLUSTER_FLAG } from '../cli/frame/args/grammar.js';
 import { momentOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
@@ -46,7 +46,7 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
       await this.#watch(input);
     } catch (error) {
       if (!(error instanceof WatchArgumentError)) throw error;
-      throw new CommandFailure(ExitCode.BadArguments, error.message);
+      throw badArguments(error.message);
     }
   }
 

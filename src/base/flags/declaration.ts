@@ -87,6 +87,7 @@ type OclifFlag = BooleanFlag<boolean> | OptionFlag<string>;
 
 /** The flags of a command or of the server, keyed by long name. */
 export type Flags = Readonly<Record<string, Flag>>;
+export type NoFlags = Record<string, never>;
 
 /** The values of a set of flags after parsing. */
 export type FlagValues<Declared extends Flags> = {

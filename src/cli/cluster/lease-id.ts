@@ -1,6 +1,6 @@
 import { errorMessage } from '../../base/errors.js';
 import { parseGoInt } from '../../base/flags/flag-values.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments } from '../exit.js';
 
 /**
  * Parses a lease id: a signed 64-bit number in hexadecimal.
@@ -11,9 +11,6 @@ export function leaseIdArgument(text: string): bigint {
     return parseGoInt(text, 16);
   } catch (error) {
     const cause = errorMessage(error);
-    throw new CommandFailure(
-      ExitCode.BadArguments,
-      `bad lease ID arg (${cause}), expecting ID in Hex`,
-    );
+    throw badArguments(`bad lease ID arg (${cause}), expecting ID in Hex`);
   }
 }

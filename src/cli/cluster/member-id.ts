@@ -1,6 +1,6 @@
 import { errorMessage } from '../../base/errors.js';
 import { parseGoUint } from '../../base/flags/flag-values.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments } from '../exit.js';
 import { singleArgument } from '../frame/args/argument-count.js';
 
 /**
@@ -13,7 +13,6 @@ export function memberIdArgument(positionals: readonly string[]): bigint {
     return parseGoUint(text, 16);
   } catch (error) {
     const cause = errorMessage(error);
-    const message = `bad member ID arg (${cause}), expecting ID in Hex`;
-    throw new CommandFailure(ExitCode.BadArguments, message);
+    throw badArguments(`bad member ID arg (${cause}), expecting ID in Hex`);
   }
 }

@@ -1,5 +1,5 @@
 import { errorMessage } from '../../base/errors.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../exit.js';
 
 /**
  * Splits the value of `--peer-urls` at its commas and checks the URLs. They are returned as given;
@@ -7,7 +7,7 @@ import { CommandFailure, ExitCode } from '../exit.js';
  * @throws CommandFailure
  */
 export async function peerUrlsArgument(text: string): Promise<string[]> {
-  if (text === '') throw new CommandFailure(ExitCode.BadArguments, 'member peer urls not provided');
+  if (text === '') throw badArguments('member peer urls not provided');
   const { parseMemberUrl } = await import('../../protocol/net/urls.js');
   const urls = text.split(',');
   try {

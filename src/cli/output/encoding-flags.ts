@@ -1,7 +1,7 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { DECODE_FLAGS } from '../decoding/decode-flags.js';
-import { badArguments, CommandFailure, ExitCode } from '../exit.js';
+import { badArguments } from '../exit.js';
 import type { OutputFormat } from './output-format.js';
 
 /**
@@ -62,7 +62,7 @@ export function byteOptions(
   const [first] = names;
   if (first !== undefined && !WITH_ENCODINGS.includes(format)) {
     const text = `--${first} cannot be used with -w ${format}, only with ${WITH_ENCODINGS.join(', ')}`;
-    throw new CommandFailure(ExitCode.BadArguments, text);
+    throw badArguments(text);
   }
   // The keys of a static pod change no format.
   const decrypts = Boolean(values['encryption-provider-config']) && 'value-encoding' in values;
@@ -85,5 +85,5 @@ function encodingOf(name: string, value: unknown): ByteEncoding {
   const encoding = BYTE_ENCODINGS.find((each) => each === value);
   if (encoding !== undefined) return encoding;
   const text = `unknown --${name} ${value}: must be ${BYTE_ENCODINGS.join(', ')}`;
-  throw new CommandFailure(ExitCode.BadArguments, text);
+  throw badArguments(text);
 }

@@ -2,7 +2,7 @@ import type { FlagValues } from '../../base/flags/declaration.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { DecryptionKeys, EncryptionKeys } from '../../tools/backup/encryption-keys.js';
-import { CommandFailure, ExitCode } from '../exit.js';
+import { badArguments } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 
 const PASSPHRASE_VARIABLE = 'ETCDKIT_BACKUP_PASSPHRASE';
@@ -89,6 +89,6 @@ async function checked<T>(read: (keys: KeyModule, fs: Fs) => Promise<T>): Promis
     return await read(keys, nodeFs);
   } catch (error) {
     if (!(error instanceof keys.BackupKeyError)) throw error;
-    throw new CommandFailure(ExitCode.BadArguments, error.message, { cause: error });
+    throw badArguments(error.message, { cause: error });
   }
 }

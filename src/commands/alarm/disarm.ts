@@ -1,21 +1,19 @@
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `alarm disarm` (etcd: etcdctl/ctlv3/command/alarm_command.go). */
-export default class AlarmDisarm extends ClientCommand<Record<string, never>> {
+export default class AlarmDisarm extends ClientCommand {
   static override summary = 'Clears every alarm of the cluster';
   static override usage = 'alarm disarm';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> alarm disarm'];
   static override section: Section = 'Cluster maintenance commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     if (positionals.length > 0) {
-      throw new CommandFailure(ExitCode.BadArguments, 'alarm disarm command accepts no arguments');
+      throw badArguments('alarm disarm command accepts no arguments');
     }
     await this.withClient('before-setup', async ({ client, printer, options }) => {
       this.terminal.out(printer.alarm(await client.maintenance.alarmDisarmAll(options)));

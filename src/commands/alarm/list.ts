@@ -1,20 +1,18 @@
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `alarm list` (etcd: etcdctl/ctlv3/command/alarm_command.go). */
-export default class AlarmList extends ClientCommand<Record<string, never>> {
+export default class AlarmList extends ClientCommand {
   static override summary = 'Shows which alarms are raised, and on which members';
   static override usage = 'alarm list';
   static override examples = ['<%= config.bin %> alarm list'];
   static override section: Section = 'Cluster maintenance commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     if (positionals.length > 0) {
-      throw new CommandFailure(ExitCode.BadArguments, 'alarm list command accepts no arguments');
+      throw badArguments('alarm list command accepts no arguments');
     }
     await this.withClient('before-setup', async ({ client, printer, options }) => {
       this.terminal.out(printer.alarm(await client.maintenance.alarmList(options)));

@@ -4,16 +4,14 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `auth disable` (etcd: etcdctl/ctlv3/command/auth_command.go). */
-export default class AuthDisable extends ClientCommand<Record<string, never>> {
+export default class AuthDisable extends ClientCommand {
   static override summary = 'Lets every client do everything without a login';
   static override usage = 'auth disable';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> auth disable --user root'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     noArguments(positionals, 'auth disable command does not accept any arguments');
     await this.withClient('before-setup', async ({ client, options }) => {
       await client.auth.disable(options);

@@ -9,16 +9,14 @@ import { isEtcdError } from '../../protocol/proto/errors.js';
 const ROOT = 'root';
 
 /** `auth enable` (etcd: etcdctl/ctlv3/command/auth_command.go). */
-export default class AuthEnable extends ClientCommand<Record<string, never>> {
+export default class AuthEnable extends ClientCommand {
   static override summary = 'Makes clients log in, and enforces their permissions';
   static override usage = 'auth enable';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> user add root\n<%= config.bin %> auth enable'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     noArguments(positionals, 'auth enable command does not accept any arguments');
     await this.withClient('before-setup', async ({ client, options }) => {
       await enable(client.auth, options);

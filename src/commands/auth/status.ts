@@ -4,15 +4,13 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `auth status` (etcd: etcdctl/ctlv3/command/auth_command.go). */
-export default class AuthStatus extends ClientCommand<Record<string, never>> {
+export default class AuthStatus extends ClientCommand {
   static override summary = 'Shows whether clients must log in';
   static override usage = 'auth status';
   static override examples = ['<%= config.bin %> auth status'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     noArguments(positionals, 'auth status command does not accept any arguments');
     await this.withClient('before-setup', async ({ client, printer, options }) => {
       this.terminal.out(printer.authStatus(await client.auth.status(options)));

@@ -6,7 +6,7 @@ import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { savedText } from '../../cli/backup/saved-text.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
@@ -63,13 +63,13 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     if (flags.to === '' || flags.to === '-' || positionals.length > 0) {
       const message =
         'backup follow requires --to=DIRECTORY (or --to=s3://BUCKET/PREFIX) and takes no arguments';
-      throw new CommandFailure(ExitCode.BadArguments, message);
+      throw badArguments(message);
     }
     if (flags.interval <= 0) {
-      throw new CommandFailure(ExitCode.BadArguments, '--interval must be above 0');
+      throw badArguments('--interval must be above 0');
     }
     if (flags['give-up-after'] < 0) {
-      throw new CommandFailure(ExitCode.BadArguments, '--give-up-after must not be negative');
+      throw badArguments('--give-up-after must not be negative');
     }
     this.requireFormat('simple', 'json');
     const retention = await retentionOf(flags);

@@ -8,7 +8,7 @@ import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { savedText } from '../../cli/backup/saved-text.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments, CommandFailure } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
@@ -79,7 +79,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     if (flags.to === '' || positionals.length > 0) {
       const message =
         'backup run requires --to=DIRECTORY (or --to=s3://BUCKET/PREFIX, --to=-) and takes no arguments';
-      throw new CommandFailure(ExitCode.BadArguments, message);
+      throw badArguments(message);
     }
     this.requireFormat('simple', 'json');
     const retention = await retentionOf(flags);
@@ -87,7 +87,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const needsStore = retention !== undefined || flags.schedule + flags['metrics-file'] !== '';
     if (flags.to === STDOUT && needsStore) {
       const message = '--keep, --schedule and --metrics-file need a directory or a bucket in --to';
-      throw new CommandFailure(ExitCode.BadArguments, message);
+      throw badArguments(message);
     }
     offerNativeCrc32c(loadNativeCrc32c);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
@@ -235,6 +235,6 @@ async function scheduleOf(text: string): Promise<Schedule | undefined> {
   try {
     return Schedule.parse(text);
   } catch (error) {
-    throw new CommandFailure(ExitCode.BadArguments, errorMessage(error), { cause: error });
+    throw badArguments(errorMessage(error), { cause: error });
   }
 }

@@ -1,7 +1,7 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { ToolError } from '../../base/tool-error.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
@@ -54,20 +54,14 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     const metricsFile = flags['metrics-file'];
     const demand = await demandOf(flags.window, flags['max-age']);
     if (metricsFile !== '' && !flags.drill && demand === undefined) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
-        '--metrics-file needs --drill, --window or --max-age',
-      );
+      throw badArguments('--metrics-file needs --drill, --window or --max-age');
     }
     const state = chosenState(flags);
     if (flags.all && !isLatest(state)) {
-      throw new CommandFailure(ExitCode.BadArguments, '--all excludes --rev and --time');
+      throw badArguments('--all excludes --rev and --time');
     }
     if (demand !== undefined && !isLatest(state)) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
-        '--window and --max-age exclude --rev and --time',
-      );
+      throw badArguments('--window and --max-age exclude --rev and --time');
     }
     const { windowJson, windowText } = await import('../../cli/backup/span-report.js');
     const { checkBackups } = await import('../../tools/backup/restore/check-backups.js');

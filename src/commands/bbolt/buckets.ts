@@ -1,15 +1,13 @@
 import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 
-type NoFlags = Record<string, never>;
-
 /** `bbolt buckets`. */
-export default class BboltBuckets extends BboltCommand<NoFlags> {
+export default class BboltBuckets extends BboltCommand {
   static override summary = 'Lists the top-level buckets of a file';
   static override usage = 'bbolt buckets <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt buckets backup.db'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     this.requireExactly(positionals, 1);
     const [path = ''] = positionals;
     await this.withFile(path, async (file) => {

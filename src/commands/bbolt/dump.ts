@@ -1,18 +1,16 @@
 import { BboltCommand, pageNumbers } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 
-type NoFlags = Record<string, never>;
-
 const LINE_BYTES = 16;
 const SEPARATOR = '===============================================\n';
 
 /** `bbolt dump`. */
-export default class BboltDump extends BboltCommand<NoFlags> {
+export default class BboltDump extends BboltCommand {
   static override summary = 'Shows the bytes of pages in hexadecimal';
   static override usage = 'bbolt dump <bbolt-file> pageid [pageid...]';
   static override examples = ['<%= config.bin %> bbolt dump backup.db 0'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     this.requireAtLeast(positionals, 2);
     const [path = '', ...texts] = positionals;
     const ids = pageNumbers(texts);

@@ -1,15 +1,13 @@
 import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 
-type NoFlags = Record<string, never>;
-
 /** `bbolt info`. */
-export default class BboltInfo extends BboltCommand<NoFlags> {
+export default class BboltInfo extends BboltCommand {
   static override summary = 'Shows the page size of a file';
   static override usage = 'bbolt info <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt info backup.db'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     this.requireExactly(positionals, 1);
     const [path = ''] = positionals;
     const pageBytes = await this.withFile(path, async (file) => file.pageBytes);

@@ -1,15 +1,13 @@
 import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 
-type NoFlags = Record<string, never>;
-
 /** `bbolt inspect`. */
-export default class BboltInspect extends BboltCommand<NoFlags> {
+export default class BboltInspect extends BboltCommand {
   static override summary = 'Shows the tree of buckets and how many keys each has';
   static override usage = 'bbolt inspect <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt inspect backup.db'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     this.requireExactly(positionals, 1);
     const [path = ''] = positionals;
     const buckets: { name: string; keyN: number }[] = [];

@@ -2,19 +2,17 @@ import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { type ListedPage, listPages } from '../../tools/files/bbolt/list-pages.js';
 
-type NoFlags = Record<string, never>;
-
 const HEADING = 'ID       TYPE       ITEMS  OVRFLW\n======== ========== ====== ======\n';
 
 /** `bbolt pages`. */
-export default class BboltPages extends BboltCommand<NoFlags> {
+export default class BboltPages extends BboltCommand {
   static override summary = 'Lists the pages of a file with their types';
   static override description =
     'Prints a table of the pages with their types: meta, leaf, branch, freelist or free. For leaf and branch pages the column "items" contains the number of keys. For the freelist it contains the number of free pages. The last column contains the number of further pages that a page needs for large keys and values.';
   static override usage = 'bbolt pages <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt pages backup.db'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     this.requireExactly(positionals, 1);
     const [path = ''] = positionals;
     await this.withFile(path, async (file) => {

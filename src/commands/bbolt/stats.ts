@@ -4,17 +4,15 @@ import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { TreeStatistics } from '../../tools/files/bbolt/tree-statistics.js';
 
-type NoFlags = Record<string, never>;
-
 /** `bbolt stats`. */
-export default class BboltStats extends BboltCommand<NoFlags> {
+export default class BboltStats extends BboltCommand {
   static override summary = 'Counts the pages, keys and bytes of buckets';
   static override description =
     'Reads all buckets, or those whose names start with a prefix, and prints how many pages and keys they have and how full the pages are.';
   static override usage = 'bbolt stats <bbolt-file> [prefix]';
   static override examples = ['<%= config.bin %> bbolt stats backup.db'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [path, prefix = ''] = positionals;
     if (path === undefined || positionals.length > 2) {
       const text = `accepts between 1 and 2 arg(s), received ${positionals.length}`;

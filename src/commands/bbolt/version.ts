@@ -5,7 +5,7 @@ import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 const BBOLT_VERSION = '1.5.0';
 
 /** `bbolt version`. The line for the Go version shows the Node.js version instead. */
-export default class BboltVersion extends BboltCommand<Record<string, never>> {
+export default class BboltVersion extends BboltCommand {
   static override summary = 'Shows which release of bbolt these commands follow';
   static override usage = 'bbolt version';
   static override examples = ['<%= config.bin %> bbolt version'];

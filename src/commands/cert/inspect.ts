@@ -1,4 +1,4 @@
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName } from '../../cli/frame/catalog/programs.js';
@@ -8,7 +8,7 @@ import type { CertificateFacts } from '../../protocol/tls/certificate-facts.js';
 import { type Inspection, inspect } from '../../tools/cluster/certificates/inspection.js';
 
 /** `cert inspect`, which only etcdkit has: shows the certificates of a file or of a server. */
-export default class CertInspect extends ClientCommand<Record<string, never>> {
+export default class CertInspect extends ClientCommand {
   static override summary = 'Shows the certificates of a file or of a server';
   static override description =
     `Prints the subject, issuer, names, validity, days left and key of each certificate in a PEM or DER file, or in
@@ -20,13 +20,10 @@ the chain of the TLS server at an endpoint. If a client would not trust that ser
   ];
   static override programs: readonly ProgramName[] = ['etcdkit'];
 
-  protected override async execute(input: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute(input: ParsedArguments): Promise<void> {
     const [target] = input.positionals;
     if (target === undefined || input.positionals.length !== 1) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
-        'cert inspect command needs a file or an endpoint as its argument',
-      );
+      throw badArguments('cert inspect command needs a file or an endpoint as its argument');
     }
     await this.withSession(async (session, printer) => {
       const tls = tlsOptions(session.flags, new Set(), undefined) ?? {};

@@ -2,7 +2,7 @@ import { valueFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
-import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../../cli/frame/args/grammar.js';
 import { SourceCommand } from '../../cli/frame/bases/source-command.js';
@@ -70,15 +70,15 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     if (surplus !== undefined) throw badArguments('data du reads one source');
     const format = this.requireFormat('simple', 'json', 'table');
     if (flags.separator === '') {
-      throw new CommandFailure(ExitCode.BadArguments, '--separator must not be empty');
+      throw badArguments('--separator must not be empty');
     }
     const by = GROUPINGS.find((each) => each === flags.by);
     if (by === undefined) {
-      throw new CommandFailure(ExitCode.BadArguments, `--by must be ${GROUPINGS.join(' or ')}`);
+      throw badArguments(`--by must be ${GROUPINGS.join(' or ')}`);
     }
     for (const flag of ['depth', 'separator']) {
       if (by === 'prefix' || !given.has(flag)) continue;
-      throw new CommandFailure(ExitCode.BadArguments, `--${flag} cannot be used with --by ${by}`);
+      throw badArguments(`--${flag} cannot be used with --by ${by}`);
     }
     const source = sourceOptions({
       terminal: this.terminal,

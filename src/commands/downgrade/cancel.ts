@@ -3,7 +3,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `downgrade cancel` (etcd: etcdctl/ctlv3/command/downgrade_command.go). Arguments are ignored. */
-export default class DowngradeCancel extends ClientCommand<Record<string, never>> {
+export default class DowngradeCancel extends ClientCommand {
   static override summary = 'Calls off a downgrade that has begun';
   static override usage = 'downgrade cancel';
   static override changesCluster = true;

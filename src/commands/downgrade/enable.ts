@@ -5,16 +5,14 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `downgrade enable` (etcd: etcdctl/ctlv3/command/downgrade_command.go). */
-export default class DowngradeEnable extends ClientCommand<Record<string, never>> {
+export default class DowngradeEnable extends ClientCommand {
   static override summary = 'Prepares the cluster for members of an older version';
   static override usage = 'downgrade enable <TARGET_VERSION>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> downgrade enable 3.6'];
   static override section: Section = 'Cluster maintenance commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const version = downgradeTarget(positionals);
     await this.withClient('before-setup', async ({ client, printer, options }) => {
       const request = { action: DowngradeAction.ENABLE, version };

@@ -5,15 +5,13 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `downgrade validate` (etcd: etcdctl/ctlv3/command/downgrade_command.go). */
-export default class DowngradeValidate extends ClientCommand<Record<string, never>> {
+export default class DowngradeValidate extends ClientCommand {
   static override summary = 'Says whether the cluster can go back to a version';
   static override usage = 'downgrade validate <TARGET_VERSION>';
   static override examples = ['<%= config.bin %> downgrade validate 3.6'];
   static override section: Section = 'Cluster maintenance commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const version = downgradeTarget(positionals);
     await this.withClient('before-setup', async ({ client, printer, options }) => {
       const request = { action: DowngradeAction.VALIDATE, version };

@@ -6,17 +6,15 @@ import { JsonObject } from '../../cli/output/go-json.js';
 import { databasePath } from '../../tools/files/database/database.js';
 import { fileHash } from '../../tools/files/database/file-hash.js';
 
-type NoFlags = Record<string, never>;
-
 /** `dump-db hash` (etcd: tools/etcd-dump-db/main.go). */
-export default class Hash extends DumpCommand<NoFlags> {
+export default class Hash extends DumpCommand {
   static override summary = 'Prints a checksum of the contents of a database';
   static override usage = 'dump-db hash [data dir or db file path]';
   static override examples = ['<%= config.bin %> dump-db hash default.etcd'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcd-dump-db'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [path = ''] = this.requireArguments(positionals, 1, 'at least 1 argument');
     const format = this.requireFormat('simple', 'json');
     await this.dumping(path, async () => {

@@ -5,17 +5,15 @@ import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { JsonObject } from '../../cli/output/go-json.js';
 import { type Database, readDatabase } from '../../tools/files/database/database.js';
 
-type NoFlags = Record<string, never>;
-
 /** `dump-db list-bucket` (etcd: tools/etcd-dump-db/main.go). */
-export default class ListBucket extends DumpCommand<NoFlags> {
+export default class ListBucket extends DumpCommand {
   static override summary = 'Prints the names of the buckets';
   static override usage = 'dump-db list-bucket [data dir or db file path]';
   static override examples = ['<%= config.bin %> dump-db list-bucket default.etcd'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcd-dump-db'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [path = ''] = this.requireArguments(positionals, 1, 'at least 1 argument');
     const format = this.requireFormat('simple', 'json');
     await this.dumping(path, () =>

@@ -11,8 +11,6 @@ import { decodeRow } from '../../tools/files/database/decode-row.js';
 import { DatabaseRowError } from '../../tools/files/database/row-error.js';
 import { isBucketName, isRevisionKey, scanLeaves } from '../../tools/files/database/scan-keys.js';
 
-type NoFlags = Record<string, never>;
-
 /**
  * The page on which a row was found, the row's index on that page, and the index of the last row.
  */
@@ -23,14 +21,14 @@ interface Place {
 }
 
 /** `dump-db scan-keys` (etcd: tools/etcd-dump-db/scan.go). */
-export default class ScanKeys extends DumpCommand<NoFlags> {
+export default class ScanKeys extends DumpCommand {
   static override summary = 'Searches the pages of a file for the changes from a revision on';
   static override usage = 'dump-db scan-keys [data dir or db file path] [start revision]';
   static override examples = ['<%= config.bin %> dump-db scan-keys default.etcd 100'];
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcd-dump-db'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [path = '', start = ''] = this.requireArguments(positionals, 2, '2 arguments');
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const from = startRevision(start);

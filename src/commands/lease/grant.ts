@@ -1,6 +1,6 @@
 import { errorMessage } from '../../base/errors.js';
 import { clampToSafe, parseGoInt } from '../../base/flags/flag-values.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments, ExitCode } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
@@ -8,16 +8,14 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
 
 /** `lease grant` (etcd: etcdctl/ctlv3/command/lease_command.go). */
-export default class LeaseGrant extends ClientCommand<Record<string, never>> {
+export default class LeaseGrant extends ClientCommand {
   static override summary = 'Makes a lease that lasts a number of seconds';
   static override usage = 'lease grant <ttl>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> lease grant 60'];
   static override section: Section = 'Key-value commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const ttl = ttlOf(singleArgument(positionals, 'lease grant command needs TTL argument'));
     await this.withClient('before-setup', async ({ client, printer, options }) => {
       const response = await client.lease.grant({ TTL: ttl }, options).catch((error) => {
@@ -33,6 +31,6 @@ function ttlOf(text: string): number {
     return clampToSafe(parseGoInt(text, 10));
   } catch (error) {
     const cause = errorMessage(error);
-    throw new CommandFailure(ExitCode.BadArguments, `bad TTL (${cause})`);
+    throw badArguments(`bad TTL (${cause})`);
   }
 }

@@ -4,7 +4,7 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
 
 /** `lease list` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
-export default class LeaseList extends ClientCommand<Record<string, never>> {
+export default class LeaseList extends ClientCommand {
   static override summary = 'Prints the ids of the leases that have not ended';
   static override usage = 'lease list';
   static override examples = ['<%= config.bin %> lease list'];

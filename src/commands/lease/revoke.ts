@@ -7,16 +7,14 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
 
 /** `lease revoke` (etcd: etcdctl/ctlv3/command/lease_command.go). */
-export default class LeaseRevoke extends ClientCommand<Record<string, never>> {
+export default class LeaseRevoke extends ClientCommand {
   static override summary = 'Ends a lease now and deletes its keys';
   static override usage = 'lease revoke <leaseID>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> lease revoke 694d71ddacfda227'];
   static override section: Section = 'Key-value commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const id = leaseIdArgument(
       singleArgument(positionals, 'lease revoke command needs 1 argument'),
     );

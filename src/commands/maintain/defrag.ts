@@ -1,6 +1,6 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { MaintainCommand } from '../../cli/cluster/maintain/maintain-command.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { CONFIRM_FLAGS } from '../../cli/frame/args/grammar.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
@@ -47,5 +47,5 @@ export default class MaintainDefrag extends MaintainCommand<typeof FLAGS> {
 function fraction(text: string): number {
   const value = /^\d+(\.\d+)?%$/.test(text) ? Number.parseFloat(text) / 100 : Number.NaN;
   if (value >= 0 && value <= 1) return value;
-  throw new CommandFailure(ExitCode.BadArguments, '--min-free must be a percentage such as 45%');
+  throw badArguments('--min-free must be a percentage such as 45%');
 }

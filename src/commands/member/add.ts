@@ -1,6 +1,6 @@
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { peerUrlsArgument } from '../../cli/cluster/peer-urls.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
@@ -49,11 +49,11 @@ export default class MemberAdd extends ClientCommand<typeof FLAGS> {
 function nameArgument(positionals: readonly string[]): string {
   const [name] = positionals;
   if (name === undefined) {
-    throw new CommandFailure(ExitCode.BadArguments, 'member name not provided');
+    throw badArguments('member name not provided');
   }
   if (positionals.length === 1) return name;
   const hints = positionals
     .filter((text) => text.toLowerCase().startsWith('http'))
     .map((text) => `, did you mean --peer-urls=${text}`);
-  throw new CommandFailure(ExitCode.BadArguments, `too many arguments${hints.join('')}`);
+  throw badArguments(`too many arguments${hints.join('')}`);
 }

@@ -4,7 +4,7 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `member promote` (etcd: etcdctl/ctlv3/command/member_command.go). */
-export default class MemberPromote extends ClientCommand<Record<string, never>> {
+export default class MemberPromote extends ClientCommand {
   static override summary = 'Gives a learner the vote';
   static override description =
     'Makes a learner a voting member. The learner must have caught up with the leader.';
@@ -13,9 +13,7 @@ export default class MemberPromote extends ClientCommand<Record<string, never>> 
   static override examples = ['<%= config.bin %> member promote 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const id = memberIdArgument(positionals);
     await this.withClient('before-setup', async ({ client, printer, options }) => {
       const response = await client.cluster.memberPromote(id, options);

@@ -4,16 +4,14 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `member remove` (etcd: etcdctl/ctlv3/command/member_command.go). */
-export default class MemberRemove extends ClientCommand<Record<string, never>> {
+export default class MemberRemove extends ClientCommand {
   static override summary = 'Takes a member out of the cluster for good';
   static override usage = 'member remove <memberID>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> member remove 8e9e05c52164694d'];
   static override section: Section = 'Cluster maintenance commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const id = memberIdArgument(positionals);
     await this.withClient('before-setup', async ({ client, printer, options }) => {
       const response = await client.cluster.memberRemove(id, options);

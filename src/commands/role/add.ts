@@ -4,16 +4,14 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `role add` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
-export default class RoleAdd extends ClientCommand<Record<string, never>> {
+export default class RoleAdd extends ClientCommand {
   static override summary = 'Creates a role without permissions';
   static override usage = 'role add <role name>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> role add app'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const name = singleArgument(positionals, 'role add command requires role name as its argument');
     await this.withClient('none', async ({ client, printer }) => {
       const response = await client.auth.roleAdd(name);

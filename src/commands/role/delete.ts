@@ -4,16 +4,14 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `role delete` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
-export default class RoleDelete extends ClientCommand<Record<string, never>> {
+export default class RoleDelete extends ClientCommand {
   static override summary = 'Removes a role, also from the users who have it';
   static override usage = 'role delete <role name>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> role delete app'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const name = singleArgument(
       positionals,
       'role delete command requires role name as its argument',

@@ -4,15 +4,13 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `role get` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
-export default class RoleGet extends ClientCommand<Record<string, never>> {
+export default class RoleGet extends ClientCommand {
   static override summary = 'Shows which keys a role may read and write';
   static override usage = 'role get <role name>';
   static override examples = ['<%= config.bin %> role get app'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const name = singleArgument(positionals, 'role get command requires role name as its argument');
     await this.withClient('none', async ({ client, printer }) => {
       const response = await client.auth.roleGet(name);

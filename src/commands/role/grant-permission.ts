@@ -1,7 +1,7 @@
 import { boolFlag } from '../../base/flags/declaration.js';
 import { grantNote, prefixWarning } from '../../cli/etcdctl/auth/grant-note.js';
 import { permissionRange, permissionType } from '../../cli/etcdctl/auth/permission-range.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
@@ -29,8 +29,7 @@ export default class RoleGrantPermission extends ClientCommand<typeof FLAGS> {
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const [role, type, key, end] = positionals;
     if (role === undefined || type === undefined || key === undefined) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
+      throw badArguments(
         'role grant command requires role name, permission type, and key [endkey] as its argument',
       );
     }

@@ -4,15 +4,13 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `role list` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
-export default class RoleList extends ClientCommand<Record<string, never>> {
+export default class RoleList extends ClientCommand {
   static override summary = 'Prints the names of the roles';
   static override usage = 'role list';
   static override examples = ['<%= config.bin %> role list'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     noArguments(positionals, 'role list command requires no arguments');
     await this.withClient('none', async ({ client, printer }) => {
       this.terminal.out(printer.roleList(await client.auth.roleList()));

@@ -1,7 +1,7 @@
 import { argumentBytes } from '../../base/argument-bytes.js';
 import { boolFlag } from '../../base/flags/declaration.js';
 import { permissionRange } from '../../cli/etcdctl/auth/permission-range.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
@@ -26,8 +26,7 @@ export default class RoleRevokePermission extends ClientCommand<typeof FLAGS> {
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const [role, key, end] = positionals;
     if (role === undefined || key === undefined) {
-      throw new CommandFailure(
-        ExitCode.BadArguments,
+      throw badArguments(
         'role revoke-permission command requires role name and key [endkey] as its argument',
       );
     }

@@ -1,4 +1,4 @@
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import { RESTORE_FLAGS } from '../../cli/files/member-flags.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { RestoreCommand } from '../../cli/frame/bases/restore-command.js';
@@ -30,8 +30,7 @@ export default class SnapshotRestore extends RestoreCommand {
     }
     const [name] = positionals;
     if (name === undefined || positionals.length !== 1) {
-      const message = 'snapshot restore requires exactly one argument';
-      throw new CommandFailure(ExitCode.BadArguments, message);
+      throw badArguments('snapshot restore requires exactly one argument');
     }
     this.checkFlags(flags);
     const source = namedSource(name, {

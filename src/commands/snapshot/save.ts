@@ -3,7 +3,7 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { isStandardOutput } from '../../base/platform/files/places.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { withSnapshotHint } from '../../cli/cluster/snapshot-refusal.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
@@ -19,8 +19,6 @@ import {
   SnapshotSaveError,
 } from '../../tools/files/snapshots/snapshot-save.js';
 
-type NoFlags = Record<string, never>;
-
 /** The file name that stands for standard output. etcdctl would create a file of that name. */
 const STDOUT = '-';
 
@@ -31,7 +29,7 @@ interface Destination {
 }
 
 /** `snapshot save` (etcd: etcdctl/ctlv3/command/snapshot_command.go). */
-export default class SnapshotSave extends ClientCommand<NoFlags> {
+export default class SnapshotSave extends ClientCommand {
   static override summary = "Downloads a member's database into a file";
   static override description =
     "Downloads a member's database into a file, a pipe, or standard output if the file name is -.\nA file is replaced only by a complete snapshot, and keeps its owner and mode.";
@@ -41,11 +39,10 @@ export default class SnapshotSave extends ClientCommand<NoFlags> {
 
   protected override readonly loggerName = 'client';
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [path] = positionals;
     if (path === undefined || positionals.length !== 1) {
-      const message = 'snapshot save expects one argument <filename>';
-      throw new CommandFailure(ExitCode.BadArguments, message);
+      throw badArguments('snapshot save expects one argument <filename>');
     }
     await this.withSession(async (session) => {
       try {

@@ -1,7 +1,7 @@
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
 import { fileFailure } from '../../cli/file-failure.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
@@ -43,8 +43,7 @@ keys, its size, and its storage version.`;
   }: ParsedArguments<typeof SOURCE_FLAGS>): Promise<void> {
     const [name] = positionals;
     if (name === undefined || positionals.length !== 1) {
-      const message = 'snapshot status requires exactly one argument';
-      throw new CommandFailure(ExitCode.BadArguments, message);
+      throw badArguments('snapshot status requires exactly one argument');
     }
     await this.print(async (printer) => {
       const { format } = printer;

@@ -1,6 +1,6 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { newPassword } from '../../cli/etcdctl/auth/new-password.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
@@ -54,7 +54,7 @@ export default class UserAdd extends ClientCommand<typeof FLAGS> {
     if (given !== '') return { name: argument, password: given, options };
     const colon = argument.indexOf(':');
     if (colon === 0) {
-      throw new CommandFailure(ExitCode.BadArguments, 'empty user name is not allowed');
+      throw badArguments('empty user name is not allowed');
     }
     if (colon > 0) {
       const password = argument.slice(colon + 1);

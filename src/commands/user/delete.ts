@@ -4,16 +4,14 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `user delete` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
-export default class UserDelete extends ClientCommand<Record<string, never>> {
+export default class UserDelete extends ClientCommand {
   static override summary = 'Removes a user, who can then no longer log in';
   static override usage = 'user delete <user name>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> user delete alice'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const name = singleArgument(
       positionals,
       'user delete command requires user name as its argument',

@@ -4,16 +4,14 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `user grant-role` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
-export default class UserGrantRole extends ClientCommand<Record<string, never>> {
+export default class UserGrantRole extends ClientCommand {
   static override summary = 'Gives a user the permissions of a role';
   static override usage = 'user grant-role <user name> <role name>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> user grant-role alice app'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [user, role] = twoArguments(
       positionals,
       'user grant command requires user name and role name as its argument',

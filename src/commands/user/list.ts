@@ -4,15 +4,13 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `user list` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
-export default class UserList extends ClientCommand<Record<string, never>> {
+export default class UserList extends ClientCommand {
   static override summary = 'Prints the names of the users';
   static override usage = 'user list';
   static override examples = ['<%= config.bin %> user list'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     noArguments(positionals, 'user list command requires no arguments');
     await this.withClient('none', async ({ client, printer }) => {
       this.terminal.out(printer.userList(await client.auth.userList()));

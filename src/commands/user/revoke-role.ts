@@ -4,16 +4,14 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 
 /** `user revoke-role` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
-export default class UserRevokeRole extends ClientCommand<Record<string, never>> {
+export default class UserRevokeRole extends ClientCommand {
   static override summary = 'Takes a role away from a user';
   static override usage = 'user revoke-role <user name> <role name>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> user revoke-role alice app'];
   static override section: Section = 'Authentication commands';
 
-  protected override async execute({
-    positionals,
-  }: ParsedArguments<Record<string, never>>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [user, role] = twoArguments(
       positionals,
       'user revoke-role requires user name and role name as its argument',

@@ -1,7 +1,7 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { CommandFailure, ExitCode, incompleteLog } from '../../cli/exit.js';
+import { badArguments, CommandFailure, ExitCode, incompleteLog } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { CONFIRM_FLAGS } from '../../cli/frame/args/grammar.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
@@ -51,11 +51,11 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     const { flags, positionals } = input;
     const paths = logPaths(positionals, 'wal replay');
     if (flags.to === '') {
-      throw new CommandFailure(ExitCode.BadArguments, 'wal replay needs --to: an endpoint');
+      throw badArguments('wal replay needs --to: an endpoint');
     }
     const speed = speedOf(flags.speed);
     if (input.given.has('speed') && flags.rate > 0n) {
-      throw new CommandFailure(ExitCode.BadArguments, '--speed and --rate cannot be used together');
+      throw badArguments('--speed and --rate cannot be used together');
     }
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const write = (content: string | Uint8Array) => this.write(content);
@@ -166,5 +166,5 @@ function speedOf(text: string): number {
   if (text === 'max') return Number.POSITIVE_INFINITY;
   const speed = /^\d+(\.\d+)?x?$/.test(text) ? Number.parseFloat(text) : 0;
   if (speed > 0) return speed;
-  throw new CommandFailure(ExitCode.BadArguments, '--speed must be a factor such as 10x, or max');
+  throw badArguments('--speed must be a factor such as 10x, or max');
 }

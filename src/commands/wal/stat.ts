@@ -1,7 +1,7 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
-import { CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
@@ -37,7 +37,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
     const paths = logPaths(positionals, 'wal stat');
     const format = this.requireFormat('simple', 'json', 'table');
     if (flags.separator === '') {
-      throw new CommandFailure(ExitCode.BadArguments, '--separator must not be empty');
+      throw badArguments('--separator must not be empty');
     }
     const { logStatistics } = await import('../../tools/replay/outcomes/log-statistics.js');
     const separator = Buffer.from(flags.separator).toString('latin1');

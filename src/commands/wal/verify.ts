@@ -7,10 +7,8 @@ import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { logVerdictJson, logVerdictText } from '../../cli/logs/log-verdict.js';
 
-type NoFlags = Record<string, never>;
-
 /** `wal verify`, which only etcdkit has: checks a write-ahead log. */
-export default class WalVerify extends DatabaseCommand<NoFlags> {
+export default class WalVerify extends DatabaseCommand {
   static override summary =
     'Checks every record of a write-ahead log, and reports what is still readable';
   static override description =
@@ -21,7 +19,7 @@ export default class WalVerify extends DatabaseCommand<NoFlags> {
   static override section: Section = 'Utility commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const path = singleArgument(positionals, 'wal verify requires exactly one argument');
     const format = this.requireFormat('simple', 'json');
     const { examineLog } = await import('../../tools/replay/examination/parts.js');

@@ -1,5 +1,5 @@
 import { errorMessage } from '../../../base/errors.js';
-import { CommandFailure, ExitCode } from '../../exit.js';
+import { badArguments } from '../../exit.js';
 import { askSecret, readLine } from '../../frame/terminal/prompt.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
 
@@ -16,10 +16,10 @@ export async function newPassword(
 ): Promise<string> {
   if (!interactive) return firstWord(await readLine(terminal.stdin));
   const password = await ask(terminal, `Password of ${user}: `);
-  if (password === '') throw new CommandFailure(ExitCode.BadArguments, 'empty password');
+  if (password === '') throw badArguments('empty password');
   const again = await ask(terminal, `Type password of ${user} again for confirmation: `);
   if (again !== password) {
-    throw new CommandFailure(ExitCode.BadArguments, 'given passwords are different');
+    throw badArguments('given passwords are different');
   }
   return password;
 }
@@ -29,7 +29,7 @@ async function ask(terminal: Terminal, prompt: string): Promise<string> {
     return await askSecret(terminal, prompt);
   } catch (error) {
     const cause = errorMessage(error);
-    throw new CommandFailure(ExitCode.BadArguments, `failed to ask password: ${cause}`);
+    throw badArguments(`failed to ask password: ${cause}`);
   }
 }
 

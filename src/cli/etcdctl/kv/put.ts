@@ -3,7 +3,7 @@ import { errorMessage } from '../../../base/errors.js';
 import { boolFlag, type FlagValues, valueFlag } from '../../../base/flags/declaration.js';
 import { parseGoInt } from '../../../base/flags/flag-values.js';
 import type { PutRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { CommandFailure, ExitCode } from '../../exit.js';
+import { badArguments } from '../../exit.js';
 
 export const PUT_USAGE = 'put [options] <key> <value> (<value> can also be given from stdin)';
 
@@ -27,13 +27,10 @@ export async function putRequest(
   readInput: () => Promise<Buffer>,
 ): Promise<PutRequest> {
   const [key, value] = positionals;
-  if (key === undefined) throw new CommandFailure(ExitCode.BadArguments, WRONG_COUNT);
+  if (key === undefined) throw badArguments(WRONG_COUNT);
   const ignoreValue = flags['ignore-value'];
   if (ignoreValue && value !== undefined) {
-    throw new CommandFailure(
-      ExitCode.BadArguments,
-      "put command needs only 1 argument when 'ignore-value' is set",
-    );
+    throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
   }
   const content = ignoreValue ? Buffer.alloc(0) : await valueOrInput(value, readInput);
   return {
@@ -52,7 +49,7 @@ async function valueOrInput(
 ): Promise<Buffer> {
   if (value !== undefined) return argumentBytes(value);
   const input = await readInput();
-  if (input.length === 0) throw new CommandFailure(ExitCode.BadArguments, WRONG_COUNT);
+  if (input.length === 0) throw badArguments(WRONG_COUNT);
   return input;
 }
 
@@ -61,6 +58,6 @@ function leaseOf(text: string): bigint {
     return parseGoInt(text, 16);
   } catch (error) {
     const cause = errorMessage(error);
-    throw new CommandFailure(ExitCode.BadArguments, `bad lease ID (${cause}), expecting ID in Hex`);
+    throw badArguments(`bad lease ID (${cause}), expecting ID in Hex`);
   }
 }

@@ -1,6 +1,6 @@
 import { utf8Stream } from '../../../base/decode-text.js';
 import type { Client } from '../../../client/client.js';
-import { CommandFailure, ExitCode } from '../../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import { ParseError, parseArguments } from '../../frame/args/flag-set.js';
 import { splitWords } from '../../frame/args/tokens.js';
 import { LineReader } from '../../frame/terminal/line-reader.js';
@@ -71,7 +71,7 @@ function parseLine(words: readonly string[], environment: WatchEnvironment) {
     return { flags: input.flags, ...watchArguments(input, environment) };
   } catch (error) {
     if (error instanceof WatchArgumentError || error instanceof ParseError) {
-      throw new CommandFailure(ExitCode.BadArguments, error.message);
+      throw badArguments(error.message);
     }
     throw error;
   }

@@ -1,6 +1,6 @@
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { errorMessage } from '../../../base/errors.js';
-import type { Flags } from '../../../base/flags/declaration.js';
+import { type Flags, type NoFlags } from '../../../base/flags/declaration.js';
 import { clampToSafe, parseGoUint } from '../../../base/flags/flag-values.js';
 import { quoteGo } from '../../../base/go-format.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
@@ -17,7 +17,9 @@ import type { ProgramName } from '../../frame/catalog/programs.js';
  * Base of the commands of `etcdutl bbolt`, which read the files of etcd's storage engine (bbolt:
  * cmd/bbolt). They take no lock, so a server may be using the file.
  */
-export abstract class BboltCommand<Declared extends Flags> extends DatabaseCommand<Declared> {
+export abstract class BboltCommand<
+  Declared extends Flags = NoFlags,
+> extends DatabaseCommand<Declared> {
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
 
   /** @throws CommandFailure with cobra's message */

@@ -1,8 +1,8 @@
-import { CommandFailure, ExitCode } from '../../exit.js';
+import { badArguments } from '../../exit.js';
 
 /** @throws CommandFailure with the message `wrongCount` if there are arguments */
 export function noArguments(positionals: readonly string[], wrongCount: string): void {
-  if (positionals.length !== 0) throw new CommandFailure(ExitCode.BadArguments, wrongCount);
+  if (positionals.length !== 0) throw badArguments(wrongCount);
 }
 
 /**
@@ -12,7 +12,7 @@ export function noArguments(positionals: readonly string[], wrongCount: string):
 export function singleArgument(positionals: readonly string[], wrongCount: string): string {
   const [first] = positionals;
   if (first === undefined || positionals.length !== 1) {
-    throw new CommandFailure(ExitCode.BadArguments, wrongCount);
+    throw badArguments(wrongCount);
   }
   return first;
 }
@@ -27,7 +27,7 @@ export function twoArguments(
 ): readonly [string, string] {
   const [first, second] = positionals;
   if (first === undefined || second === undefined || positionals.length !== 2) {
-    throw new CommandFailure(ExitCode.BadArguments, wrongCount);
+    throw badArguments(wrongCount);
   }
   return [first, second];
 }

@@ -1,6 +1,11 @@
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { errorMessage } from '../../../base/errors.js';
-import { type Flags, type FlagValues, standsAlone } from '../../../base/flags/declaration.js';
+import {
+  type Flags,
+  type FlagValues,
+  type NoFlags,
+  standsAlone,
+} from '../../../base/flags/declaration.js';
 import { FlagSet, type NamedFlag } from '../../../base/flags/flag-set.js';
 import { quoteGo } from '../../../base/go-format.js';
 
@@ -10,7 +15,7 @@ export class ParseError extends Error {
 }
 
 /** A parsed command line. */
-export interface ParsedArguments<Declared extends Flags> {
+export interface ParsedArguments<Declared extends Flags = NoFlags> {
   readonly flags: FlagValues<Declared>;
   /** Names of the flags that the command line sets. */
   readonly given: ReadonlySet<string>;

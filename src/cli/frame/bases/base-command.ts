@@ -2,7 +2,7 @@ import { format } from 'node:util';
 import { Command } from '@oclif/core/command';
 import type { Config } from '@oclif/core/config';
 import type { LoadOptions } from '@oclif/core/interfaces';
-import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
+import { boolFlag, type Flags, type NoFlags } from '../../../base/flags/declaration.js';
 import { HelpRequested } from '../../exit.js';
 import { OUTPUT_FORMATS, type OutputFormat, supportedFormat } from '../../output/output-format.js';
 import { isOwnCommand, refuseEmptyValues } from '../args/empty-values.js';
@@ -49,7 +49,7 @@ const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
  *
  * The command line follows pflag's rules, so {@link run} does not use oclif's parser.
  */
-export abstract class BaseCommand<Declared extends Flags> extends Command {
+export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Command {
   /** The usage line as in cobra: the command word and its arguments. */
   declare static usage: string;
   /** The heading under which the root help page lists the command. */

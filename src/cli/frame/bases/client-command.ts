@@ -1,4 +1,4 @@
-import { type Flags, INHERITED_GROUP } from '../../../base/flags/declaration.js';
+import { type Flags, INHERITED_GROUP, type NoFlags } from '../../../base/flags/declaration.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
@@ -33,7 +33,9 @@ export interface ClientContext {
 }
 
 /** Base of the commands that connect to a cluster. */
-export abstract class ClientCommand<Declared extends Flags> extends BaseCommand<Declared> {
+export abstract class ClientCommand<
+  Declared extends Flags = NoFlags,
+> extends BaseCommand<Declared> {
   // oclif collects inherited static properties for its manifest, but stops at the first class that
   // declares none. This class therefore has to declare a static property.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];

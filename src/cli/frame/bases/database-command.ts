@@ -1,4 +1,4 @@
-import type { Flags } from '../../../base/flags/declaration.js';
+import { type Flags, type NoFlags } from '../../../base/flags/declaration.js';
 import { type Progress, withProgress } from '../../reading.js';
 import { OfflineCommand } from './offline-command.js';
 
@@ -6,7 +6,9 @@ import { OfflineCommand } from './offline-command.js';
  * Base of the offline commands that can show progress while they read databases, snapshots, backups
  * or logs.
  */
-export abstract class DatabaseCommand<Declared extends Flags> extends OfflineCommand<Declared> {
+export abstract class DatabaseCommand<
+  Declared extends Flags = NoFlags,
+> extends OfflineCommand<Declared> {
   /** Runs `work` with a progress display, see {@link withProgress}. */
   protected reading<T>(
     label: string,

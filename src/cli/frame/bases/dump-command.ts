@@ -1,4 +1,4 @@
-import type { Flags } from '../../../base/flags/declaration.js';
+import { type Flags, type NoFlags } from '../../../base/flags/declaration.js';
 import { isErrno } from '../../../base/platform/errno.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { DatabaseCommand } from './database-command.js';
@@ -7,7 +7,9 @@ import { DatabaseCommand } from './database-command.js';
 const BATCH_LENGTH = 64 * 1024;
 
 /** Base of the commands of etcd-dump-db. Formats: `simple`, and `json` with one object per line. */
-export abstract class DumpCommand<Declared extends Flags> extends DatabaseCommand<Declared> {
+export abstract class DumpCommand<
+  Declared extends Flags = NoFlags,
+> extends DatabaseCommand<Declared> {
   /** @throws CommandFailure with etcd-dump-db's message */
   protected requireArguments(
     positionals: readonly string[],

@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { isUtf8 } from 'node:buffer';
 import type { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
-import { CommandFailure, ExitCode } from '../../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import type { Output } from '../../output/output.js';
 import { lineInterruption } from '../terminal/interruption.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -66,8 +66,7 @@ export class BatchTerminal implements Terminal {
   }
 
   get stdin(): Readable {
-    throw new CommandFailure(
-      ExitCode.BadArguments,
+    throw badArguments(
       'this command reads from standard input, which the commands of a batch do not have',
       { hint: 'give the input as an argument, or run the command alone' },
     );

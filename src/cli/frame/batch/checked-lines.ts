@@ -5,7 +5,7 @@ import { argumentText } from '../../../base/argument-bytes.js';
 import { TextError, utf8Stream } from '../../../base/decode-text.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
-import { CommandFailure, ExitCode } from '../../exit.js';
+import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import { fileFailure } from '../../file-failure.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { LineError } from './split-line.js';
@@ -117,7 +117,7 @@ function check(
       const message = `line ${before + index + 1}: ${error.message}`;
       const hint =
         started === 0 ? 'no command was run' : `no command after line ${started} was run`;
-      throw new CommandFailure(ExitCode.BadArguments, message, { hint });
+      throw badArguments(message, { hint });
     }
   }
   return before + lines.length;

@@ -5,15 +5,13 @@ import { surgeryFailure } from '../../../../cli/files/bbolt/surgery-command.js';
 import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
 import { metaFaults } from '../../../../tools/files/surgery/edit-meta.js';
 
-type NoFlags = Record<string, never>;
-
 /** `bbolt surgery meta validate`. */
-export default class BboltValidateMeta extends BboltCommand<NoFlags> {
+export default class BboltValidateMeta extends BboltCommand {
   static override summary = 'Says for each meta page whether it is intact';
   static override usage = 'bbolt surgery meta validate <bbolt-file>';
   static override examples = ['<%= config.bin %> bbolt surgery meta validate broken.db'];
 
-  protected override async execute({ positionals }: ParsedArguments<NoFlags>): Promise<void> {
+  protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     this.requireExactly(positionals, 1);
     const [path = ''] = positionals;
     await this.requireFile(path);
