@@ -1,6 +1,7 @@
 import { constants } from 'node:os';
 import { boolFlag, type FlagValues, type ValueType, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { readBytes } from '../base/platform/files/whole-file.js';
 import { shellWord } from '../base/shell-word.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import { fileFailure } from '../cli/file-failure.js';
@@ -214,14 +215,9 @@ async function isText(path: string): Promise<boolean> {
     // A pipe reports size 0. Do not read it to detect the format, because it can be read only once.
     if (found?.size === 0 || path === '-') return true;
     if (found?.isDirectory) return false;
-    const file = await nodeFs.open(path, { read: true });
-    try {
-      const head = await file.read(0, SNIFFED_BYTES);
-      // Text in UTF-16 has zero bytes too, but only between its characters.
-      return head.some((byte) => byte >= TAB);
-    } finally {
-      await file.close();
-    }
+    const head = await readBytes(nodeFs, path, SNIFFED_BYTES);
+    // Text in UTF-16 has zero bytes too, but only between its characters.
+    return head.some((byte) => byte >= TAB);
   } catch (error) {
     throw fileFailure('open', path, error);
   }

@@ -3,6 +3,7 @@ import type { Logger } from '../base/logger.js';
 import type { Fs } from '../base/platform/files/fs.js';
 import { MemoryFs } from '../base/platform/files/memory-fs.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
+import { readBytes } from '../base/platform/files/whole-file.js';
 import {
   acquireDirectoryLock,
   DirectoryLockedError,
@@ -91,12 +92,7 @@ export interface ServerPlatform {
 }
 
 async function readConfigFile(path: string): Promise<Buffer> {
-  const file = await nodeFs.open(path, { read: true });
-  try {
-    return await file.read(0, await file.size());
-  } finally {
-    await file.close();
-  }
+  return readBytes(nodeFs, path);
 }
 
 /** Logs the progress of the check of a large database. */

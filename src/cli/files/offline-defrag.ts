@@ -1,7 +1,5 @@
 import { type DatabaseSize, defragmentedFields, sizeFields } from '../../base/database-size.js';
-import { errorMessage } from '../../base/errors.js';
-import { isSystemError } from '../../base/platform/errno.js';
-import { fileErrorText } from '../../base/platform/files/file-error-text.js';
+import { goErrorText } from '../../base/platform/files/file-error-text.js';
 import { FileLockError } from '../../base/platform/locks/file-lock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { defragmentDataDirectory, memberDatabase } from '../../tools/files/members/defragment.js';
@@ -49,14 +47,9 @@ export async function defragOffline(
     logger.info('finished defragmenting directory', fields);
   } catch (error) {
     const exitCode = error instanceof FileLockError ? EXIT_LOCKED : ExitCode.Error;
-    const message = `Failed to defragment etcd data[${dataDirectory}] (${failureText(error)})`;
+    const message = `Failed to defragment etcd data[${dataDirectory}] (${goErrorText(error)})`;
     throw new CommandFailure(exitCode, message, { cause: error });
   } finally {
     progress.end();
   }
-}
-
-function failureText(error: unknown): string {
-  if (isSystemError(error)) return fileErrorText(error.syscall ?? 'open', error.path ?? '', error);
-  return errorMessage(error);
 }

@@ -46,9 +46,9 @@ export class ForeignDatabase {
   static async open(fs: Fs, path: string): Promise<ForeignDatabase> {
     const file = await BboltFile.open(fs, path);
     try {
-      const meta = await rowsOf(file, 'meta');
+      const meta = await file.allRows('meta');
       const byKey = new Map(meta.map(([key, value]) => [key.toString('latin1'), value]));
-      const clusterRows = await rowsOf(file, 'cluster');
+      const clusterRows = await file.allRows('cluster');
       return new ForeignDatabase(file, byKey, clusterRows, await hasRows(file, 'key'));
     } catch (error) {
       await file.close();
@@ -61,22 +61,12 @@ export class ForeignDatabase {
    * @throws BboltError
    */
   memberRows(): Promise<Row[]> {
-    return rowsOf(this.file, 'members');
+    return this.file.allRows('members');
   }
 
   close(): Promise<void> {
     return this.file.close();
   }
-}
-
-async function rowsOf(file: BboltFile, name: Bucket): Promise<Row[]> {
-  const bucket = await file.bucket(name);
-  const rows: Row[] = [];
-  if (bucket === undefined) return rows;
-  for await (const elements of file.rows(bucket)) {
-    for (const { key, value } of elements) rows.push([key, value]);
-  }
-  return rows;
 }
 
 async function hasRows(file: BboltFile, name: Bucket): Promise<boolean> {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { readBytes } from '../../base/platform/files/whole-file.js';
 
 import { LmdbFile } from '../../storage/backend/lmdb-file.js';
 import { LmdbFileError, LOCK_SUFFIX } from '../../storage/backend/lmdb-page.js';
@@ -39,12 +40,7 @@ export async function forgetInterruptedRepair(fs: Fs, directory: string): Promis
 async function readRepairs(fs: Fs, directory: string): Promise<string> {
   const path = join(directory, REPAIRS);
   if ((await fs.stat(path)) === undefined) return '';
-  const file = await fs.open(path, { read: true });
-  try {
-    return (await file.read(0, MAX_REPAIRS_BYTES)).toString();
-  } finally {
-    await file.close();
-  }
+  return (await readBytes(fs, path, MAX_REPAIRS_BYTES)).toString();
 }
 
 async function writeRepairs(fs: Fs, directory: string, text: string): Promise<void> {

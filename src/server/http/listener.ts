@@ -1,8 +1,8 @@
 import { lookup } from 'node:dns/promises';
 import net from 'node:net';
 import { errorMessage, isError } from '../../base/errors.js';
-import { isErrno } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { removeIfPresent } from '../../base/platform/files/whole-file.js';
 import { joinHostPort, type MemberUrl, splitHostPort } from '../../protocol/net/address.js';
 
 /**
@@ -96,7 +96,8 @@ async function resolve(host: string): Promise<string> {
 async function listenUnix(url: MemberUrl, options: ListenOptions): Promise<Listener> {
   const path = url.host + url.path;
   // Remove a socket file left by a killed server; otherwise binding fails.
-  await removeSocket(path);
+  // An earlier server may have left its socket file.
+  await removeIfPresent(nodeFs, path);
   const server = createServer(options);
   try {
     await bind(server, { path });
@@ -168,13 +169,4 @@ function codeOf(error: unknown): string {
 function supportsReusePort(version: string): boolean {
   const [major = 0, minor = 0] = version.split('.').map(Number);
   return major > 23 || (major === 23 && minor >= 1) || (major === 22 && minor >= 12);
-}
-
-/** Removes a socket file left by an earlier server. */
-async function removeSocket(path: string): Promise<void> {
-  try {
-    await nodeFs.remove(path);
-  } catch (error) {
-    if (!isErrno(error, 'ENOENT')) throw error;
-  }
 }

@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { readBytes } from '../../base/platform/files/whole-file.js';
 import { LMDB_PAGE_BYTES, META_PAGES } from './lmdb-page.js';
 
 /** Name of the file that records a clean stop. It is stored next to the database. */
@@ -46,13 +47,8 @@ export async function recordCleanStop(fs: Fs, path: string): Promise<void> {
 export async function hasCleanStop(fs: Fs, path: string): Promise<boolean> {
   const stat = await fs.stat(recordPath(path));
   if (stat === undefined || stat.isDirectory || (await fs.stat(path)) === undefined) return false;
-  const file = await fs.open(recordPath(path), { read: true });
-  try {
-    const record = (await file.read(0, 256)).toString();
-    return record === (await fingerprint(fs, path));
-  } finally {
-    await file.close();
-  }
+  const record = (await readBytes(fs, recordPath(path), 256)).toString();
+  return record === (await fingerprint(fs, path));
 }
 
 /**

@@ -135,6 +135,17 @@ export class BboltFile {
     yield* this.walk(bucket, { visit });
   }
 
+  /** Returns all rows of a small bucket; none if it does not exist. */
+  async allRows(name: string): Promise<[key: Buffer, value: Buffer][]> {
+    const bucket = await this.bucket(name);
+    const rows: [Buffer, Buffer][] = [];
+    if (bucket === undefined) return rows;
+    for await (const elements of this.rows(bucket)) {
+      for (const { key, value } of elements) rows.push([key, value]);
+    }
+    return rows;
+  }
+
   /** Like {@link rows}, but optionally in reverse order. */
   async *walk(bucket: BboltBucket, options: BboltWalkOptions): AsyncGenerator<StoredElement[]> {
     const { root } = bucket;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { type Logger, silentLogger } from '../../base/logger.js';
-import { isErrno } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { removeIfPresent } from '../../base/platform/files/whole-file.js';
 
 export interface PurgeOptions {
   /** Name suffix of the files to purge, such as `.wal`. */
@@ -35,7 +35,7 @@ export async function purgeOldest(
   for (const name of names.slice(0, Math.max(0, names.length - max))) {
     if (isHeld?.(name)) break;
     const path = join(directory, name);
-    if (!(await removeIfThere(fs, path))) continue;
+    if (!(await removeIfPresent(fs, path))) continue;
     logger.info('purged', { path });
     removed.push(name);
   }
@@ -67,20 +67,9 @@ export async function removeSnapshotDatabasesBefore(
   for (const name of await fs.readDirectory(snapDirectory)) {
     if ((snapshotDatabaseIndex(name) ?? index) >= index) continue;
     const path = join(snapDirectory, name);
-    if (!(await removeIfThere(fs, path))) continue;
+    if (!(await removeIfPresent(fs, path))) continue;
     logger.info('released snapshot database', { path });
     removed.push(name);
   }
   return removed;
-}
-
-/** Removes a file. Returns false if it no longer existed. */
-async function removeIfThere(fs: Fs, path: string): Promise<boolean> {
-  try {
-    await fs.remove(path);
-    return true;
-  } catch (error) {
-    if (isErrno(error, 'ENOENT')) return false;
-    throw error;
-  }
 }

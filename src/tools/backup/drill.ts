@@ -7,7 +7,7 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import { Client } from '../../client/client.js';
 import type { Row } from '../../storage/backend/backend.js';
 import { amendBboltFile } from '../../storage/bbolt/amend-file.js';
-import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
+import { readBboltFile } from '../files/bbolt/read-bbolt.js';
 import {
   type RestoredCluster,
   restoreSnapshot,
@@ -92,17 +92,7 @@ function systemErrorIn(error: unknown): Error | undefined {
  * whether the file was changed, in which case the hash at its end is no longer valid.
  */
 async function disableAuthentication(fs: Fs, path: string): Promise<boolean> {
-  const rows: Row[] = [];
-  const file = await BboltFile.open(fs, path);
-  try {
-    const bucket = await file.bucket('auth');
-    if (bucket === undefined) return false;
-    for await (const elements of file.rows(bucket)) {
-      for (const { key, value } of elements) rows.push([key, value]);
-    }
-  } finally {
-    await file.close();
-  }
+  const rows = await readBboltFile(fs, path, (file) => file.allRows('auth'));
   const isEnabled = rows.some(([key, value]) => key.equals(ENABLED) && value[0] === 1);
   if (!isEnabled) return false;
   const replaced = rows.map(

@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { replaceFile } from '../../base/platform/files/whole-file.js';
+import { readBytes, replaceFile } from '../../base/platform/files/whole-file.js';
 import type { Random } from '../../base/platform/random/random.js';
 
 const SECRET_BYTES = 32;
@@ -37,13 +37,8 @@ export async function machineSecret(
 
 async function readSecret(fs: Fs, path: string): Promise<Buffer | undefined> {
   if ((await fs.stat(path)) === undefined) return undefined;
-  const file = await fs.open(path, { read: true });
-  try {
-    const secret = await file.read(0, SECRET_BYTES);
-    return secret.length === SECRET_BYTES ? secret : undefined;
-  } finally {
-    await file.close();
-  }
+  const secret = await readBytes(fs, path, SECRET_BYTES);
+  return secret.length === SECRET_BYTES ? secret : undefined;
 }
 
 async function createSecret(fs: Fs, random: Random, path: string): Promise<Buffer | undefined> {

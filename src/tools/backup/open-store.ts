@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { decodeText, TextError } from '../../base/decode-text.js';
 import { isErrno } from '../../base/platform/errno.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { readBytes } from '../../base/platform/files/whole-file.js';
 import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
 import { nodeRandom } from '../../base/platform/random/node-random.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
@@ -102,12 +103,7 @@ function bucketOptions(): BucketOptions {
 
 async function readText(path: string): Promise<string | undefined> {
   try {
-    const file = await nodeFs.open(path, { read: true });
-    try {
-      return textOf(await file.read(0, await file.size()));
-    } finally {
-      await file.close();
-    }
+    return textOf(await readBytes(nodeFs, path));
   } catch (error) {
     if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined;
     throw error;

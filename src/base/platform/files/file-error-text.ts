@@ -73,3 +73,9 @@ function diskRefusalOf(error: Error): NodeJS.ErrnoException | undefined {
   }
   return undefined;
 }
+
+/** Returns the message of an error. For a failed system call, returns Go's message. */
+export function goErrorText(error: unknown): string {
+  if (!isSystemError(error)) return errorMessage(error);
+  return fileErrorText(error.syscall ?? 'open', error.path ?? '', error);
+}

@@ -7,7 +7,11 @@ import { Writeback } from './writeback.js';
 /** Reads a small file, which may be a pipe, or its first `maxBytes`. */
 export async function readWhole(fs: Fs, path: string, maxBytes?: number): Promise<Buffer> {
   const piped = fs.readPipe && (await fs.readPipe(path));
-  if (piped !== undefined) return piped;
+  return piped ?? readBytes(fs, path, maxBytes);
+}
+
+/** Reads a small regular file, or the first `maxBytes` of any. */
+export async function readBytes(fs: Fs, path: string, maxBytes?: number): Promise<Buffer> {
   const file = await fs.open(path, { read: true });
   try {
     return await file.read(0, maxBytes ?? (await file.size()));
@@ -178,10 +182,15 @@ export async function publishFile(
   await moveIntoPlace(fs, written, path, options);
 }
 
-export async function removeIfPresent(fs: Fs, path: string): Promise<void> {
-  await fs.remove(path).catch((error: unknown) => {
-    if (!isErrno(error, 'ENOENT')) throw error;
-  });
+/** Returns false if the file did not exist. */
+export async function removeIfPresent(fs: Fs, path: string): Promise<boolean> {
+  try {
+    await fs.remove(path);
+    return true;
+  } catch (error) {
+    if (isErrno(error, 'ENOENT')) return false;
+    throw error;
+  }
 }
 
 async function giveAccess(

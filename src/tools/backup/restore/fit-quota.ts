@@ -1,10 +1,10 @@
 import { humanizeBytes } from '../../../base/go-format.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Row } from '../../../storage/backend/backend.js';
-import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
 import { encodeRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { appendHash } from '../../../storage/snap/snapshot-checksum.js';
+import { readBboltFile } from '../../files/bbolt/read-bbolt.js';
 import { type DatabaseBucket, openDatabase } from '../../files/database/database.js';
 import { LiveKeyCount } from '../../files/keys/live-key-count.js';
 import { scanSnapshot } from '../../files/snapshots/scan-snapshot.js';
@@ -85,12 +85,9 @@ async function* compactedBuckets(
 
 /** Returns the last rows of the keys that exist. */
 async function liveRows(fs: Fs, path: string): Promise<RowSet> {
-  const file = await BboltFile.open(fs, path);
-  try {
+  return readBboltFile(fs, path, async (file) => {
     const live = new RowSet(file.bytes);
     await scanSnapshot(file, new LiveKeyCount(undefined, live.add), () => () => {});
     return live;
-  } finally {
-    await file.close();
-  }
+  });
 }

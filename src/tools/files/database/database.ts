@@ -2,6 +2,7 @@ import { basename, join } from 'node:path';
 import { EMPTY_BYTES } from '../../../base/bytes.js';
 import { errnoError } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { readBytes } from '../../../base/platform/files/whole-file.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { LmdbFile } from '../../../storage/backend/lmdb-file.js';
 import {
@@ -199,12 +200,7 @@ export async function rowsOf(
 
 /** Reads the first bytes of a file to check whether it is an LMDB file. */
 export async function isLmdbFile(fs: Fs, path: string): Promise<boolean> {
-  const file = await fs.open(path, { read: true });
-  try {
-    return looksLikeLmdb(await file.read(0, HEAD_BYTES));
-  } finally {
-    await file.close();
-  }
+  return looksLikeLmdb(await readBytes(fs, path, HEAD_BYTES));
 }
 
 export async function isStillReadableAndChanged(database: Database): Promise<boolean> {

@@ -1,10 +1,10 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { BackendSnapshot } from '../../../storage/backend/backend.js';
 import { backendImageSource } from '../../../storage/bbolt/backend-image.js';
-import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import type { ImageSource } from '../../../storage/bbolt/image.js';
 import type { StoredElement } from '../../../storage/bbolt/leaf.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
+import { readBboltFile } from '../bbolt/read-bbolt.js';
 import { ExportError } from './export-error.js';
 
 /**
@@ -42,8 +42,7 @@ export async function verifyImage(
   source: ImageSource,
   onProgress: (bytes: number, totalBytes: number) => void,
 ): Promise<void> {
-  const file = await BboltFile.open(fs, path);
-  try {
+  await readBboltFile(fs, path, async (file) => {
     const use = new PageUse(file.pageCount);
     let bytes = 0;
     const visit: PageUse['visit'] = (page) => {
@@ -66,9 +65,7 @@ export async function verifyImage(
       }
     }
     if (buckets.join() !== source.buckets.join()) throw differs(buckets.join());
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 function requireEqual(

@@ -66,20 +66,6 @@ export function followedRevision(meta: readonly Row[]): number {
 }
 
 /**
- * Returns the rows of the bucket `meta`.
- * @throws BboltError
- */
-export async function metaRows(file: BboltFile): Promise<Row[]> {
-  const rows: Row[] = [];
-  const bucket = await file.bucket('meta');
-  if (bucket === undefined) return rows;
-  for await (const elements of file.rows(bucket)) {
-    for (const { key, value } of elements) rows.push([key, value]);
-  }
-  return rows;
-}
-
-/**
  * Determines which rows a restore changes.
  * @param meta rows of the bucket `meta`
  * @param bumped revision up to which everything is marked as compacted; undefined if revisions are

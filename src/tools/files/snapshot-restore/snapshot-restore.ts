@@ -23,6 +23,7 @@ import { encodeV2Store } from '../../../storage/snap/v2-store-json.js';
 import { encodeWalIdentity } from '../../../storage/wal/record-types.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
 import { WalWriter } from '../../../storage/wal/writer.js';
+import { readBboltFile } from '../bbolt/read-bbolt.js';
 import { DatabaseNotFoundError } from '../database/database.js';
 import { checkUserKeys } from '../keys/key-rows.js';
 import { restoreMemberDatabase } from './member-database.js';
@@ -33,7 +34,6 @@ import {
   followedRevision,
   isReplacedBucket,
   latestRevision,
-  metaRows,
   planChanges,
   RESTORED_TERM,
   type RestoredCluster,
@@ -252,8 +252,7 @@ async function checkBbolt(
   isChosen: (bucket: string) => boolean,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const file = await BboltFile.open(fs, path);
-  try {
+  await readBboltFile(fs, path, async (file) => {
     const use = new PageUse(file.pageCount);
     for await (const bucket of file.buckets(use.visit)) {
       const name = bucket.name.toString('latin1');
@@ -264,9 +263,7 @@ async function checkBbolt(
         if (isKeys) checkUserKeys(leaf, path);
       });
     }
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Writes the rows to an LMDB file. Checks the hash first, so that no work is wasted. */
@@ -298,7 +295,7 @@ async function restoreLmdb(
 
 async function planOf(file: BboltFile, options: SnapshotRestoreOptions): Promise<RowChanges> {
   const latest = options.bumpRevision === 0n ? 0 : await latestRevision(file);
-  return plan(await metaRows(file), latest, options);
+  return plan(await file.allRows('meta'), latest, options);
 }
 
 /** @param stored the latest revision of the keys; only used if revisions are bumped */

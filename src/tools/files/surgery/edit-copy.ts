@@ -1,7 +1,6 @@
-import { errorMessage } from '../../../base/errors.js';
 import { quoteGo } from '../../../base/go-format.js';
-import { isErrno, isSystemError } from '../../../base/platform/errno.js';
-import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
+import { isErrno } from '../../../base/platform/errno.js';
+import { goErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
 import { WholeFile } from '../../../base/platform/files/whole-file.js';
 import { fileChunks } from '../../../storage/file-chunks.js';
@@ -27,14 +26,14 @@ export async function editCopy<Result>(
 ): Promise<Result> {
   const failedCopy = (error: unknown): never => {
     const exists = isErrno(error, 'EEXIST');
-    const reason = exists ? `output file ${quoteGo(output)} already exists` : reasonOf(error);
+    const reason = exists ? `output file ${quoteGo(output)} already exists` : goErrorText(error);
     throw new Error(`[${name}] copy file failed: ${reason}`, { cause: error });
   };
   const copy = await WholeFile.create(fs, output, { isNew: true }).catch(failedCopy);
   try {
     await copyInto(fs, source, copy, onProgress).catch(failedCopy);
     const result = await edit(copy.handle, copy.partPath).catch((error: unknown) => {
-      const reason = reasonOf(error).replaceAll(copy.partPath, () => output);
+      const reason = goErrorText(error).replaceAll(copy.partPath, () => output);
       throw new Error(`${name} command failed: ${reason}`, { cause: error });
     });
     await copy.publish().catch(failedCopy);
@@ -62,10 +61,4 @@ async function copyInto(
   } finally {
     await source.close();
   }
-}
-
-/** Returns the message of an error. For a failed system call, returns Go's message. */
-function reasonOf(error: unknown): string {
-  if (!isSystemError(error)) return errorMessage(error);
-  return fileErrorText(error.syscall ?? 'open', error.path ?? '', error);
 }

@@ -3,6 +3,7 @@ import { PACKING_HEAD_BYTES, packingOf } from '../../../base/packing.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { readBytes } from '../../../base/platform/files/whole-file.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { backupOf } from '../../backup/manifest.js';
 import { isLatest, type RecoveryTarget } from '../../backup/recovery-target.js';
@@ -45,10 +46,5 @@ async function holdsBackups(directory: string): Promise<boolean> {
 }
 
 async function isPacked(path: string): Promise<boolean> {
-  const file = await nodeFs.open(path, { read: true });
-  try {
-    return packingOf(await file.read(0, PACKING_HEAD_BYTES)) !== undefined;
-  } finally {
-    await file.close();
-  }
+  return packingOf(await readBytes(nodeFs, path, PACKING_HEAD_BYTES)) !== undefined;
 }
