@@ -3,10 +3,8 @@ import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { type WholeFile, withWholeFile } from '../../base/platform/files/whole-file.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
+import { compare, operation } from '../../client/transactions.js';
 import {
-  Compare,
-  Compare_CompareResult as CompareResult,
-  Compare_CompareTarget as CompareTarget,
   type DeleteRangeRequest,
   type DeleteRangeResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -45,16 +43,9 @@ export async function deleteSaved(
       const revision = await withWholeFile(nodeFs, path, { isNew: attempt === 0 }, (file) =>
         save(file, source, request),
       );
-      const unchanged = Compare.create({
-        key: request.key,
-        rangeEnd: request.rangeEnd,
-        target: CompareTarget.MOD,
-        result: CompareResult.LESS,
-        targetUnion: { $case: 'modRevision', value: revision + 1 },
-      });
-      const deletion = { request: { $case: 'requestDeleteRange', value: request } } as const;
+      const unchanged = compare(request.key, 'modRevision', '<', revision + 1, request.rangeEnd);
       const { header, responses } = await client.kv.txn(
-        { compare: [unchanged], success: [deletion] },
+        { compare: [unchanged], success: [operation.deleteRange(request)] },
         callOptions(),
       );
       const response = responses[0]?.response;

@@ -3,38 +3,31 @@ import { clampToSafe, parseGoInt } from '../../../base/flags/flag-values.js';
 import { quoteGo } from '../../../base/go-format.js';
 import { unquoteGo } from '../../../base/go-unquote.js';
 import {
-  type Compare,
-  Compare_CompareResult as CompareResult,
-  Compare_CompareTarget as CompareTarget,
-} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+  type ComparedProperties,
+  type CompareOperator,
+  compare,
+} from '../../../client/transactions.js';
+import type { Compare } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 
-const RESULTS: Readonly<Record<string, CompareResult>> = {
-  '=': CompareResult.EQUAL,
-  '!=': CompareResult.NOT_EQUAL,
-  '<': CompareResult.LESS,
-  '>': CompareResult.GREATER,
-};
+const OPERATORS: readonly CompareOperator[] = ['=', '!=', '<', '>'];
 
-type Subject = Pick<Compare, 'target' | 'targetUnion'>;
+type Property = keyof ComparedProperties;
 
 /**
- * Maps the first word of a condition, for example `mod` in `mod("k") > "0"`, to the parser for the
- * condition's value.
+ * Maps the first word of a condition, for example `mod` in `mod("k") > "0"`, to the property that
+ * the condition compares.
  */
-const SUBJECTS: Readonly<Record<string, (value: string) => Subject>> = {
-  ver: version,
-  version,
-  c: createRevision,
-  create: createRevision,
-  m: modRevision,
-  mod: modRevision,
-  val: content,
-  value: content,
-  lease: (value) => ({
-    target: CompareTarget.LEASE,
-    targetUnion: { $case: 'lease', value: leaseId(value) },
-  }),
+const PROPERTIES: Readonly<Record<string, Property>> = {
+  ver: 'version',
+  version: 'version',
+  c: 'createRevision',
+  create: 'createRevision',
+  m: 'modRevision',
+  mod: 'modRevision',
+  val: 'value',
+  value: 'value',
+  lease: 'lease',
 };
 
 /**
@@ -59,56 +52,24 @@ export function parseCompare(line: string): Compare {
   if (open < 0) throw invalid(`malformed comparison: ${line}`);
   const target = line.slice(0, open);
   const { key, operator, value } = scanOperands(line, target, line.slice(open + 1));
-  const subject = Object.hasOwn(SUBJECTS, target) ? SUBJECTS[target] : undefined;
-  if (subject === undefined) {
+  const property = Object.hasOwn(PROPERTIES, target) ? PROPERTIES[target] : undefined;
+  if (property === undefined) {
     throw invalid(`malformed comparison: ${line} (unknown target ${target})`);
   }
-  const result = Object.hasOwn(RESULTS, operator) ? RESULTS[operator] : undefined;
-  if (result === undefined) {
+  const relation = OPERATORS.find((each) => each === operator);
+  if (relation === undefined) {
     throw invalid(`malformed comparison: ${line} (unknown operator ${operator})`);
   }
-  return {
-    ...parsedSubject(subject, value, line),
-    result,
-    key: argumentBytes(key),
-    rangeEnd: Buffer.alloc(0),
-  };
-}
-
-function parsedSubject(subject: (value: string) => Subject, value: string, line: string): Subject {
   try {
-    return subject(value);
+    return compare(argumentBytes(key), property, relation, parseValue(property, value));
   } catch {
     throw invalid(`invalid txn compare request: ${line}`);
   }
 }
 
-function version(value: string): Subject {
-  return {
-    target: CompareTarget.VERSION,
-    targetUnion: { $case: 'version', value: clampToSafe(parseGoInt(value, 10)) },
-  };
-}
-
-function createRevision(value: string): Subject {
-  return {
-    target: CompareTarget.CREATE,
-    targetUnion: { $case: 'createRevision', value: clampToSafe(parseGoInt(value, 10)) },
-  };
-}
-
-function modRevision(value: string): Subject {
-  return {
-    target: CompareTarget.MOD,
-    targetUnion: { $case: 'modRevision', value: clampToSafe(parseGoInt(value, 10)) },
-  };
-}
-
-function content(value: string): Subject {
-  return {
-    target: CompareTarget.VALUE,
-    targetUnion: { $case: 'value', value: argumentBytes(value) },
-  };
+function parseValue(property: Property, text: string): ComparedProperties[Property] {
+  if (property === 'value') return argumentBytes(text);
+  return property === 'lease' ? leaseId(text) : clampToSafe(parseGoInt(text, 10));
 }
 
 interface Operands {
