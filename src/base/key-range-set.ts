@@ -1,5 +1,6 @@
 import type { KeyText } from './bytes.js';
 import { FROM_KEY, ONE_KEY, type RangeEnd } from './key-range.js';
+import { upperBound } from './sorted-keys.js';
 
 /** A key and a range end, as in requests. */
 export interface KeyRange {
@@ -41,7 +42,7 @@ export class KeyRangeSet {
    * its key, counts as covered if the set contains `key`, as in etcd.
    */
   covers(key: KeyText, rangeEnd: RangeEnd): boolean {
-    const position = this.#lastStartAtOrBelow(key);
+    const position = upperBound(this.#starts, key) - 1;
     if (position < 0) return false;
     const limit = this.#ends[position];
     if (limit === undefined) return true;
@@ -62,16 +63,5 @@ export class KeyRangeSet {
     }
     this.#starts.push(start);
     this.#ends.push(end);
-  }
-
-  #lastStartAtOrBelow(key: KeyText): number {
-    let low = 0;
-    let high = this.#starts.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#starts[middle] as KeyText) <= key) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
   }
 }

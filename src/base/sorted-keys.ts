@@ -35,3 +35,14 @@ export function upperBound(keys: readonly KeyText[], key: KeyText): number {
   }
   return low;
 }
+
+/** Returns where a test begins to hold, or the length. */
+export function firstIndex<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (holds(items[middle] as Item)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

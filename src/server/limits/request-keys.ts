@@ -25,10 +25,6 @@ export function spanOf(key: Buffer, rangeEnd: Buffer = EMPTY_BYTES, mostKeys = 0
   return { start, end: end === FROM_KEY ? undefined : end, mostKeys };
 }
 
-export function overlap(a: KeySpan, b: KeySpan): boolean {
-  return (a.end === undefined || b.start < a.end) && (b.end === undefined || a.start < b.end);
-}
-
 function ofRange({ key, rangeEnd, limit, countOnly }: RangeRequest): RequestSpan[] {
   return [spanOf(key, rangeEnd, countOnly ? 0 : limit > 0 ? limit : ANY_NUMBER)];
 }

@@ -1,6 +1,6 @@
 import type { Timer } from '../../base/platform/time/clock.js';
+import { overlap } from '../../base/range-bounds.js';
 import type { ClientAccount } from '../../protocol/grpc/clients/client-account.js';
-import { overlap } from './request-keys.js';
 import type { KeySpan, RuleSettings } from './rule-settings.js';
 import { TokenBucket } from './token-bucket.js';
 

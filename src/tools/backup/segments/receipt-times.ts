@@ -1,3 +1,5 @@
+import { firstIndex } from '../../../base/sorted-keys.js';
+
 /** At most this many receipt times are remembered. */
 const MAX_TIMES = 100_000;
 
@@ -32,13 +34,6 @@ export class ReceiptTimes {
   /** Returns undefined if the revision is not known. */
   of(revision: number): number | undefined {
     if (revision < this.#first || revision > (this.#revisions.at(-1) ?? 0)) return undefined;
-    let low = 0;
-    let high = this.#revisions.length - 1;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#revisions[middle] ?? 0) < revision) low = middle + 1;
-      else high = middle;
-    }
-    return this.#millis[low];
+    return this.#millis[firstIndex(this.#revisions, (each) => each >= revision)];
   }
 }

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { EMPTY_BYTES, type KeyText } from '../../../base/bytes.js';
 import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
+import { firstIndex } from '../../../base/sorted-keys.js';
 import { type KeyRow, readRecord, recordLengthAt } from './key-row.js';
 import type { PackedRows } from './packed-rows.js';
 
@@ -166,7 +167,7 @@ export class KeyRowSorter {
     const runs = this.#sections.flatMap(({ marks, end }) => {
       // Start one mark earlier, because rows with this key may precede the first mark that has this
       // key.
-      const mark = marks[Math.max(0, firstFrom(marks, key) - 1)];
+      const mark = marks[Math.max(0, firstIndex(marks, (each) => each.key >= key) - 1)];
       return mark === undefined ? [] : [new Run(file, mark.position, end)];
     });
     yield* merged(runs, key);
@@ -179,16 +180,4 @@ export class KeyRowSorter {
     await this.#fs.remove(this.#path);
     this.#file = undefined;
   }
-}
-
-/** Returns the index of the first item whose key is at least `key`. */
-function firstFrom(items: readonly { readonly key: KeyText }[], key: KeyText): number {
-  let low = 0;
-  let high = items.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((items[middle]?.key ?? '') < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -1,4 +1,5 @@
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { firstIndex } from '../../../base/sorted-keys.js';
 import {
   EXACT_MILLIS,
   type TimeBounds,
@@ -157,15 +158,4 @@ function lowerAt(marks: readonly Mark[], revision: number): Mark | undefined {
 
 function upperAt(marks: readonly Mark[], revision: number): Mark | undefined {
   return marks[firstIndex(marks, (mark) => mark.revision >= revision)];
-}
-
-/** Returns where a test begins to hold, or the length. */
-function firstIndex<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
-  let [low, high] = [0, items.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(items[middle] as Item)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
