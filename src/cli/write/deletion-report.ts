@@ -6,7 +6,7 @@ import { shownKey } from '../../base/shown-key.js';
 import type { NamespaceDeletion } from '../../tools/decoding/namespace-life.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import { PROVIDER_CONFIG_FLAG } from '../decoding/decode-flags.js';
-import type { ParsedArguments } from '../frame/args/flag-set.js';
+import { givenFlags, type ParsedArguments } from '../frame/args/flag-set.js';
 import { sourceWords as wordsOfSources } from '../sources/source-words.js';
 import { connectionFlags } from './undo-command.js';
 
@@ -36,7 +36,7 @@ export async function deletionReports(
   sources: readonly string[],
   isLatest: boolean,
 ): Promise<DeletionReport[]> {
-  const { flags, given } = input;
+  const { given } = input;
   const [source, other] = sources;
   const hasCluster = ['context', 'endpoints', 'discovery-srv'].some((name) => given.has(name));
   const isTarget =
@@ -44,9 +44,7 @@ export async function deletionReports(
   const sourceWords = [
     ...(isTarget ? [`--endpoints=${source}`] : []),
     ...wordsOfSources(input, isTarget ? [] : sources),
-    ...SOURCE_FLAG_NAMES.filter((name) => given.has(name)).map(
-      (name) => `--${name}=${flags[name]}`,
-    ),
+    ...givenFlags(input, SOURCE_FLAG_NAMES),
     ...connectionFlags(input),
   ];
   return deletions.map((each) => deletionReport(...each, { sourceWords, isLatest }));

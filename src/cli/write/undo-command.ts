@@ -1,5 +1,6 @@
 import { shellWord } from '../../base/shell-word.js';
 import type { DelFlags } from '../etcdctl/kv/del.js';
+import { type CommandLine, givenFlags } from '../frame/args/flag-set.js';
 import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../frame/catalog/global-flags.js';
 
 /** The command line of a deletion. */
@@ -39,25 +40,14 @@ function commandLine(
  * Extracts the connection flags from a command line, so that another command can reach the same
  * cluster.
  */
-export function connectionFlags({
-  flags,
-  given,
-}: Pick<DeletionCommand, 'given'> & {
-  readonly flags: Readonly<Record<string, unknown>>;
-}): string[] {
+export function connectionFlags({ flags, given }: CommandLine): string[] {
+  const user = String(flags.user).replace(/:.*/s, '');
   const names = [...Object.keys(CONTEXT_FLAGS), ...CONNECTION_FLAGS];
-  return names
-    .filter((name) => given.has(name))
-    .map((name) => {
-      const value = name === 'user' ? String(flags.user).replace(/:.*/s, '') : String(flags[name]);
-      return `--${name}=${value}`;
-    });
+  return givenFlags({ flags: { ...flags, user }, given }, names);
 }
 
 /** Like {@link connectionFlags}, with the flags that say how the cluster's objects are read. */
-export function clusterFlags(input: Parameters<typeof connectionFlags>[0]): string[] {
-  const names = ['encryption-provider-config', 'registry-prefix', 'kubeconfig'].filter((name) =>
-    input.given.has(name),
-  );
-  return [...connectionFlags(input), ...names.map((name) => `--${name}=${input.flags[name]}`)];
+export function clusterFlags(input: CommandLine): string[] {
+  const names = ['encryption-provider-config', 'registry-prefix', 'kubeconfig'];
+  return [...connectionFlags(input), ...givenFlags(input, names)];
 }

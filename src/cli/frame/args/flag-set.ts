@@ -163,3 +163,13 @@ class Parser {
 function quoteLetter(letter: string): string {
   return letter === "'" ? "'\\''" : `'${letter}'`;
 }
+
+export interface CommandLine {
+  readonly flags: Readonly<Record<string, unknown>>;
+  readonly given: ReadonlySet<string>;
+}
+
+/** Repeats those of some flags that a command line has, for another command. They are not quoted. */
+export function givenFlags({ flags, given }: CommandLine, names: readonly string[]): string[] {
+  return names.filter((name) => given.has(name)).map((name) => `--${name}=${flags[name]}`);
+}
