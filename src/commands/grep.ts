@@ -11,10 +11,8 @@ import { momentOf, sinceFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
-  findSelectedKeys,
   OBJECT_FLAGS,
   requireDecided,
-  requireKnownKinds,
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
@@ -35,9 +33,11 @@ import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { matchesContent } from '../tools/decoding/content-match.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
+import { requireKnownKinds } from '../tools/decoding/selection-matches.js';
 import { compilePattern } from '../tools/read/bounded-pattern.js';
 import { type SearchMatch, type SearchOptions, searchKeys } from '../tools/read/search-keys.js';
 import { gapsIn, spanText } from '../tools/sources/gaps.js';
+import { selectKeys } from '../tools/sources/selected-objects.js';
 import { type KeySource, prefixRange, type SourceRevisions } from '../tools/sources/source.js';
 
 const FLAGS = {
@@ -171,7 +171,7 @@ async function searchesOf(
   whole: SearchOptions,
 ): Promise<SearchOptions[]> {
   const { revision, history, decoding = {} } = whole;
-  const keys = await findSelectedKeys(
+  const keys = await selectKeys(
     [{ source, revision: history ? undefined : revision }],
     selection,
     decoding,

@@ -5,17 +5,16 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
-  ALL_OBJECTS,
-  nothingSelected,
   OBJECT_FLAGS,
   requireDecided,
-  requireKnownKinds,
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
 import { stateAt } from '../cli/sources/chosen-time.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
+import { ALL_OBJECTS } from '../tools/decoding/object-selector.js';
+import { nothingSelected, requireKnownKinds } from '../tools/decoding/selection-matches.js';
 import { keyAt } from '../tools/sources/source.js';
 
 const FLAGS = {

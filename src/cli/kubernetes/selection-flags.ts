@@ -1,31 +1,15 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { shownText } from '../../base/shown-key.js';
-import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { parseLabelSelector } from '../../tools/decoding/label-selector.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
-import type { Resource } from '../../tools/decoding/resources.js';
-import type { ReadState, SelectedKeys } from '../../tools/sources/selected-objects.js';
 import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/source.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { OBJECT_FLAGS, SELECTION_FLAGS } from './object-flags.js';
-
-export {
-  nothingSelected,
-  requireKnownKinds,
-} from '../../tools/decoding/selection-matches.js';
 
 export { OBJECT_FLAGS, SELECTION_FLAGS };
 
 export type SelectionValues = FlagValues<typeof SELECTION_FLAGS> &
   Partial<FlagValues<typeof OBJECT_FLAGS>>;
-
-/** The selection of all objects. */
-export const ALL_OBJECTS: Selection = {
-  namespaces: [],
-  kinds: [],
-  names: [],
-  registryPrefix: undefined,
-};
 
 /**
  * Returns the selection, or undefined if none of the flags is set.
@@ -64,18 +48,4 @@ export function requireDecided(
 export function selectionScope({ registryPrefix }: Selection): SourceRange {
   if (!registryPrefix?.startsWith('/')) return ALL_KEYS;
   return prefixRange(Buffer.from(registryPrefix.replace(/\/?$/, '/')));
-}
-
-/**
- * Finds the keys of a selection in some states, see `selectKeys`.
- * @throws SeveralRegistriesError
- */
-export async function findSelectedKeys(
-  states: readonly ReadState[],
-  selection: Selection,
-  options: DecodeOptions = {},
-  defined: readonly Resource[] = [],
-): Promise<SelectedKeys> {
-  const { selectKeys } = await import('../../tools/sources/selected-objects.js');
-  return selectKeys(states, selection, options, defined);
 }

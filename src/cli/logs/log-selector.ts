@@ -5,7 +5,7 @@ import { decodeEntryContent } from '../../tools/logs/decode-entry.js';
 import { writtenKeys } from '../../tools/logs/written-keys.js';
 import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
 import { withSource } from '../../tools/sources/open/open-source.js';
-import { findSelectedKeys } from '../kubernetes/selection-flags.js';
+import { selectKeys } from '../../tools/sources/selected-objects.js';
 import { unknownKind } from './search-flags.js';
 
 /**
@@ -29,7 +29,7 @@ export async function selectorOfLog(
   if (facts !== undefined && (unknownKinds.length > 0 || !scan.hasRegistry)) {
     const { defined } = selector;
     const stored = await withSource({ location: facts.path }, async (database) =>
-      findSelectedKeys([{ source: await database.keys() }], selection, decoding, defined),
+      selectKeys([{ source: await database.keys() }], selection, decoding, defined),
     );
     selector = stored.selector;
     unknownKinds = unknownKinds.filter((kind) => stored.unknownKinds.includes(kind));

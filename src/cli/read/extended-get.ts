@@ -4,6 +4,7 @@ import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
+import { requireKnownKinds } from '../../tools/decoding/selection-matches.js';
 import { answerRange, passesFilters } from '../../tools/read/read-range.js';
 import { UnknownValueError } from '../../tools/sources/gaps.js';
 import { selectedObjects, selectKeys } from '../../tools/sources/selected-objects.js';
@@ -15,12 +16,7 @@ import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { type Period, periodOf, requireAtMostOne } from '../frame/args/time-flags.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
-import {
-  requireDecided,
-  requireKnownKinds,
-  selectionOf,
-  selectionScope,
-} from '../kubernetes/selection-flags.js';
+import { requireDecided, selectionOf, selectionScope } from '../kubernetes/selection-flags.js';
 import { TimeReport, type WantedState } from '../sources/chosen-time.js';
 import { type Reader, tellDamage, withOpenKeys } from '../sources/open-keys.js';
 import { type ChosenState, chosenState } from '../sources/source-flags.js';

@@ -7,17 +7,13 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../../cli/frame/args/grammar.js';
 import { SourceCommand } from '../../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import {
-  nothingSelected,
-  requireKnownKinds,
-  SELECTION_FLAGS,
-  selectionOf,
-} from '../../cli/kubernetes/selection-flags.js';
+import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
 import { columns } from '../../cli/output/columns.js';
 import { JsonObject } from '../../cli/output/go-json.js';
 import { shownKey } from '../../cli/output/shown-value.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
+import { nothingSelected, requireKnownKinds } from '../../tools/decoding/selection-matches.js';
 import type { DiskUsage, PrefixUsage } from '../../tools/files/keys/disk-usage.js';
 import { type Source, withSource } from '../../tools/sources/open/open-source.js';
 

@@ -12,11 +12,7 @@ import {
 } from '../../cli/frame/args/time-flags.js';
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
-import {
-  nothingSelected,
-  SELECTION_FLAGS,
-  selectionOf,
-} from '../../cli/kubernetes/selection-flags.js';
+import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
 import { EntryDump, type EntryText } from '../../cli/logs/entry-dump.js';
 import { entryJson, marksText } from '../../cli/logs/entry-rows.js';
 import { LOG_FLAGS } from '../../cli/logs/log-flags.js';
@@ -32,6 +28,7 @@ import { entryKindsOf, SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flag
 import type { OutputFormat } from '../../cli/output/output-format.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { SeveralRegistriesError } from '../../tools/decoding/object-selector.js';
+import { nothingSelected } from '../../tools/decoding/selection-matches.js';
 import { decodeEntryContent } from '../../tools/logs/decode-entry.js';
 import { type EntrySearch, searchFilter, writeFilter } from '../../tools/logs/entry-search.js';
 import type { LogEntry } from '../../tools/logs/log-reader.js';

@@ -19,6 +19,14 @@ export interface Selection {
   readonly content?: ContentSelection | undefined;
 }
 
+/** The selection of all objects. */
+export const ALL_OBJECTS: Selection = {
+  namespaces: [],
+  kinds: [],
+  names: [],
+  registryPrefix: undefined,
+};
+
 interface ContentSelection {
   readonly labels: readonly LabelRequirement[];
   /** The label selector as typed. */

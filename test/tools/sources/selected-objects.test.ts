@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { ALL_OBJECTS } from '../../../src/cli/kubernetes/selection-flags.js';
 import { Client } from '../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
 import type { Selection } from '../../../src/tools/decoding/object-selector.js';
+import { ALL_OBJECTS } from '../../../src/tools/decoding/object-selector.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import {
   findRegistryPrefix,

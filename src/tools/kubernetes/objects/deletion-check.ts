@@ -1,7 +1,8 @@
+import { ALL_OBJECTS } from '../../decoding/object-selector.js';
 import { hasController, routineOfChange } from '../../decoding/routine-changes.js';
 import { type ApiServer, isServable } from './api-server.js';
 import { addTo } from './object-set.js';
-import { EVERYTHING, reachOf } from './past-objects.js';
+import { reachOf } from './past-objects.js';
 import type { Registry } from './registry.js';
 import {
   CLAIMS,
@@ -100,7 +101,7 @@ class DeletionCheck {
     const reaches = new Set([...this.doomed.values()].map(reachOf));
     if (reaches.size === 0) return;
     const written = new Map([...planned].map((object) => [object.path, object]));
-    const selection = { ...EVERYTHING, namespaces: reaches.has('') ? [] : [...reaches] };
+    const selection = { ...ALL_OBJECTS, namespaces: reaches.has('') ? [] : [...reaches] };
     for await (const object of now.select(selection, (await now.source.revisions()).current)) {
       if (!written.has(object.path)) this.#note(object);
     }

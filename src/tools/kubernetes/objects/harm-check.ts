@@ -1,9 +1,10 @@
 import { shellWord } from '../../../base/shell-word.js';
 import { shownText } from '../../../base/shown-key.js';
 import { DEFINITIONS_DIRECTORY } from '../../decoding/definitions.js';
+import { ALL_OBJECTS } from '../../decoding/object-selector.js';
 import type { ApiServer } from './api-server.js';
 import { addTo } from './object-set.js';
-import { EVERYTHING, reachOf } from './past-objects.js';
+import { reachOf } from './past-objects.js';
 import type { Registry } from './registry.js';
 import {
   ACCOUNTS,
@@ -215,7 +216,7 @@ export class HarmCheck {
     const { now } = this.#state;
     const { current } = await now.source.revisions();
     const found = new Map<string, Dependent[]>();
-    const selection = { ...EVERYTHING, namespaces: reach === '' ? [] : [reach] };
+    const selection = { ...ALL_OBJECTS, namespaces: reach === '' ? [] : [reach] };
     for await (const object of now.select(selection, current)) {
       const { path, directory, resource, namespace, name, uid, owners } = object;
       const dependent = { path, directory, resource, namespace, name, uid, owners };

@@ -1,4 +1,4 @@
-import type { Selection } from '../../decoding/object-selector.js';
+import { ALL_OBJECTS, type Selection } from '../../decoding/object-selector.js';
 import { SelectionMatches } from '../../decoding/selection-matches.js';
 import {
   deletedNamespace,
@@ -19,13 +19,6 @@ import {
 
 /** Maximum number of past states that are searched for what was deleted with an object. */
 const MAX_STATES = 500;
-
-export const EVERYTHING: Selection = {
-  namespaces: [],
-  kinds: [],
-  names: [],
-  registryPrefix: undefined,
-};
 
 /**
  * The objects that a restore is about, each from before the deletion that took it. An object is
@@ -100,7 +93,7 @@ export function pastObjectsOfRange(
   isInRange: (key: Buffer) => boolean,
   addsDependents = false,
 ): Promise<PastObjects> {
-  return new Finder(past, now, EVERYTHING, isInRange, objects).finish(addsDependents);
+  return new Finder(past, now, ALL_OBJECTS, isInRange, objects).finish(addsDependents);
 }
 
 function nothingAt({ source }: Registry, revision: number, part: Selection): Error {
@@ -236,7 +229,7 @@ class Finder {
     const [first] = owners;
     if (first === undefined) return [];
     const reach = reachOf(first);
-    const selection = { ...EVERYTHING, namespaces: reach === '' ? [] : [reach] };
+    const selection = { ...ALL_OBJECTS, namespaces: reach === '' ? [] : [reach] };
     /** By the UID of an owner or the path of a container. */
     const children = new Map<string, Pick<StoredObject, 'path' | 'uid'>[]>();
     for await (const object of this.#past.select(selection, first.revision)) {
