@@ -129,7 +129,6 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
       recordFormat === undefined ? linesOf(match, flags) : recordOf(match, recordFormat);
     let count = 0;
     await this.withKeys([request], range, async ([source]) => {
-      if (source === undefined) return;
       const context = { ...selection, terminal, decoding };
       // The end of a history may lie in a gap, or after the last backup.
       const end = flags.history && source.parts ? wanted.state.revision : undefined;

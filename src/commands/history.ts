@@ -141,7 +141,6 @@ export default class History extends SourceCommand<typeof FLAGS> {
     const limit = Number(flags.limit);
     let latest: readonly (() => string)[] = [];
     await this.withKeys([request], scope, async ([source]) => {
-      if (source === undefined) return;
       const lineOf = lineWriter({ ...decoding, showsKey: isMany }, flags, recordFormat);
       const asked = { from: first, to: wanted.state.revision };
       const span = (await view?.narrow(source, asked)) ?? asked;

@@ -71,7 +71,6 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
     const decoding = await decodeOptions(flags);
     const prefix = argumentBytes(typed);
     await this.withKeys([request], prefixRange(prefix), async ([source], session) => {
-      if (source === undefined) return;
       // The prefix may reach into the keys of a name, all of which are needed.
       source.liftScope?.();
       const revision = await pastRevision(source, wanted, { terminal, decoding });

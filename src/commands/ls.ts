@@ -76,7 +76,6 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
       onProgress: keyProgress(terminal, format),
     };
     await this.withKeys([request], prefixRange(prefix), async ([source]) => {
-      if (source === undefined) return;
       let revision = await pastRevision(source, wanted, { terminal });
       const minModRevision = await firstRevision(source, since, { terminal });
       let left = Number(flags.limit) || Number.POSITIVE_INFINITY;

@@ -68,7 +68,6 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     const { SelectionMatches } = await import('../tools/decoding/selection-matches.js');
     const { selectedObjects, selectKeys } = await import('../tools/sources/selected-objects.js');
     await this.withKeys([request], selectionScope(selection), async ([source]) => {
-      if (source === undefined) return;
       const past = await stateAt(source, wanted, {
         ...selection,
         terminal: this.terminal,

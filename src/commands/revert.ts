@@ -111,7 +111,6 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     const scope = selection ? selectionScope(selection) : range;
     const request = clusterRequest(flags.from, { terminal, flags, format });
     await this.withKeys([request], scope, async ([source], session) => {
-      if (source === undefined) return;
       const target = { ...(await writeTarget(session, input, terminal)), cluster: source };
       let [start, end] = [first, last];
       if (!hasStart && selection) {

@@ -112,8 +112,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       drawnAt = now;
       app?.redraw();
     };
-    const work = async ([source]: readonly KeySource[]): Promise<void> => {
-      if (source === undefined) return;
+    const work = async ([source]: readonly [KeySource]): Promise<void> => {
       if (app === undefined) {
         await this.#printKeys(source, flags);
       } else {

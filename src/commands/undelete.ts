@@ -119,7 +119,6 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     );
     const scope = selection ? selectionScope(selection) : range;
     await this.withKeys([request], scope, async ([source], session) => {
-      if (source === undefined) return;
       const opened = await writeTarget(await session.at(flags.to), input, terminal, scope);
       const cluster = request || flags.to ? opened.cluster : source;
       const target = { ...opened, cluster };

@@ -63,7 +63,6 @@ export class ExtendedGet {
     const { key, rangeEnd, serializable } = this.#request;
     const scope = selection ? selectionScope(selection) : { key, rangeEnd };
     await withOpenKeys(reader, [{ ...request, serializable }], { scope }, async ([source]) => {
-      if (source === undefined) return;
       const range = await this.#timed(source, wanted, terminal);
       const endpoints = request && [String(request.location)];
       const client = source.kind === 'cluster' ? await session.client(endpoints) : undefined;

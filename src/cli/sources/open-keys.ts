@@ -24,6 +24,10 @@ const readKeysOf = new WeakMap<object, Promise<DecryptionKeys>>();
 /** Without a location it stands for the cluster of `--endpoints`. */
 export type KeysRequest = Partial<SourceRequest>;
 
+export type KeysRequests = readonly (KeysRequest | undefined)[];
+/** One source for each request. */
+export type SourcesOf<Requests> = { readonly [At in keyof Requests]: KeySource };
+
 /** The command that reads. */
 export interface Reader {
   readonly session: Session;
@@ -37,11 +41,11 @@ export interface Reader {
  * @param scope the only keys that `work` reads
  * @param onProgress default: shows a progress line, except with `-w json`
  */
-export async function withOpenKeys(
+export async function withOpenKeys<const Requests extends KeysRequests>(
   reader: Reader,
-  requests: readonly (KeysRequest | undefined)[],
+  requests: Requests,
   { scope, onProgress }: { scope: SourceRange; onProgress?: Progress | undefined },
-  work: (sources: readonly KeySource[]) => Promise<void>,
+  work: (sources: SourcesOf<Requests>) => Promise<void>,
 ): Promise<void> {
   const { terminal, format } = reader;
   const sources: Source[] = [];
@@ -53,7 +57,7 @@ export async function withOpenKeys(
         sources.push(source);
         keys.push(await source.keys({ scope, onProgress: onProgress ?? showLine }));
       }
-      await work(keys);
+      await work(keys as SourcesOf<Requests>);
       for (const { caveat } of keys) if (caveat) terminal.error(`Warning: ${caveat}\n`);
       const missing = keys.flatMap((source) => source.missing ?? []);
       for (const line of missing) terminal.error(`${line}\n`);

@@ -12,8 +12,9 @@ import type { KeySource, SourceRange } from '../../../tools/sources/source.js';
 import { type Progress, withProgress } from '../../reading.js';
 import {
   connectedRequest,
-  type KeysRequest,
+  type KeysRequests,
   type Reader,
+  type SourcesOf,
   tellDamage,
   withOpenKeys,
 } from '../../sources/open-keys.js';
@@ -43,10 +44,10 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
    * @param scope the only keys that `work` reads
    * @param onProgress default: shows a progress line, except with `-w json`
    */
-  protected withKeys(
-    requests: readonly (KeysRequest | undefined)[],
+  protected withKeys<const Requests extends KeysRequests>(
+    requests: Requests,
     scope: SourceRange,
-    work: (sources: readonly KeySource[], session: Session) => Promise<void>,
+    work: (sources: SourcesOf<Requests>, session: Session) => Promise<void>,
     onProgress?: Progress,
   ): Promise<void> {
     return this.withSession((session) =>
