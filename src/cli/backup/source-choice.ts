@@ -79,5 +79,5 @@ async function unusable(
   const told = await session.explained(callFailure(error, ExitCode.BadConnection));
   const { exitCode, cause, hint } = withSnapshotHint(told);
   const message = `cannot back up ${endpoint}: ${told.message}`;
-  return new CommandFailure(exitCode, message, hint === undefined ? { cause } : { cause, hint });
+  return new CommandFailure(exitCode, message, { cause, hint });
 }

@@ -38,17 +38,14 @@ export class NextSegment {
    * throws the error.
    */
   prepare(): void {
-    if (this.#pending !== undefined) return;
-    this.#pending = this.#make(`${this.#count++ % 2}.tmp`);
+    this.#pending ??= this.#make();
     this.#pending.catch(() => {});
   }
 
   /** Returns the prepared segment. The caller renames and closes it. */
   async take(): Promise<PreparedSegment> {
-    this.prepare();
-    const pending = this.#pending;
+    const pending = this.#pending ?? this.#make();
     this.#pending = undefined;
-    if (pending === undefined) throw new Error('no segment is being prepared');
     return pending;
   }
 
@@ -66,8 +63,8 @@ export class NextSegment {
    * Creates the file. An existing file is truncated first: a crash before the rename of a new
    * segment leaves a `.tmp` file that already contains records.
    */
-  async #make(name: string): Promise<PreparedSegment> {
-    const path = join(this.#directory, name);
+  async #make(): Promise<PreparedSegment> {
+    const path = join(this.#directory, `${this.#count++ % 2}.tmp`);
     const file = await this.#fs.open(path, {
       write: true,
       create: true,
