@@ -49,13 +49,9 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
-    if (positionals.length > 1) {
-      throw badArguments('batch takes one file, or - for stdin');
-    }
+    if (positionals.length > 1) throw badArguments('batch takes one file, or - for stdin');
     const jobs = Number(flags.jobs);
-    if (jobs < 1 || jobs > MAX_JOBS) {
-      throw badArguments(`--jobs must be from 1 to ${MAX_JOBS}`);
-    }
+    if (jobs < 1 || jobs > MAX_JOBS) throw badArguments(`--jobs must be from 1 to ${MAX_JOBS}`);
     const path = positionals[0] ?? '-';
     const keepsOutput = flags.results || jobs > 1;
     if (path === '-' && !keepsOutput && this.#isAtKeyboard()) return this.#prompt(input);

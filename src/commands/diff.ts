@@ -205,9 +205,7 @@ async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side
   if (!isMoment(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
     return { names: namesOf(text), state: chosenState(flags) };
   }
-  if (flags.time !== '') {
-    throw badArguments('@TIME excludes --time, --since and --until');
-  }
+  if (flags.time !== '') throw badArguments('@TIME excludes --time, --since and --until');
   return { names: namesOf(place), state: chosenState({ ...flags, time }) };
 }
 

@@ -195,9 +195,7 @@ async function start(request: ClusterRequest): Promise<Cluster> {
   const { Cluster } = await import('../testing/cluster.js');
   return Cluster.start(request).catch((error: unknown) => {
     if (!(error instanceof RangeError)) throw error;
-    if ('option' in error) {
-      throw badArguments(`invalid --${error.option}: ${error.message}`);
-    }
+    if ('option' in error) throw badArguments(`invalid --${error.option}: ${error.message}`);
     throw new CommandFailure(ExitCode.Error, `the etcd cannot start: ${error.message}`, {
       cause: error,
     });

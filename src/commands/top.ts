@@ -81,9 +81,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
     if (rest.length > 1 || (others.length > 0 && !isFile)) {
       throw badArguments('top shows one source at a time');
     }
-    if (flags.separator === '') {
-      throw badArguments('--separator must not be empty');
-    }
+    if (flags.separator === '') throw badArguments('--separator must not be empty');
     if (flags.interval < MIN_INTERVAL_MILLIS) {
       const text = `--interval must be at least ${MIN_INTERVAL_MILLIS}ms`;
       throw badArguments(text);

@@ -45,9 +45,7 @@ using =, !=, < or >.`;
   static override hasShortcut = true;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    if (input.positionals.length > 0) {
-      throw badArguments('txn command does not accept argument');
-    }
+    if (input.positionals.length > 0) throw badArguments('txn command does not accept argument');
     await this.withClient('none', async ({ client, printer }) => {
       const reader = new LineReader(utf8Stream(this.terminal.stdin));
       // Scripts that call etcdctl get exactly its error.

@@ -11,9 +11,7 @@ export default class AlarmList extends ClientCommand {
   static override section: Section = 'Cluster maintenance commands';
 
   protected override async execute({ positionals }: ParsedArguments): Promise<void> {
-    if (positionals.length > 0) {
-      throw badArguments('alarm list command accepts no arguments');
-    }
+    if (positionals.length > 0) throw badArguments('alarm list command accepts no arguments');
     await this.withClient('before-setup', async ({ client, printer, options }) => {
       this.terminal.out(printer.alarm(await client.maintenance.alarmList(options)));
     });

@@ -65,12 +65,8 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         'backup follow requires --to=DIRECTORY (or --to=s3://BUCKET/PREFIX) and takes no arguments';
       throw badArguments(message);
     }
-    if (flags.interval <= 0) {
-      throw badArguments('--interval must be above 0');
-    }
-    if (flags['give-up-after'] < 0) {
-      throw badArguments('--give-up-after must not be negative');
-    }
+    if (flags.interval <= 0) throw badArguments('--interval must be above 0');
+    if (flags['give-up-after'] < 0) throw badArguments('--give-up-after must not be negative');
     this.requireFormat('simple', 'json');
     const retention = await retentionOf(flags);
     offerNativeCrc32c(loadNativeCrc32c);

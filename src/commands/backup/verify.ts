@@ -57,9 +57,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
       throw badArguments('--metrics-file needs --drill, --window or --max-age');
     }
     const state = chosenState(flags);
-    if (flags.all && !isLatest(state)) {
-      throw badArguments('--all excludes --rev and --time');
-    }
+    if (flags.all && !isLatest(state)) throw badArguments('--all excludes --rev and --time');
     if (demand !== undefined && !isLatest(state)) {
       throw badArguments('--window and --max-age exclude --rev and --time');
     }

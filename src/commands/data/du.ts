@@ -65,13 +65,9 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     const [name, surplus] = given.has('from') ? [flags.from, ...rest] : rest;
     if (surplus !== undefined) throw badArguments('data du reads one source');
     const format = this.requireFormat('simple', 'json', 'table');
-    if (flags.separator === '') {
-      throw badArguments('--separator must not be empty');
-    }
+    if (flags.separator === '') throw badArguments('--separator must not be empty');
     const by = GROUPINGS.find((each) => each === flags.by);
-    if (by === undefined) {
-      throw badArguments(`--by must be ${GROUPINGS.join(' or ')}`);
-    }
+    if (by === undefined) throw badArguments(`--by must be ${GROUPINGS.join(' or ')}`);
     for (const flag of ['depth', 'separator']) {
       if (by === 'prefix' || !given.has(flag)) continue;
       throw badArguments(`--${flag} cannot be used with --by ${by}`);

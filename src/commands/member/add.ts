@@ -48,9 +48,7 @@ export default class MemberAdd extends ClientCommand<typeof FLAGS> {
  */
 function nameArgument(positionals: readonly string[]): string {
   const [name] = positionals;
-  if (name === undefined) {
-    throw badArguments('member name not provided');
-  }
+  if (name === undefined) throw badArguments('member name not provided');
   if (positionals.length === 1) return name;
   const hints = positionals
     .filter((text) => text.toLowerCase().startsWith('http'))

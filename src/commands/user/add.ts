@@ -53,9 +53,7 @@ export default class UserAdd extends ClientCommand<typeof FLAGS> {
     const given = flags['new-user-password'];
     if (given !== '') return { name: argument, password: given, options };
     const colon = argument.indexOf(':');
-    if (colon === 0) {
-      throw badArguments('empty user name is not allowed');
-    }
+    if (colon === 0) throw badArguments('empty user name is not allowed');
     if (colon > 0) {
       const password = argument.slice(colon + 1);
       return { name: argument.slice(0, colon), password, options };

@@ -50,9 +50,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
     const paths = logPaths(positionals, 'wal replay');
-    if (flags.to === '') {
-      throw badArguments('wal replay needs --to: an endpoint');
-    }
+    if (flags.to === '') throw badArguments('wal replay needs --to: an endpoint');
     const speed = speedOf(flags.speed);
     if (input.given.has('speed') && flags.rate > 0n) {
       throw badArguments('--speed and --rate cannot be used together');

@@ -36,9 +36,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const paths = logPaths(positionals, 'wal stat');
     const format = this.requireFormat('simple', 'json', 'table');
-    if (flags.separator === '') {
-      throw badArguments('--separator must not be empty');
-    }
+    if (flags.separator === '') throw badArguments('--separator must not be empty');
     const { logStatistics } = await import('../../tools/replay/outcomes/log-statistics.js');
     const separator = Buffer.from(flags.separator).toString('latin1');
     const options = { depth: Number(flags.depth), separator };

@@ -18,9 +18,7 @@ export async function newPassword(
   const password = await ask(terminal, `Password of ${user}: `);
   if (password === '') throw badArguments('empty password');
   const again = await ask(terminal, `Type password of ${user} again for confirmation: `);
-  if (again !== password) {
-    throw badArguments('given passwords are different');
-  }
+  if (again !== password) throw badArguments('given passwords are different');
   return password;
 }
 

@@ -11,9 +11,7 @@ export function noArguments(positionals: readonly string[], wrongCount: string):
  */
 export function singleArgument(positionals: readonly string[], wrongCount: string): string {
   const [first] = positionals;
-  if (first === undefined || positionals.length !== 1) {
-    throw badArguments(wrongCount);
-  }
+  if (first === undefined || positionals.length !== 1) throw badArguments(wrongCount);
   return first;
 }
 
