@@ -180,11 +180,14 @@ it('del --save-to writes what it deletes, and import brings it back', async () =
   // The output of get can be imported, too.
   await run(['put', 's/text', 'newer']);
   const again = await run(['import', '-', '-w', 'json'], { stdin: after.stdout });
-  expect(JSON.parse(again.stdout)).toMatchObject({
+  expect(JSON.parse(again.stdout)).toEqual({
     written: 0,
     unchanged: 1,
     newer: 1,
     without_lease: 0,
+    complete: false,
+    dry_run: false,
+    not_written: [{ key: 's/text', outcome: 'newer', reason: expect.any(String) }],
   });
   const forced = await run(['import', '-', '--overwrite'], { stdin: after.stdout });
   expect(forced.stdout).toBe('1 key written\nalready as wanted: 1 key\n');
