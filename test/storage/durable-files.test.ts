@@ -3,12 +3,17 @@ import { silentLogger } from '../../src/base/logger.js';
 import { silentGauge, silentHistogram } from '../../src/base/metrics.js';
 import { errnoError } from '../../src/base/platform/errno.js';
 import type { Fs } from '../../src/base/platform/files/fs.js';
-import { publishFile, replaceFile } from '../../src/base/platform/files/whole-file.js';
+import { publishFile, readWhole, replaceFile } from '../../src/base/platform/files/whole-file.js';
+import { WRITEBACK_BYTES } from '../../src/base/platform/files/writeback.js';
 import { saveSnapshotDatabase } from '../../src/storage/snap/snapshot-database.js';
-import { snapshotDatabaseName } from '../../src/storage/snap/snapshot-file.js';
+import { snapshotDatabaseName, snapshotFileName } from '../../src/storage/snap/snapshot-file.js';
 import { Snapshotter } from '../../src/storage/snap/snapshotter.js';
+import { requireNoLostEntries } from '../../src/storage/wal/lost-entries.js';
+import { NextSegment } from '../../src/storage/wal/next-segment.js';
 import { purgeOldest, removeSnapshotDatabasesBefore } from '../../src/storage/wal/purge.js';
+import { readWal } from '../../src/storage/wal/reader.js';
 import { repairWal } from '../../src/storage/wal/repair.js';
+import { WalWriter } from '../../src/storage/wal/writer.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { seededRandom } from '../support/seeded-random.js';
 import { SimulatedFs } from '../support/simulated-fs.js';
@@ -236,4 +241,238 @@ it.each([
   const info = vi.fn();
   expect(await purge(fs, { ...silentLogger, info })).toEqual(['2.snap.db']);
   expect(info.mock.calls).toEqual([[expect.any(String), { path: '/2.snap.db' }]]);
+});
+
+function recordingLogger() {
+  const fields: unknown[] = [];
+  const note = (_text: string, each: unknown) => void fields.push(each);
+  return { fields, logger: { ...silentLogger, info: note, warn: note } };
+}
+
+const writesAndSyncs = (log: string[]) =>
+  log
+    .splice(0)
+    .filter((operation) => /^(write|sync)$/.test(operation))
+    .join(' ');
+
+it('readers close their files', async () => {
+  const { fs, disk } = watchedDisk();
+  await replaceFile(fs, '/file', 'text', { access: { uid: 1, gid: 1, mode: 0o600 } });
+  expect(String(await readWhole(fs, '/file'))).toBe('text');
+  const snapshotter = new Snapshotter(fs, '/', { clock });
+  await snapshotter.save(SNAPSHOT);
+  await snapshotter.load();
+  await writeLog(fs);
+  await requireNoLostEntries(fs, WAL, await readWal(fs, WAL));
+  expect(disk.open).toBe(0);
+});
+
+describe('a transfer of a database', () => {
+  it.each([
+    [2 ** 20, 'write write sync'],
+    [WRITEBACK_BYTES / 2, 'write write sync sync'],
+  ])('in two blocks of %i bytes takes: %s', async (bytes, expected) => {
+    const { fs, disk } = watchedDisk();
+    const block = Buffer.alloc(bytes);
+    await saveSnapshotDatabase({ fs, clock, directory: '/' }, 7, blocks([block, block]));
+    expect(writesAndSyncs(disk.log)).toBe(expected);
+  });
+
+  it.each([false, true])(
+    'that fails its check leaves nothing (removed by it: %s)',
+    async (removes) => {
+      const fs = new SimulatedFs();
+      const verify = async (path: string) => {
+        if (removes) await fs.remove(path);
+        throw new Error('damaged');
+      };
+      await expect(
+        saveSnapshotDatabase({ fs, clock, directory: '/' }, 7, blocks(), { verify }),
+      ).rejects.toThrow('damaged');
+      expect(await fs.readDirectory('/')).toEqual([]);
+    },
+  );
+
+  it('takes the first free name', async () => {
+    const [fs, verify] = [new SimulatedFs(), vi.fn()];
+    await putFile(fs, '/tmp0000000000000007.0', Buffer.of(1));
+    await saveSnapshotDatabase({ fs, clock, directory: '/' }, 7, blocks([]), { verify });
+    expect(verify).toHaveBeenCalledWith('/tmp0000000000000007.1');
+  });
+});
+
+it('snapshot files that are unexpected, broken or not written are logged', async () => {
+  const [fs, { fields, logger }] = [new SimulatedFs(), recordingLogger()];
+  const snapshotter = new Snapshotter(fs, '/', { clock, logger });
+  const path = `/${snapshotFileName(2, 7)}`;
+  for (const name of ['/db', '/notes', path]) await putFile(fs, name, Buffer.alloc(0));
+  await expect(snapshotter.loadNewestOf([SNAPSHOT])).rejects.toThrow('no available');
+  fs.failNext({ operation: 'open', code: 'EIO' });
+  await expect(snapshotter.save(SNAPSHOT)).rejects.toThrow('EIO');
+  expect(fields).toEqual([
+    { path: 'notes' },
+    { path, error: 'snap: empty snapshot' },
+    { path, error: expect.stringContaining('EIO') },
+  ]);
+});
+
+describe('a repair', () => {
+  it.each([
+    [0, false],
+    [1, true],
+    [undefined, true],
+  ])('with %s bytes above its reserve keeps a copy: %s', async (spare, isCopied) => {
+    const [fs, { fields, logger }] = [new SimulatedFs(), recordingLogger()];
+    await tearLog(fs);
+    const availableBytes = spare === undefined ? undefined : async () => 2 ** 28 + 2 ** 16 + spare;
+    Object.assign(fs, { availableBytes });
+    await repairWal(fs, WAL, { logger });
+    const path = `${SEGMENT}.broken`;
+    expect((await fs.stat(path)) !== undefined).toBe(isCopied);
+    expect(fields).toEqual([
+      { path: SEGMENT },
+      ...(isCopied ? [] : [{ path }]),
+      { path: SEGMENT, error: 'unexpected EOF' },
+    ]);
+  });
+
+  it('replaces an earlier copy with an exact one, and writes no zeros', async () => {
+    const { fs, disk } = watchedDisk();
+    await tearLog(fs);
+    const torn = Buffer.concat([await fileBytes(fs, SEGMENT), Buffer.alloc(70_000)]);
+    await putFile(fs, SEGMENT, torn);
+    await putFile(fs, `${SEGMENT}.broken`, Buffer.alloc(200_000, 1));
+    disk.log.length = 0;
+    await repairWal(fs, WAL);
+    expect(writesAndSyncs(disk.log)).toBe('write sync sync');
+    expect(await fileBytes(fs, `${SEGMENT}.broken`)).toEqual(torn);
+  });
+
+  it('needs a segment', async () => {
+    await expect(repairWal(new SimulatedFs(), '/')).rejects.toMatchObject({
+      fault: 'file-not-found',
+    });
+  });
+});
+
+describe('a log', () => {
+  it('is cut at exactly its size, and syncs the old segment and the new one', async () => {
+    const sample = new SimulatedFs();
+    await (await createWriter(sample)).save(undefined, [entry(1)]);
+    const segmentBytes = (await readWal(sample, WAL)).tail.offset;
+    const [{ fs, disk }, { fields, logger }] = [watchedDisk(), recordingLogger()];
+    const writer = await createWriter(fs, { segmentBytes, logger });
+    disk.log.length = 0;
+    await writer.save(undefined, [entry(1)]);
+    expect(writesAndSyncs(disk.log)).toBe('write sync sync write sync');
+    expect(fields).toEqual([{ path: `${WAL}/0000000000000001-0000000000000002.wal` }]);
+    const { tail, hardState } = await readWal(fs.crash(seededRandom(1), 'lose'), WAL);
+    expect([tail.segments.length, hardState]).toEqual([2, undefined]);
+  });
+
+  it('begins a segment behind its last snapshot, and with its hard state', async () => {
+    const fs = new SimulatedFs();
+    const writer = await createWriter(fs, { segmentBytes: 1 });
+    await writer.saveSnapshot(SNAPSHOT);
+    await writer.saveSnapshot({ index: 0, term: 0, confState: undefined });
+    await writer.save(undefined, []);
+    expect(writer.heldSegments).toHaveLength(1);
+    await writer.save(state(2, 7), []);
+    expect(writer.heldSegments[1]).toBe('0000000000000001-0000000000000008.wal');
+    expect((await readWal(fs, WAL, { index: 8, term: 2 })).hardState).toEqual(state(2, 7));
+    writer.releaseTo(0);
+    expect(writer.holds('0000000000000000-0000000000000000.wal')).toBe(true);
+  });
+
+  it('syncs a new term at once, and commit indexes only when many are waiting', async () => {
+    const { fs, disk } = watchedDisk();
+    const writer = await createWriter(fs, { segmentBytes: 2 ** 20 });
+    await writer.save(state(1, 0), []);
+    disk.log.length = 0;
+    await writer.save(state(2, 0), []);
+    await writer.sync();
+    expect(writesAndSyncs(disk.log)).toBe('write sync');
+    for (let commit = 1; commit <= 5000; commit++) await writer.save(state(2, commit), []);
+    expect(writesAndSyncs(disk.log)).toBe('write sync');
+    await writer.sync();
+    expect((await readWal(fs, WAL)).hardState).toEqual(state(2, 5000));
+  });
+
+  it.each([
+    [false, [[1]]],
+    [true, []],
+  ])('does not warn of a write of a second (unsafe: %s)', async (unsafeNoFsync, observed) => {
+    const fs = new SimulatedFs({
+      pace: async (operation) => clock.advance(operation === 'write' ? 1000 : 0),
+    });
+    const [observe, { fields, logger }] = [vi.fn(), recordingLogger()];
+    const metrics = {
+      syncSeconds: { observe },
+      writeSeconds: silentHistogram,
+      writtenBytes: silentGauge,
+    };
+    const writer = await createWriter(fs, { clock, logger, metrics, unsafeNoFsync });
+    await writer.save(undefined, [entry(1)]);
+    expect([observe.mock.calls, fields]).toEqual([observed, []]);
+  });
+
+  it('creates the directories above it, and names its own once it is closed', async () => {
+    const writer = await WalWriter.create(new SimulatedFs(), WAL, Buffer.of(1), { clock });
+    await writer.close();
+    await expect(writer.sync()).rejects.toMatchObject({ fault: 'closed', file: WAL });
+  });
+
+  it('reports its last write if closing fails too', async () => {
+    const fs = new SimulatedFs();
+    const writer = await createWriter(fs);
+    for (const commit of [0, 1]) await writer.save(state(1, commit), []);
+    fs.failNext({ operation: 'write', code: 'ENOSPC' });
+    fs.failNext({ operation: 'remove', code: 'EIO' });
+    await expect(writer.close()).rejects.toThrow('ENOSPC');
+  });
+
+  it('names the place where it cannot be created or continued', async () => {
+    const fs = new SimulatedFs();
+    await writeLog(fs);
+    await expect(createWriter(fs)).rejects.toMatchObject({ file: WAL });
+    const { tail } = await readWal(fs, WAL);
+    await expect(
+      WalWriter.resume(fs, WAL, { ...tail, segments: [] }, { clock }),
+    ).rejects.toMatchObject({ fault: 'file-not-found' });
+    fs.failNext({ operation: 'sync', code: 'EIO' });
+    await expect(reopen(fs)).rejects.toMatchObject({ file: tail.segments[0]?.name });
+  });
+
+  it('is refused if an earlier segment is torn, or the disk cannot read its end', async () => {
+    const fs = new SimulatedFs();
+    await tearLog(fs);
+    const contents = await readWal(fs, WAL);
+    const { segments, offset } = contents.tail;
+    const tail = {
+      ...contents.tail,
+      segments: [...segments, { name: 'next', sequence: 1, index: 3 }],
+    };
+    await expect(requireNoLostEntries(fs, WAL, { ...contents, tail })).rejects.toMatchObject({
+      message: expect.stringContaining('later files exist'),
+      file: segments[0]?.name,
+      offset,
+    });
+    const file = await fs.open(SEGMENT, { read: true });
+    file.read = () => Promise.reject(errnoError('EIO', 'read', SEGMENT));
+    await expect(requireNoLostEntries({ open: async () => file }, WAL, contents)).rejects.toThrow(
+      'cannot read',
+    );
+  });
+
+  it('prepares one segment ahead, under two names in turn', async () => {
+    const fs = new SimulatedFs();
+    const next = new NextSegment(fs, '/', { segmentBytes: 10, durableWrites: true });
+    next.prepare();
+    next.prepare();
+    await new Promise(setImmediate);
+    expect(await fs.readDirectory('/')).toEqual(['0.tmp']);
+    for (const path of ['/0.tmp', '/1.tmp', '/0.tmp']) expect((await next.take()).path).toBe(path);
+    await next.discard();
+    expect(await fs.readDirectory('/')).toEqual(['0.tmp', '1.tmp']);
+  });
 });

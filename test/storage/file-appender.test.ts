@@ -52,3 +52,11 @@ it('is settled only when the last write and its sync have ended', async () => {
   await appender.settled();
   expect(ended).toBe(2);
 });
+
+it('writes as soon as it has a mebibyte, each time', async () => {
+  const positions: number[] = [];
+  const write = async (_buffers: unknown, position: number) => void positions.push(position);
+  const appender = new FileAppender({ write, datasync: async () => {} });
+  for (let count = 0; count < 5; count++) await appender.append(PART.subarray(0, 2 ** 19));
+  expect(positions).toEqual([0, 2 ** 20]);
+});

@@ -7,7 +7,8 @@ import { encodeSnapshotRecord, RecordType } from '../../../src/storage/wal/recor
 
 /**
  * Returns why a start refuses a log. `e4` is entry 4, `c4` a hard state that commits it, `c4,3,7`
- * one of term 3 with a vote for member 7, `snap` a snapshot record, and `_` a hole.
+ * one of term 3 with a vote for member 7, `snap` a snapshot record, `?` an entry that cannot be
+ * decoded, and `_` a hole.
  */
 async function verdictOn(records: string): Promise<string> {
   const encoder = new RecordEncoder();
@@ -18,6 +19,7 @@ async function verdictOn(records: string): Promise<string> {
     const [index = 0, term = 2, vote = 1] = word.slice(1).split(',').map(Number);
     const start = encoder.length;
     if (word.startsWith('e')) encoder.entry({ type: 0, term, index, data: Buffer.from('x') });
+    else if (word === '?') encoder.record(RecordType.Entry, Buffer.of(0xff));
     else if (word.startsWith('c')) encoder.state({ term, vote: BigInt(vote), commit: index });
     else
       encoder.record(
@@ -59,6 +61,9 @@ it.each([
   ['commit indexes that waited, and the next entry', 'c3 c3 e4 c3', TORN],
   ['a commit index between a missing entry and a later one', 'c3 e5', LATER],
   ['commit indexes, a second hole and later entries', 'c3 c3 _ e5 e6', TORN],
+  ['entries around one that cannot be decoded', 'e5 ? e7', TORN],
+  ['such an entry, which confirms a commit', '? c9', 'entry 9 was committed'],
+  ['the end of a write, a hole and a single record', 'e5 c3 _ e7', TORN],
   ['a new term', 'c3 c3,3', TORN],
   ['an entry behind a new term', 'c3,3 e4', LATER],
   ['an entry behind a new vote', 'c3,2,7 e4', LATER],
@@ -72,4 +77,8 @@ it.each([
 it('accepts a log whose last entry is committed, and none whose next entry is', async () => {
   expect(await verdictOn('e1 c1')).toBe(TORN);
   expect(await verdictOn('e1 c2')).toBe('entry 2 was committed');
+});
+
+it('accepts a log without a hard state', async () => {
+  expect(await verdictOn('e1 _ e3 c0')).toBe(TORN);
 });

@@ -7,8 +7,11 @@ import {
   type ApplyOptions,
   applyPlan,
   type WritePlan,
+  type Writer,
 } from '../../../src/tools/write/apply-plan.js';
 import { planKeyRestore } from '../../../src/tools/write/restore-plan.js';
+import { Undo } from '../../../src/tools/write/undo.js';
+import { MAX_NAMED_KEYS, WriteReport } from '../../../src/tools/write/write-report.js';
 import { runCommand } from '../../support/run-command.js';
 import { server } from '../cluster/mirror/scene.js';
 
@@ -132,4 +135,69 @@ it('takes no error for an answer, and writes nothing from an unsound source', as
   vi.spyOn(client.lease, 'grant').mockRejectedValueOnce(error);
   await expect(applyPlan(LEASED, { client })).rejects.toBe(error);
   expect(await contents()).toEqual([]);
+});
+
+it('gives each call its options, and tells of no empty batch', async () => {
+  const { client } = await server();
+  const [txn, grant, onOutcomes] = [
+    vi.spyOn(client.kv, 'txn'),
+    vi.spyOn(client.lease, 'grant'),
+    vi.fn(),
+  ];
+  const { signal } = new AbortController();
+  const report = await applyPlan(LEASED, { client, onOutcomes, callOptions: () => ({ signal }) });
+  for (const [, options] of [...txn.mock.calls, ...grant.mock.calls])
+    expect(options?.signal).toBe(signal);
+  expect(onOutcomes.mock.calls).toEqual([
+    [[{ key: Buffer.from('a/1'), result: 'written', revision: 2 }]],
+  ]);
+  expect(report).toMatchObject({ undo: 'etcdkit revert --rev=2 --take-leased', isComplete: true });
+  // The check needs no values.
+  expect(txn.mock.lastCall?.[0].success).toMatchObject([
+    { request: { value: { keysOnly: true } } },
+  ]);
+});
+
+it('undoes no key that was unchanged', async () => {
+  const { client, change } = await server();
+  await change('a/0=1');
+  async function* batches() {
+    for (const name of ['a/0', 'a/1', 'a/2'])
+      yield {
+        writes: [
+          { key: Buffer.from(name), content: { value: Buffer.from('1'), lease: 0n }, notAfter: 0 },
+        ],
+      };
+  }
+  async function write(writer: Writer) {
+    await writer.keys(batches());
+    await writer.tell([{ key: Buffer.from('a/0'), result: 'unchanged', revision: 2 }]);
+  }
+  const report = await applyPlan({ write }, { client });
+  expect(report).toMatchObject({
+    written: 2,
+    isComplete: true,
+    undo: expect.stringMatching(/--rev=3(..4)?$/),
+  });
+});
+
+it('counts all keys that are not written, and names only so many', () => {
+  const report = new WriteReport(false);
+  for (let at = 0; at <= MAX_NAMED_KEYS; at++)
+    report.add({ key: Buffer.from('k'), result: 'kept' });
+  expect([report.count('kept'), report.notWritten.length]).toEqual([
+    MAX_NAMED_KEYS + 1,
+    MAX_NAMED_KEYS,
+  ]);
+});
+
+it('has one undo for all keys beyond a hundred permitted ones', async () => {
+  const undo = new Undo(async () => false);
+  const keys = Array.from({ length: 102 }, (_, at) => ({ key: Buffer.from(`k${at}`) }));
+  await undo.prepare(keys);
+  expect(undo.command()).toBeUndefined();
+  for (const [at, { key }] of keys.entries()) undo.add(key, at + 1);
+  expect(undo.command()).toMatch(
+    /^etcdkit revert --rev=101..102 && etcdkit revert --rev=100 --exact/,
+  );
 });

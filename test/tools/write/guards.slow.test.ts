@@ -60,6 +60,80 @@ describe('revert', () => {
     },
   );
 
+  it.each([
+    ['x@7 x y', '3 --merge', 'y@7', ''],
+    ['x y y@7', '3 --merge', 'x@7', ''],
+    ['x y x@7', '3 --merge', 'x@7', ''],
+    ['x@7 x x@8', '3 --merge', 'x@8', 'same fields: (lease)'],
+    ['x y z', '3 --merge --overwrite', 'x', ''],
+    ['[1] [2]', '2 --merge', '[2]', 'at revision 3, and cannot be merged'],
+    ['[1] [2]', '2 --merge --overwrite', '', ''],
+    ['[1] - [2]', '3 --merge', '[2]', 'cannot be merged'],
+    ['[1] [2] -', '3 --merge', '', 'cannot be merged'],
+    ['[1,0] - [2,0] [2,1]', '3..4 --merge', '[1,1]', ''],
+    [
+      '[0,0] [1,0] [1,1] [1,2]',
+      '3',
+      '[1,2]',
+      'at revision 4, in other fields; --merge keeps those',
+    ],
+    ['[0,0,0] [1,0,0] [1,2,0] [1,2,3]', '3,5 --merge', '[0,2,0]', ''],
+    [
+      [1, 2, 3].map((n) => `{"a":${n},"b":${n},"c":${n},"d":${n},"e":${n},"f":${n}}`).join(' '),
+      '3 --merge',
+      undefined,
+      'fields: a, b, c, d, e',
+    ],
+  ])('after the values %s, --rev=%s leaves "%s"', async (values, flags, after, reason) => {
+    const { change, json, contents } = await startSite();
+    await change(...words(values).map((value) => (value === '-' ? 'a/k' : `a/k=${value}`)));
+    const [left] = (await json(`revert --yes --rev=${flags}`)).not_written;
+    expect(left?.reason.slice(-reason.length) ?? '').toBe(reason);
+    expect(String(await contents()).slice(4)).toBe(after ?? words(values).at(-1));
+  });
+
+  it('merges around the chosen revisions of other keys', async () => {
+    const { change, run, contents } = await startSite();
+    await change(
+      'b=1',
+      'a/k=[0,0,0]',
+      'a/k=[1,0,0]',
+      'a/k=[1,2,0]',
+      'a/k=[1,2,3]',
+      'a/k',
+      'b=2',
+      'a/k=[1,4,3]',
+    );
+    await run('revert --yes --merge --rev=2,4,6,8');
+    expect(await contents('')).toEqual(['a/k=[0,4,0]']);
+  });
+
+  it('merges no bytes that are not text', async () => {
+    const { client, run } = await startSite();
+    for (const value of ['a: 1', 'a: 2', 'a: 2\nb: \xff'])
+      await client.put('k', Buffer.from(value, 'latin1'));
+    expect((await run('revert --yes --merge --rev=3')).stderr).toContain('cannot be merged');
+  });
+
+  it.each([
+    [65_536, true],
+    [65_537, false],
+  ])('advises a merge of %i bytes: %s, and makes it on request', async (bytes, isAdvised) => {
+    const { change, run } = await startSite();
+    await change('k=a: 1', 'k=a: 2', `k=${'a: 2\nb: '.padEnd(bytes, 'x')}`);
+    expect((await run('revert --yes --rev=3')).stderr.includes('--merge')).toBe(isAdvised);
+    expect((await run('revert --yes --rev=3 --merge')).exitCode).toBe(0);
+  });
+
+  it('advises --from only after a compaction, and finds nothing in an empty span', async () => {
+    const { change, run, compact } = await startSite();
+    await change('a/k=1');
+    expect((await run('revert --rev=1')).stderr).not.toContain('--from');
+    await compact();
+    expect((await run('revert --rev=2')).stderr).toContain('--from');
+    expect((await run('revert a/ --start-rev=3')).stderr).toContain('nothing has changed');
+  });
+
   it('overwrites the conflict that the user has seen', async () => {
     const { change, run, contents } = await startSite();
     await change('a/k=1', 'a/k=2', 'a/k=3');

@@ -67,6 +67,12 @@ it.each([
   ['c=1 d=1', 'revert --rev=3..4 -n=shop /registry/configmaps/shop/c', 0, 'd=1', 0],
   ['c=1', 'revert --rev=3 --kind=cm,typo', 128, 'c=1', undefined],
   ['c=1 d=1 c d=2 d=2:status d=2:ending d e=1', 'undelete -n=shop --since=1h', 0, 'c=1 d=2 e=1', 0],
+  ['c=1 c d=1 d=2 d', 'undelete -n=shop --since=1h', 0, 'c=1 d=2', 0],
+  ['c=1 c c=2:anew', 'undelete -n=shop --since=1h', 7, 'c=2', 0],
+  ['c=1 c=2 c=3', 'revert --rev=4 --overwrite', 0, 'c=1', 0],
+  ['c=1 c=1:ending c=2:ending', 'revert --rev=5 -l=app=web', 1, 'c=2:ending', undefined],
+  ['c=1 c=2:label', 'revert --rev=4 -l=app=web', 0, 'c=1', 0],
+  ['c=1 d=1 d=2 c=1:status', 'revert --rev=5..6 --name=d', 0, 'c=1 d=1', 0],
   ['c=1 c c=2 c', 'undelete -n=shop --since=1h', 0, 'c=2', 0],
   ['c=1:label d=1 c d', 'undelete -l=app=web --since=1h', 0, 'c=1', 0],
 ])(
@@ -163,4 +169,85 @@ it('undelete brings back an event only if a flag says what becomes of its lease'
     await run(`undelete /registry/events/ --rev=4 --settle=0${flag}`);
     expect(await contents('/registry/events/')).toHaveLength(count);
   }
+});
+
+it.each([
+  ['deployments', ' --merge', 1],
+  ['configmaps', ' --merge', 0],
+  ['deployments', ' --overwrite', 0],
+])(
+  'a revert of %s with%s has %i warnings that nothing has validated it',
+  async (kind, flag, count) => {
+    const { put, run } = await siteAfter('c=1');
+    for (const spec of [{ a: 1 }, { a: 2 }, { a: 2, b: 1 }])
+      await put(`${kind}/shop/web`, { spec });
+    const { exitCode, stdout } = await run(`revert --rev=5 -y --settle=0${flag}`);
+    expect([exitCode, stdout.match(/has validated/g)?.length ?? 0]).toEqual([0, count]);
+  },
+);
+
+it('revert takes back a change that it cannot decrypt', async () => {
+  const { change, run, contents } = await siteAfter('c=1');
+  const [old = '', bad = ''] = ['x', 'y'].map(
+    (byte) => `/registry/secrets/shop/s=k8s:enc:aescbc:v1:key1:${byte.repeat(32)}`,
+  );
+  await change(old, bad);
+  await run('revert --rev=5 -y --settle=0');
+  expect(await contents('/registry/secrets/')).toEqual([old]);
+});
+
+it('revert passes over a heartbeat to the last change, and counts objects in a dry run too', async () => {
+  const { put, json, maps } = await siteAfter('c=1 c=2');
+  await put('leases/shop/a');
+  for (const flag of ['--dry-run', '-y'])
+    expect(await json(`revert /registry/ --settle=0 ${flag}`)).toMatchObject({
+      written: 1,
+      complete: true,
+    });
+  expect(await maps()).toBe('c=1');
+});
+
+it('revert restores what an object needs only on request', async () => {
+  const { change, put, run, maps } = await siteAfter('c=1 c');
+  await put('namespaces/other');
+  await change('/registry/namespaces/shop');
+  for (const [flag, after] of [
+    ['', ''],
+    [' --with-dependencies', 'c=1'],
+  ]) {
+    await run(`revert --rev=4 -y --settle=0${flag}`);
+    expect(await maps()).toBe(after);
+  }
+});
+
+it('mv advises --force for an object, and then takes its bytes as they are', async () => {
+  const { run, maps } = await siteAfter('o=1 c=2:owned');
+  const line = 'mv /registry/configmaps/shop/c /registry/configmaps/shop/o --overwrite';
+  expect((await run(line)).stderr).toContain('--force');
+  expect([(await run(`${line} --force`)).exitCode, await maps()]).toEqual([0, 'c=2']);
+});
+
+it('undelete leaves a bitmap of allocations as it is', async () => {
+  const { change, json } = await siteAfter('c=1');
+  const key = '/registry/ranges/servicenodeports';
+  for (const data of ['AAAB', 'AAAC'])
+    await change(
+      `${key}=${JSON.stringify({ apiVersion: 'v1', kind: 'RangeAllocation', metadata: {}, data })}`,
+    );
+  expect(await json('undelete /registry/ --rev=4 --overwrite --settle=0')).toMatchObject({
+    written: 0,
+    not_written: [{ key, outcome: 'bitmap' }],
+  });
+});
+
+it('into a cluster without namespaces, undelete restores objects, and a backup an exact copy', async () => {
+  const [{ run }, empty, file] = [
+    await siteAfter('c=1'),
+    await startSite(),
+    join(await tempDir(), 'db'),
+  ];
+  await run(`save ${file}`);
+  const words = `/registry/configmaps/ --prefix --from=${file} --to=${empty.endpoint} --settle=0`;
+  expect(await empty.json(`undelete ${words}`)).toMatchObject({ exitCode: 7, written: 0 });
+  expect(await empty.json(`restore ${words}`)).toMatchObject({ exitCode: 0, written: 1 });
 });

@@ -3,7 +3,7 @@ import * as fs from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { errnoError } from '../../../../src/base/platform/errno.js';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { newPartPath } from '../../../../src/base/platform/files/part-files.js';
@@ -13,6 +13,7 @@ import {
   replaceFile,
   WholeFile,
 } from '../../../../src/base/platform/files/whole-file.js';
+import { WRITEBACK_BYTES } from '../../../../src/base/platform/files/writeback.js';
 
 const NOBODY = 65534;
 const isRoot = process.geteuid?.() === 0;
@@ -200,4 +201,67 @@ describe('a whole file', () => {
     const expected = [basename(living), basename(unknown), 'other'];
     expect(fs.readdirSync(directory).sort()).toEqual(expected.sort());
   });
+});
+
+it('a file and a named pipe are read to their ends', async () => {
+  await replaceFile(nodeFs, `${path}2`, Buffer.from('stored'));
+  expect(String(await readWhole(nodeFs, `${path}2`))).toBe('stored');
+  execFileSync('mkfifo', [path]);
+  const [piped] = await Promise.all([readWhole(nodeFs, path), replaceFile(nodeFs, path, 'piped')]);
+  expect(String(piped)).toBe('piped');
+});
+
+it('a stream is neither synced early nor removed at an exit', async () => {
+  const removeAtExit = vi.fn();
+  execFileSync('mkfifo', [path]);
+  const reading = readFile(path);
+  const file = await WholeFile.create({ ...nodeFs, removeAtExit }, path);
+  const datasync = vi.spyOn(file.handle, 'datasync');
+  vi.spyOn(file.handle, 'write').mockResolvedValue();
+  await file.write([Buffer.alloc(WRITEBACK_BYTES)]);
+  await Promise.all([file.publish(), reading]);
+  expect([datasync.mock.calls, removeAtExit.mock.calls]).toEqual([[], []]);
+});
+
+it('a lost owner needs no listener', async () => {
+  fs.writeFileSync(path, 'old');
+  const file = await begun('new');
+  file.handle.setAccess = async () => false;
+  await file.publish();
+  expect(textOf(path)).toBe('new');
+});
+
+it('a caller that names the temporary file keeps what is abandoned', async () => {
+  const dead = newPartPath(path).replace(`-${process.pid}-`, `-${spawnSync('true').pid}-`);
+  fs.writeFileSync(dead, '');
+  await replaceFile(nodeFs, path, 'new', { partPath: `${path}.part` });
+  expect(fs.existsSync(dead)).toBe(true);
+});
+
+it.each([
+  ['the name was taken for a moment', errnoError('EEXIST', 'link', ''), [], 'EEXIST'],
+  [
+    'there are no links, and the name is taken',
+    errnoError('EPERM', 'link', ''),
+    ['other'],
+    'EEXIST',
+  ],
+  ['the link fails for an unknown reason', new Error('unknown'), [], 'unknown'],
+])('a new file is refused if %s', async (_title, error, others, message) => {
+  const link = async () => {
+    for (const text of others) fs.writeFileSync(path, text);
+    throw error;
+  };
+  await expect(replaceFile({ ...nodeFs, link }, path, 'new', { isNew: true })).rejects.toThrow(
+    message,
+  );
+  expect(fs.readdirSync(directory).map((name) => textOf(join(directory, name)))).toEqual(others);
+});
+
+it('an error without a path gets none', async () => {
+  const error = errnoError('EIO', 'rename', '');
+  delete error.path;
+  const rename = () => Promise.reject(error);
+  await expect(replaceFile({ ...nodeFs, rename }, path, 'new')).rejects.toBe(error);
+  expect(error.path).toBeUndefined();
 });

@@ -129,6 +129,14 @@ describe("a follower's window", () => {
     expect(actions([marked(1), ...[5, 10, 20].map(followed)])).toBe('remove remove remove keep');
   });
 
+  it('also keeps the backups of a cluster without changes', () => {
+    const idle = DAYS.map(marked).map(({ manifest, files }) => ({
+      manifest,
+      files: files.toSpliced(1, 1),
+    }));
+    expect(actions(idle)).toBe('remove keep keep keep');
+  });
+
   it('is recorded with each of its backups, and so is the kind of its key', async () => {
     const etcd = await startEtcd();
     onTestFinished(() => etcd.stop());

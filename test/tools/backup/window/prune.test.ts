@@ -10,6 +10,7 @@ import {
 } from '../../../../src/tools/backup/prune.js';
 import { parseKeepRules } from '../../../../src/tools/backup/retention.js';
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
+import { markFile } from '../../../../src/tools/backup/segments/marks.js';
 import { writeStored } from '../../../../src/tools/backup/store.js';
 import { backup, DAY, type Listed, listing, nameOf } from './listing.js';
 import { MemoryStore } from './memory-store.js';
@@ -303,5 +304,54 @@ describe('an inventory', () => {
     list.mockResolvedValue(torn);
     expect((await readInventory(store)).spans).toMatchObject([{ toRevision: 21 }]);
     expect(list).toHaveBeenCalledTimes(4);
+  });
+});
+
+it('only changes whose follower had no window lack one', async () => {
+  const store = await MemoryStore.with(OLD, PLAIN, LATEST);
+  await writeStored(store, markFile({ backup: nameOf(-50), kind: 'window', millis: DAY }));
+  const pruned = await removeExpired(store, [], LATEST.manifest);
+  expect(pruned.map(({ lacksWindow }) => lacksWindow)).toEqual([true, false, false]);
+});
+
+it('checksums go with their changes', async () => {
+  const store = await filled();
+  const empty = `${backup(-50, 20, [[21, 20, -50]]).files[1]?.name}.age`;
+  await writeStored(store, empty);
+  for (const name of [`${MONTHLY.files[1]?.name}.age`, empty])
+    await writeStored(store, `${name}.${'0'.repeat(64)}.sha256`);
+  await prune(store);
+  expect(await store.names()).toEqual([...filesOf(MONTHLY, 0), ...filesOf(LATEST, 0, 3, 4)]);
+});
+
+it('replaced files stay after a failed check, and if the merged one cannot be read', async () => {
+  const manifest = { ...LATEST.manifest, verification: { changes_problem: 'cut' } };
+  expect(await prune(await MemoryStore.with({ ...LATEST, manifest }))).toMatchObject({
+    replacedFiles: 0,
+  });
+  const store = await MemoryStore.with(LATEST);
+  store.refuses = (_operation, name) => name === LATEST.files[3]?.name && 'unreadable';
+  expect(await prune(store)).toMatchObject({ replacedFiles: 0, uncheckedFiles: 2 });
+});
+
+it('a locked backup fails if the store is down before its manifest is back', async () => {
+  const store = await filled();
+  store.refuses = (operation, name) =>
+    name === OLD.manifest.file.name && (operation === 'read' ? 'down' : 'locked');
+  await expect(prune(store)).rejects.toThrow('down');
+});
+
+it('only a lock brings a manifest back', async () => {
+  const store = await filled();
+  store.refuses = (_operation, name) => name === OLD.manifest.file.name && 'unreadable';
+  await expect(prune(store)).rejects.toThrow('unreadable');
+  expect(await store.names()).not.toContain(`${nameOf(-90)}.json`);
+});
+
+it('a damaged backup stays with its replaced files', async () => {
+  const manifest = { ...LATEST.manifest, verification: { problem: 'cut' } };
+  expect(await prune(await MemoryStore.with({ ...LATEST, manifest }))).toMatchObject({
+    kept: 1,
+    replacedFiles: 0,
   });
 });

@@ -66,6 +66,16 @@ describe('spans', () => {
       [backup(3, 10), backup(1, 10)],
       ['0: 10-10, 3-3'],
     ],
+    [
+      'take the times of the later of two chains that end alike',
+      [backup(1, 10, [[11, 20, 1, true]]), backup(2, 15, [[16, 20, 3]]), backup(4, 20)],
+      ['0: 10-20, 1-4 ?1-2'],
+    ],
+    [
+      'begin with the first backup, though a later one has older history',
+      [backup(1, 10), backup(2, 11), backup(3, 12, [], { compactRevision: 1 })],
+      ['0: 1-12, 1-3 ?1-3'],
+    ],
     ['end with the highest revision', [FIRST, backup(4, 18)], ['0: 10-20, 1-3']],
     [
       'have no times between single backups',
@@ -320,6 +330,27 @@ describe('a time', () => {
     expect(await revisionOn(24, idle, backup(15, 20), backup(27, 40))).toBe(10);
     const corrected = backup(18, 30, [], { untimed: [19, 26] });
     expect(await revisionOn(24, idle, backup(15, 20), corrected, backup(27, 40))).toBe(10);
+  });
+
+  it.each([
+    ['up to the last backup', [backup(15, 20), backup(18, 30), backup(22, 40)], ' ?20-22'],
+    [
+      'despite a pause of two hours',
+      [backup(15, 20), backup(18, 30, [], { untimed: [21, 21 + 1 / 12] }), backup(22, 40)],
+      ' ?20-22',
+    ],
+    ['not after one early date', [backup(15, 20, [[21, 21, 22]])], ''],
+    [
+      'not if the next date is right again',
+      [backup(15, 20), backup(20, 30, [], { name: nameOf(21) }), backup(22, 40)],
+      '',
+    ],
+  ])('has come again: %s', (_title, later, untimed) => {
+    expect(spans(idle, ...later)[0]).toBe(`0: 10-10, 20-25${untimed}`);
+  });
+
+  it('that has come again means the states of its second pass', () => {
+    expect(spans(idle, backup(15, 20, [[21, 21, 17]]), backup(18, 30))[1]).toBe('0: 20-21, 15-17');
   });
 
   it('during a long backup comes from the changes, not from its snapshot', async () => {

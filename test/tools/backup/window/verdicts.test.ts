@@ -210,3 +210,26 @@ describe('rules', () => {
     expect(() => parseRetention('', '14')).toThrow('invalid --keep-within "14"');
   });
 });
+
+it('the marks of a single backup expire like its changes', () => {
+  const paused = backup(1, 10, [], { untimed: [1, 2] });
+  expect(verdicts('1M:3', '1d', paused, backup(40, 20), backup(42, 30))[0]).toMatch(
+    /^remove-changes/,
+  );
+});
+
+it('the last changes that can be restored stay beside later ones that cannot', () => {
+  const followed = [backup(1, 10, [[11, 12, 2]]), backup(3, 20, [[22, 23, 4]])];
+  expect(verdicts('1y:1', '', ...followed, backup(8, 30), backup(10, 40))).toEqual([
+    'keep: it is the last whose changes can be restored',
+    'keep: it is the last that backup follow has extended',
+    GONE,
+    LATEST,
+  ]);
+});
+
+it('a rule keeps the latest backup of each of its intervals, and no more', () => {
+  const kept = 'keep: the rule 1d:3 keeps it';
+  const backups = [1, 2, 2.5, 5, 6, 6.5].map((day) => backup(day, 1));
+  expect(verdicts('1d:3', '', ...backups)).toEqual([GONE, GONE, kept, kept, GONE, LATEST]);
+});
