@@ -8,6 +8,7 @@ export const AREAS = {
     sources: [
       'src/tools/write/{apply,import,restore,revert}-plan.ts',
       'src/tools/write/{apply-revert,copy-keys,last-change,touched-keys,undo,write-report}.ts',
+      'src/tools/write/{merge-changes,object-writes}.ts',
     ],
     tests: [
       'test/tools/write/{apply-plan,*.slow}.test.ts',

@@ -9,7 +9,7 @@
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { parseArgs } from 'node:util';
+import { parseArgs, stripVTControlCharacters } from 'node:util';
 import { execa, execaSync } from 'execa';
 import { globSync } from 'tinyglobby';
 import { AREAS } from './areas.js';
@@ -18,6 +18,8 @@ import { instrument, sampleOf } from './mutants.js';
 /** A mutant hangs if its tests take this many times as long as without it, and this much more. */
 const HANG_FACTOR = 4;
 const HANG_SECONDS = 60;
+/** Failures that a busy machine can cause too. */
+const TIME_OUT = /timed out|deadline ?exceeded|did not succeed in|waited in vain/i;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -54,9 +56,10 @@ async function mutate(area, { sources, tests }) {
   const traces = await traceTests(filesOf(tests).map((name) => join(copy, name)));
   let caught = 0;
   for (const mutant of sample) {
-    const verdict = await judge(mutant, testsFor(mutant, mutants, traces));
+    const { verdict, test } = await judge(mutant, testsFor(mutant, mutants, traces));
     if (verdict === 'caught' || verdict === 'hangs') caught++;
     console.log(`${verdict} ${mutant.name} ${mutant.file}:${mutant.line}  ${mutant.change}`);
+    if (test) console.log(`    ${test}`);
   }
   console.log(`${area}: caught ${caught} of ${sample.length}, drawn from ${mutants.length}`);
 }
@@ -106,14 +109,31 @@ function testsFor(mutant, mutants, traces) {
   return own.length === 1 && own[0] === users[0] ? users : own;
 }
 
+/** A time-out counts only if the tests pass without the mutant, and then fail with it again. */
 async function judge({ id }, tests) {
-  if (tests.length === 0) return 'UNREACHED';
+  if (tests.length === 0) return { verdict: 'UNREACHED' };
   const files = tests.toSorted((a, b) => a.seconds - b.seconds).map(({ file }) => file);
-  const seconds = HANG_SECONDS + HANG_FACTOR * tests.reduce((sum, test) => sum + test.seconds, 0);
+  const first = await tryMutant(
+    id,
+    files,
+    tests.reduce((sum, test) => sum + test.seconds, 0),
+  );
+  if (!first.isTimeOut) return first;
+  fs.writeFileSync(paths.active, 'none');
+  const { failed, durationMs } = await runTests(files, {});
+  return failed ? { verdict: 'UNDECIDED' } : tryMutant(id, files, durationMs / 1000);
+}
+
+async function tryMutant(id, files, usualSeconds) {
   fs.writeFileSync(paths.active, id);
-  const { failed, signal } = await runTests(files, { seconds });
-  if (signal === 'SIGKILL') return 'hangs';
-  return failed ? 'caught' : 'SURVIVED';
+  const { failed, signal, all } = await runTests(files, {
+    seconds: HANG_SECONDS + HANG_FACTOR * usualSeconds,
+  });
+  if (signal === 'SIGKILL') return { verdict: 'hangs', isTimeOut: true };
+  if (!failed) return { verdict: 'SURVIVED' };
+  const [, name = 'no test', error = ''] =
+    /FAIL +(.*)\n(.*)/.exec(stripVTControlCharacters(all)) ?? [];
+  return { verdict: 'caught', test: `${name}: ${error}`, isTimeOut: TIME_OUT.test(all) };
 }
 
 async function runTests(files, { env, seconds }) {
