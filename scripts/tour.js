@@ -5,7 +5,8 @@
  *   node scripts/tour.js SYSTEM...            see SYSTEMS below
  *   node scripts/tour.js --prepare SYSTEM...  only installs the runtimes
  *
- * With --no-build, dist/ is used as it is.
+ * With --no-build, dist/ is used as it is. --package, --archive and --image name files to tour in
+ * place of new ones.
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -14,20 +15,24 @@ import {
   mkdirSync,
   mkdtempSync,
   openSync,
-  readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { withBuildah } from './packing/buildah.js';
 import { oldToolchain } from './portable-lmdb.js';
 import { cached, fromConda, fromNpm, hasProgram, run } from './prerequisites.js';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const TOUR = join(ROOT, 'test/tour/tour.mjs');
+const { version: VERSION } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const IMAGE_HOME = '/usr/local/lib/etcdkit';
+const QUIETLY = ['--ignore-scripts', '--loglevel=error'];
 const NEWEST_NODE = 26;
 /** Only for a tour that hangs. Emulators are slow. */
 const TIMEOUT_MILLIS = 30 * 60 * 1000;
@@ -48,7 +53,8 @@ const SYSTEMS = {
     runtime: () => [join(fromNpm('deno-2.9', '@deno/linux-x64-glibc', '2.9'), 'deno'), 'run', '-A'],
   },
   arm64: { runtime: armNode, cpu: 'arm64' },
-  'glibc-2.28': { runtime: oldLinker, isArchive: true },
+  'glibc-2.28': { runtime: oldLinker, kind: 'archive' },
+  image: { runtime: () => [`${IMAGE_HOME}/node/node`], kind: 'image' },
   wine: { runtime: () => [windowsNode()], os: 'win32' },
 };
 
@@ -61,6 +67,7 @@ try {
 
 function main() {
   const options = { prepare: { type: 'boolean' }, 'no-build': { type: 'boolean' } };
+  for (const kind of ['package', 'archive', 'image']) options[kind] = { type: 'string' };
   const { values, positionals: names } = parseArgs({ options, allowPositionals: true });
   if (names.length === 0 || !names.every((name) => Object.hasOwn(SYSTEMS, name))) {
     throw new Error(`name one or more of these systems: ${Object.keys(SYSTEMS).join(', ')}`);
@@ -70,7 +77,7 @@ function main() {
   if (!values['no-build']) run(process.execPath, [join(ROOT, 'scripts/build.js'), '--no-types']);
   const work = mkdtempSync(join(tmpdir(), 'etcdkit-tour-'));
   try {
-    const failed = systems.filter((system) => !tour(system, work)).map(({ name }) => name);
+    const failed = systems.filter((system) => !tour(system, work, values)).map(({ name }) => name);
     if (failed.length > 0) throw new Error(`it failed on ${failed.join(', ')}`);
   } finally {
     rmSync(work, { recursive: true, force: true });
@@ -78,15 +85,52 @@ function main() {
 }
 
 /** Returns whether the tour has passed. */
-function tour({ name, words, os = 'linux', cpu = 'x64', isArchive }, work) {
-  const project = isArchive ? unpackArchive(work) : install(work, os, cpu);
+function tour({ name, words, os = 'linux', cpu = 'x64', kind = 'package' }, work, files) {
+  files[kind] ??= pack(kind, work);
+  const file = resolve(files[kind]);
   console.log(`\n${name}`);
+  if (kind === 'image') return tourInImage(words, file);
+  const isArchive = kind === 'archive';
+  const project = isArchive ? unpackArchive(file, work) : install(file, work, os, cpu);
   if (os === 'win32') return tourUnderWine(words[0], project);
   const runtime = isArchive ? [...words, join(project, 'node_modules/etcdkit/node/node')] : words;
   const [program, ...argv] = [...runtime, TOUR, project, '--', ...runtime];
   const env = { ...process.env, DO_NOT_TRACK: '1', DENO_NO_UPDATE_CHECK: '1', DENO_DIR: work };
   const settings = { cwd: project, env, stdio: 'inherit', timeout: TIMEOUT_MILLIS };
   return spawnSync(program, argv, settings).status === 0;
+}
+
+/** Builds the package, the archive or the image from dist/, and returns its file. */
+function pack(kind, work) {
+  if (kind === 'package') {
+    run('npm', ['pack', ...QUIETLY, `--pack-destination=${work}`], { cwd: ROOT });
+    return join(work, `etcdkit-${VERSION}.tgz`);
+  }
+  const file = join(work, `${kind}.tar`);
+  run(process.execPath, [join(ROOT, `scripts/${kind}.js`), '--no-build', `--to=${file}`]);
+  return file;
+}
+
+/** Runs as the chart's user, without capabilities. */
+function tourInImage(words, file) {
+  return withBuildah((buildah, work) => {
+    const container = buildah(['from', '--quiet', `docker-archive:${file}`]);
+    const user = '65532:65532';
+    mkdirSync(join(work, 'project/node_modules'), { recursive: true });
+    symlinkSync(IMAGE_HOME, join(work, 'project/node_modules/etcdkit'));
+    for (const from of [join(work, 'project'), dirname(TOUR), join(ROOT, 'test/fixtures')]) {
+      buildah(['copy', `--chown=${user}`, container, from, `/${basename(from)}`]);
+    }
+    const command = [...words, '/tour/tour.mjs', '/project', '--without-npm'];
+    const settings = { stdio: ['ignore', 'inherit', 'inherit'], timeout: TIMEOUT_MILLIS };
+    try {
+      buildah(['run', `--user=${user}`, '--cap-drop=all', container, '--', ...command], settings);
+      return true;
+    } catch (error) {
+      console.error(error.message);
+      return false;
+    }
+  });
 }
 
 /** Node.js cannot write to a pipe of Linux there, so the output goes through a file. */
@@ -113,28 +157,25 @@ function tourUnderWine(node, project) {
 }
 
 /** Returns a project in which npm has installed the packed package for a system. */
-function install(work, os, cpu) {
+function install(file, work, os, cpu) {
   const project = join(work, `${os} ${cpu}`);
   if (existsSync(project)) return project;
-  const packed = () => readdirSync(work).find((name) => name.endsWith('.tgz'));
-  const quietly = ['--ignore-scripts', '--loglevel=error'];
-  if (!packed()) run('npm', ['pack', ...quietly, `--pack-destination=${work}`], { cwd: ROOT });
   mkdirSync(project);
   writeFileSync(join(project, 'package.json'), '{}');
   const system = [`--os=${os}`, `--cpu=${cpu}`, '--libc=glibc'];
-  const options = [...quietly, ...system, '--no-audit', '--no-fund', '--prefer-offline'];
-  run('npm', ['install', ...options, join(work, packed())], { cwd: project });
+  const options = [...QUIETLY, ...system, '--no-audit', '--no-fund', '--prefer-offline'];
+  run('npm', ['install', ...options, file], { cwd: project });
   return project;
 }
 
 /** Returns a project whose package is the unpacked archive. */
-function unpackArchive(work) {
+function unpackArchive(archive, work) {
   const project = join(work, 'archive');
   const home = join(project, 'node_modules/etcdkit');
-  const archive = join(work, 'archive.tar');
-  run(process.execPath, [join(ROOT, 'scripts/archive.js'), '--no-build', `--to=${archive}`]);
   mkdirSync(home, { recursive: true });
   run('tar', ['-xf', archive, '--strip-components=1', '-C', home]);
+  // The tour names Node.js itself, so it would not notice a program that cannot find it.
+  run(join(home, 'etcdkit'), ['version']);
   return project;
 }
 

@@ -26,8 +26,9 @@ export function writeBase(root) {
   };
   const copy = (path, mode) => write(path, readFileSync(path), mode);
   for (const path of libraries()) copy(path, 0o755);
-  for (const { name, architecture } of basePackages()) {
-    write(join(PACKAGE_RECORDS, name), output('dpkg-query', '--status', `${name}:${architecture}`));
+  for (const owner of [...ownersOf(libraries()), 'ca-certificates']) {
+    const [name] = owner.split(':');
+    write(join(PACKAGE_RECORDS, name), output('dpkg-query', '--status', owner));
     copy(`/usr/share/doc/${name}/copyright`);
   }
   // The copyright files refer to these.
@@ -45,20 +46,24 @@ export function writeBase(root) {
   chmodSync(join(root, 'tmp'), 0o1777);
 }
 
-/** Returns the packages from which the base has files. */
-export function basePackages() {
+/** Returns the packages from which the base in `root` has files. */
+export function packagesOfBase(root) {
+  const field = (path, start) =>
+    new RegExp(`^${start}"?([^"\n]+)`, 'm').exec(readFileSync(join(root, path), 'utf8'))?.[1];
+  return readdirSync(join(root, PACKAGE_RECORDS)).map((name) => ({
+    name,
+    version: field(join(PACKAGE_RECORDS, name), 'Version: '),
+    architecture: field(join(PACKAGE_RECORDS, name), 'Architecture: '),
+    system: field('etc/os-release', 'ID='),
+    // Debian's testing has no number.
+    release: field('etc/os-release', 'VERSION_ID=') ?? field('etc/os-release', 'VERSION_CODENAME='),
+  }));
+}
+
+function ownersOf(paths) {
   // dpkg knows a file under /lib or under /usr/lib, whichever its package names.
-  const patterns = libraries().map((path) => `*/${basename(dirname(path))}/${basename(path)}`);
-  const owners = output('dpkg-query', '--search', ...patterns).match(/^\S+(?=: (\/usr)?\/lib)/gm);
-  const fields = ['Package', 'Version', 'Architecture'].map((field) => `\${${field}}`);
-  const format = `--showformat=${fields.join(' ')}\n`;
-  return output('dpkg-query', '--show', format, ...new Set(owners), 'ca-certificates')
-    .trim()
-    .split('\n')
-    .map((line) => {
-      const [name, version, architecture] = line.split(' ');
-      return { name, version, architecture };
-    });
+  const patterns = paths.map((path) => `*/${basename(dirname(path))}/${basename(path)}`);
+  return new Set(output('dpkg-query', '--search', ...patterns).match(/^\S+(?=: (\/usr)?\/lib)/gm));
 }
 
 function libraries() {

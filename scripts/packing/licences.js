@@ -4,6 +4,7 @@ import { join } from 'node:path';
 
 const PACKAGE_FOLDER = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/;
 const LICENCE_FILE = /^(licen[cs]e|copying|notice)/i;
+const SEPARATOR = `\n\n${'='.repeat(80)}\n`;
 
 /**
  * Returns the names, versions and licence texts of the packages in some bundles.
@@ -21,7 +22,14 @@ export function licenceNotices(metafiles) {
   }
   const notices = [...titlesByText].map(([text, titles]) => `${[...titles].join('\n')}\n\n${text}`);
   const start = 'This program contains code of the following packages, under their licences.';
-  return `${[start, ...notices].join(`\n\n${'='.repeat(80)}\n`)}\n`;
+  return `${[start, ...notices].join(SEPARATOR)}\n`;
+}
+
+/** Returns the packages that a text of `licenceNotices` names. */
+export function packagesInNotices(text) {
+  const [, ...notices] = text.split(SEPARATOR);
+  const titles = notices.map((notice) => notice.split('\n\n', 1)[0]).join('\n');
+  return [...titles.matchAll(/^(\S+)@(\d\S*)$/gm)].map(([, name, version]) => ({ name, version }));
 }
 
 function licenceText(folder, { name, license, author }) {

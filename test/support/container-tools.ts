@@ -3,6 +3,8 @@ import { spawnSync } from 'node:child_process';
 const succeeds = (program: string, ...argv: string[]): boolean =>
   spawnSync(program, argv, { stdio: 'ignore' }).status === 0;
 
-/** Whether buildah and `ip` are installed, and this process may create namespaces and mounts. */
+/** Whether buildah, dpkg and `ip` are installed, and this process may create namespaces and mounts. */
 export const canRunContainers = (): boolean =>
-  succeeds('buildah', '--version') && succeeds('unshare', '--mount', '--net', 'ip', 'link');
+  succeeds('buildah', '--version') &&
+  succeeds('dpkg-query', '--version') &&
+  succeeds('unshare', '--mount', '--net', 'ip', 'link');

@@ -2,7 +2,7 @@
  * A tour of the installed package through its four uses. It needs no shell and no other package, so
  * it runs wherever the package does. scripts/tour.js runs it on other systems.
  *
- *   node test/tour/tour.mjs PROJECT [--without-lmdb] [-- RUNTIME...]
+ *   node test/tour/tour.mjs PROJECT [--without-lmdb] [--without-npm] [-- RUNTIME...]
  *
  * PROJECT is a directory in which the package is installed. RUNTIME are the words that run a
  * script, if they are not just the path of this runtime.
@@ -21,7 +21,7 @@ import { gunzipSync } from 'node:zlib';
 
 const { values, positionals } = parseArgs({
   args: process.argv.slice(2),
-  options: { 'without-lmdb': { type: 'boolean' } },
+  options: { 'without-lmdb': { type: 'boolean' }, 'without-npm': { type: 'boolean' } },
   allowPositionals: true,
 });
 const project = resolve(positionals[0] ?? '.');
@@ -124,8 +124,8 @@ async function step(title, check) {
   await until(() => running.size === 0);
 }
 
-function stepWithLmdb(title, check) {
-  return values['without-lmdb'] ? console.log(`  not run  ${title}`) : step(title, check);
+function stepWith(need, title, check) {
+  return values[`without-${need}`] ? console.log(`  not run  ${title}`) : step(title, check);
 }
 
 /** Runs `use` with a client, and closes the client. */
@@ -185,7 +185,7 @@ await step('exec gives a program a seeded etcd', async () => {
   const get = [...program('etcdctl'), ...TIMEOUTS, 'get', 'a'];
   assert.equal(await etcdkit('exec', '--seed=seed.jsonl', '--', ...get), 'a\nseeded\n');
 });
-await step('exec runs npm, and passes on its exit code', async () => {
+await stepWith('npm', 'exec runs npm, and passes on its exit code', async () => {
   const script =
     'console.log(process.env.ETCDCTL_ENDPOINTS, process.argv[2]); process.exitCode = 7';
   fs.writeFileSync(join(work, 'suite.js'), script);
@@ -266,7 +266,7 @@ await step('backup run removes old backups; the newest is verified and restored'
   );
   assert.equal(await valueOfKey(client, '/app/size'), '3');
 });
-await stepWithLmdb('exec starts from a backup', async () => {
+await stepWith('lmdb', 'exec starts from a backup', async () => {
   const get = [...program('etcdctl'), ...TIMEOUTS, 'get', '/app/size'];
   assert.match(await etcdkit('exec', '--seed=backups', '--', ...get), /\/app\/size\n3\n$/);
 });
@@ -289,7 +289,7 @@ await step('the database is defragmented, and doctor finds it sound', async () =
 });
 
 console.log('A server');
-await stepWithLmdb('serve locks its directory, defragments, and survives a kill', async () => {
+await stepWith('lmdb', 'serve locks its directory, defragments, and survives a kill', async () => {
   const serve = async () => {
     const [url, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
     const urls = [`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`];

@@ -35,11 +35,8 @@ export class ImageStore {
     return this.buildah('from', '--pull=never', image);
   }
 
-  /**
-   * Makes an image of this machine's C and C++ libraries, with no program unless `programs` names
-   * it.
-   */
-  async makeBase(name: string, programs: readonly string[] = []): Promise<void> {
+  /** Makes an image of this machine's C and C++ libraries, with only these programs. */
+  async makeBase(name: string, programs: readonly string[]): Promise<void> {
     const container = await this.from('scratch');
     const root = await this.buildah('mount', container);
     const { stdout } = await execa('ldd', [process.execPath, ...programs]);
@@ -51,7 +48,7 @@ export class ImageStore {
       mkdirSync(join(root, dirname(path)), { recursive: true });
       copyFileSync(path, join(root, path));
     }
-    for (const path of ['tmp', 'var/lib']) mkdirSync(join(root, path), { recursive: true });
+    mkdirSync(join(root, 'tmp'));
     chmodSync(join(root, 'tmp'), 0o1777);
     await this.buildah('commit', '--rm', container, name);
   }

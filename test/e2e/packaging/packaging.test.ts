@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { PACKAGE_VERSION } from '../../../src/base/version.js';
 import { DROP_IN_NAMES } from '../../../src/cli/drop-in-names.js';
 import CertRenew from '../../../src/commands/cert/renew.js';
-import { binaryPath } from '../../support/binary.js';
 import { canRunContainers } from '../../support/container-tools.js';
 import { hasKubernetes } from '../../support/kubernetes-programs.js';
 import { runCommand } from '../../support/run-command.js';
@@ -14,15 +13,19 @@ import { stablePort } from '../../support/stable-port.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
 import { ImageStore } from './image-store.js';
 import { kubeadmPod } from './kubeadm.js';
+import { materials, npmUrl, script } from './scripts.js';
 
 /** Hundreds of megabytes are copied several times. */
 const PATIENT = { timeout: 10 * 60 * 1000 };
 const hasContainers = canRunContainers();
 const hasMicromamba = spawnSync('micromamba', ['--version']).error === undefined;
+/** Node.js, and a package of each kind: installed, bundled into dist, and bundled into an SDK. */
+const CONTENTS = [
+  `pkg:generic/node@${process.versions.node}`,
+  ...['msgpackr', 'yaml', '@azure/core-auth'].map(npmUrl),
+];
 
-const inRepository = (path: string): string => join(binaryPath('etcdkit'), '../..', path);
-const archive = (...argv: string[]) =>
-  execa(process.execPath, [inRepository('scripts/archive.js'), '--no-build', ...argv]);
+const archive = (...argv: string[]) => script('archive', '--no-build', ...argv);
 
 /** Returns the flags of a member on free ports, and its client URL. */
 async function loopbackMember(): Promise<{ flags: string[]; url: string }> {
@@ -54,6 +57,9 @@ it.skipIf(!hasContainers)(
     const home = `/opt/a b/${name}`;
     expect(readdirSync(join(unpacked, name))).toEqual(expect.arrayContaining([...DROP_IN_NAMES]));
     expect(existsSync(join(unpacked, name, 'node_modules/vitest'))).toBe(false);
+    expect(await materials('archive', `${directory}/etcdkit.tar`)).toEqual(
+      expect.arrayContaining(CONTENTS),
+    );
     if (hasMicromamba) {
       expect(stderr).not.toContain('warning');
       const modules = readdirSync(unpacked, { recursive: true, encoding: 'utf8' }).filter((path) =>
@@ -92,31 +98,21 @@ describe.skipIf(!hasContainers)('the image', () => {
   let directory: TempDir;
   let store: ImageStore;
   let container: string;
+  let file: string;
+  /** What a kubelet makes of the name in the chart. */
+  const image = `docker.io/library/etcdkit:${PACKAGE_VERSION}`;
   beforeAll(async () => {
     directory = await makeTempDir();
     store = new ImageStore(directory.path);
-    await store.makeBase('base');
-    // This stands in for the first stage, which would download the npm packages again.
-    const built = join(directory.path, 'built');
-    await archive(`--image=${built}/image`);
-    const context = join(directory.path, 'context');
-    mkdirSync(context);
-    await store.buildah(
-      'build',
-      '--pull=never',
-      `--file=${inRepository('Containerfile')}`,
-      '--build-arg=BASE=localhost/base',
-      '--build-arg=BUILDER=localhost/base',
-      `--build-context=build=${built}`,
-      '--tag=etcdkit',
-      context,
-    );
-    container = await store.from('etcdkit');
+    file = join(directory.path, 'image.tar');
+    await script('image', '--no-build', `--to=${file}`);
+    await store.buildah('pull', `docker-archive:${file}`);
+    container = await store.from(image);
   }, PATIENT.timeout);
   afterAll(() => directory.remove(), PATIENT.timeout);
 
   it("has the command, ports and programs of etcd's image", async () => {
-    const { config } = JSON.parse(await store.buildah('inspect', '--type=image', 'etcdkit')).OCIv1;
+    const { config } = JSON.parse(await store.buildah('inspect', '--type=image', image)).OCIv1;
     expect(config).toMatchObject({
       Cmd: ['/usr/local/bin/etcd'],
       ExposedPorts: { '2379/tcp': {}, '2380/tcp': {} },
@@ -126,6 +122,12 @@ describe.skipIf(!hasContainers)('the image', () => {
     const root = await store.buildah('mount', container);
     expect(readdirSync(join(root, 'usr/local/bin'))).toEqual([...DROP_IN_NAMES, 'etcdkit'].sort());
     expect(existsSync(join(root, 'bin/sh'))).toBe(false);
+  });
+
+  it("has its base's libraries in its bill of materials", PATIENT, async () => {
+    const { stdout } = await execa('getconf', ['GNU_LIBC_VERSION']);
+    const libc = expect.stringMatching(`^pkg:deb/\\w+/libc6@${stdout.split(' ')[1]}-`);
+    expect(await materials('image', file)).toEqual(expect.arrayContaining([...CONTENTS, libc]));
   });
 
   it('serves and makes a backup without root', PATIENT, async () => {
