@@ -266,7 +266,7 @@ describe('every command', () => {
       ...pages.map((name) => readFileSync(new URL(name, docs), 'utf8')),
     ];
     const pattern =
-      /(?<=^|\$ |`)etcdkit ((?:ls|holders|grep|history|diff|ui|top|data du|wal grep|manifests|backup restore) [^\n`|#>&]*)/gm;
+      /(?<=^|\$ |`)etcdkit (?:--kubeadm |--context \w+ )?((?:ls|holders|grep|history|diff|ui|top|data du|wal grep|manifests|backup restore) [^\n`|#>&]*)/gm;
     const lines = [...texts.join('\n').replaceAll('\\\n', '').matchAll(pattern)].map(
       ([, line = '']) => line,
     );
