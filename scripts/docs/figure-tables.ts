@@ -37,7 +37,16 @@ function rounded(value: number, maximumSignificantDigits: number): string {
  * @throws Error if the page has no such place
  */
 export function withFigures(page: string, name: string, text: string): string {
+  return page.replace(placeOf(page, name), () => `\n${text}\n\n`);
+}
+
+/** Returns the text that `withFigures` replaces. */
+export function figuresOf(page: string, name: string): string {
+  return placeOf(page, name).exec(page)?.[0] ?? '';
+}
+
+function placeOf(page: string, name: string): RegExp {
   const place = new RegExp(`(?<=<!-- figures: ${name} -->\\n).*?(?=<!-- end -->)`, 's');
   if (!place.test(page)) throw new Error(`the page has no place for the figures of ${name}`);
-  return page.replace(place, () => `\n${text}\n\n`);
+  return place;
 }

@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util';
 import type { BenchOptions } from '../../bench/options.js';
 import type { Figure } from '../../bench/results.js';
 import { figureTable, withFigures } from './figure-tables.js';
+import { withHeadlines } from './headline-figures.js';
 
 const PAGE = 'docs/performance.md';
 
@@ -53,7 +54,9 @@ export function measure(args: readonly string[]): void {
     const { options, figures } = runBench([...own.split(' '), ...programs, ...positionals]);
     const shown = figures.filter(({ title }) => without?.test(title) !== true);
     const text = `${figureTable(shown)}\n\n${conditions(options)}`;
-    writeFileSync(PAGE, withFigures(readFileSync(PAGE, 'utf8'), name, text));
+    const page = withFigures(readFileSync(PAGE, 'utf8'), name, text);
+    writeFileSync(PAGE, page);
+    writeFileSync('README.md', withHeadlines(readFileSync('README.md', 'utf8'), page));
     console.log(`wrote the table ${name} into ${PAGE}`);
   }
 }

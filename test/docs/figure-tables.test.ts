@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
 import { figureTable, withFigures } from '../../scripts/docs/figure-tables.js';
+import { withHeadlines } from '../../scripts/docs/headline-figures.js';
+import { readDocument } from './markdown.js';
 
 it.each([
   ['calls/s', 2, '| 2 | ahead |'],
@@ -20,4 +22,19 @@ it('only the named table of a page is replaced', () => {
   const page = place('a', 'old\n') + place('b', 'old\n');
   expect(withFigures(page, 'a', 'new')).toBe(place('a', '\nnew\n\n') + place('b', 'old\n'));
   expect(() => withFigures(page, 'c', 'new')).toThrow('no place');
+});
+
+it('the README has the figures of the page on performance', () => {
+  const readme = readDocument('README.md');
+  const page = readDocument('docs/performance.md');
+  expect(readme).toBe(withHeadlines(readme, page));
+  const rows = [
+    'compaction',
+    ' longest write meanwhile',
+    'defragmentation',
+    ' longest write meanwhile',
+  ].map((title, ours) => ({ title, unit: 'ms', values: { ours, etcd: 9 } }));
+  const measuredAgain = withFigures(page, 'large', figureTable(rows));
+  expect(withHeadlines(readme, measuredAgain)).toContain('1 GB | 3 ms | 9 ms |');
+  expect(() => withHeadlines(readme, withFigures(page, 'large', ''))).toThrow('has no row');
 });
