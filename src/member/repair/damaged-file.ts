@@ -93,7 +93,7 @@ export async function listDamage(fs: Fs, directory: string): Promise<string[]> {
     file = await LmdbFile.open(fs, join(directory, DATABASE));
     for await (const { tree } of file.tables()) {
       try {
-        for await (const _ of file.rows(tree, { reuses: true, onDamagedRow: note }));
+        for await (const _ of file.rows(tree, { reuses: true, onDamage: note }));
       } catch (error) {
         note(error);
       }

@@ -6,7 +6,7 @@ import {
   decodeLmdbLeaf,
   decodeLmdbMeta,
   LMDB_PAGE_BYTES,
-  type LmdbFileError,
+  LmdbFileError,
   type LmdbLeafNode,
   type LmdbMeta,
   type LmdbPage,
@@ -68,13 +68,15 @@ export interface LmdbWalkOptions {
    * memory. Default false.
    */
   readonly reuses?: boolean | undefined;
-  /** If set, a row with a wrong checksum is reported here instead of ending the iteration. */
-  readonly onDamagedRow?: ((error: LmdbFileError) => void) | undefined;
+  /** If set, a damaged page or row is reported here and left out, after the rows before it. */
+  readonly onDamage?: ((error: LmdbFileError) => void) | undefined;
 }
 
 interface LmdbScan extends LmdbWalkOptions, Pick<WalkOptions, 'only'> {
   /** Reads leaf pages and large values. */
   readonly windows: FileWindows;
+  /** Whether damage was left out, so that the tree's totals cannot be right. */
+  hasSkipped?: boolean;
 }
 
 interface NewestMeta extends LmdbMeta {
@@ -169,16 +171,21 @@ export class LmdbFile {
     const windows = reuses
       ? new FileWindows(this.#file, WINDOW_BYTES, { readsAhead: true, reuses })
       : this.#windows;
-    const scan = { ...options, windows };
+    const scan: LmdbScan = { ...options, windows };
     const seen = new Digest();
     try {
       for await (const { page, nodes } of this.#leaves(tree, scan)) {
         let rows: Row[] = [];
         for (const node of nodes) {
-          const stored = await this.#valueOf(node, page, scan);
-          const value = verified(tree, page, node, stored, options.onDamagedRow);
-          seen.add(checksumAt(stored, value.length));
-          rows.push([node.key, value]);
+          try {
+            const stored = await this.#valueOf(node, page, scan);
+            const value = verified(tree, page, node, stored);
+            seen.add(checksumAt(stored, value.length));
+            rows.push([node.key, value]);
+          } catch (error) {
+            if (scan.onDamage !== undefined && rows.length > 0) yield rows.splice(0);
+            passDamage(error, scan);
+          }
           // Each large value may use a different window, so yield before the first window is
           // reused.
           if (!reuses || node.kind === 'value' || rows.length < KEPT_WINDOWS) continue;
@@ -187,7 +194,7 @@ export class LmdbFile {
         }
         if (rows.length > 0) yield rows;
       }
-      if (tree.checked?.digest.equals(seen) === false) {
+      if (!scan.hasSkipped && tree.checked?.digest.equals(seen) === false) {
         const root = { file: this.path, number: tree.root ?? 0 };
         throw lmdbError(root, 0, wrongDigest(tree.checked.bucket));
       }
@@ -235,25 +242,34 @@ export class LmdbFile {
     const walk = new TreeWalk(tree, options);
     let entries = 0;
     for (let step = walk.next(); step !== undefined; step = walk.next()) {
-      const { number, level } = step;
-      if (level > 1) {
-        walk.enter(step, await this.#branch(step, options));
-        continue;
+      try {
+        if (step.level > 1) {
+          walk.enter(step, await this.#branch(step, options));
+          continue;
+        }
+        const leaf = await this.#leaf(step, options);
+        entries += leaf.nodes.length;
+        yield leaf;
+      } catch (error) {
+        passDamage(error, options);
       }
-      const page = await this.#page(number, level, options.windows);
-      options.visit?.(number, 1, 'page');
-      let nodes = decodeLmdbLeaf(page);
-      // Reading a large value may overwrite the window that holds this leaf, so copy the leaf.
-      const isInDanger = options.reuses === true && nodes.some(({ kind }) => kind === 'overflow');
-      if (isInDanger) nodes = decodeLmdbLeaf({ ...page, bytes: Buffer.from(page.bytes) });
-      requireOrder(page, nodes, step);
-      if (nodes.length === 0) throw lmdbError(page, 0, `leaf ${number} is empty`);
-      entries += nodes.length;
-      yield { page, nodes: options.reverse === true ? nodes.reverse() : nodes };
     }
-    if (options.only !== undefined || entries === tree.entries) return;
+    if (options.only !== undefined || options.hasSkipped || entries === tree.entries) return;
     const root = { file: this.path, number: tree.root ?? 0 };
     throw lmdbError(root, 0, `the tree has ${entries} rows instead of ${tree.entries}`);
+  }
+
+  async #leaf(step: WalkStep, options: LmdbScan): Promise<Leaf> {
+    const { number, level } = step;
+    const page = await this.#page(number, level, options.windows);
+    options.visit?.(number, 1, 'page');
+    let nodes = decodeLmdbLeaf(page);
+    // Reading a large value may overwrite the window that holds this leaf, so copy the leaf.
+    const isInDanger = options.reuses === true && nodes.some(({ kind }) => kind === 'overflow');
+    if (isInDanger) nodes = decodeLmdbLeaf({ ...page, bytes: Buffer.from(page.bytes) });
+    requireOrder(page, nodes, step);
+    if (nodes.length === 0) throw lmdbError(page, 0, `leaf ${number} is empty`);
+    return { page, nodes: options.reverse === true ? nodes.reverse() : nodes };
   }
 
   async #branch({ number, level }: WalkStep, { only, visit }: LmdbScan): Promise<Branch> {
@@ -315,19 +331,23 @@ export class LmdbFile {
   }
 }
 
+/** Throws an error, unless it is damage and the scan goes on behind that. */
+function passDamage(error: unknown, scan: LmdbScan): void {
+  if (scan.onDamage === undefined || !(error instanceof LmdbFileError)) throw error;
+  scan.hasSkipped = true;
+  scan.onDamage(error);
+}
+
 /** Returns the value of a row without its checksum. */
 function verified(
   { checked }: LmdbFileTree,
   page: LmdbPage,
   { key, offset }: LmdbLeafNode,
   stored: Buffer,
-  onDamagedRow?: LmdbWalkOptions['onDamagedRow'],
 ): Buffer {
   if (checked === undefined) return stored;
   if (!isSoundRow(checked.bucket, key, stored)) {
-    const error = lmdbError(page, offset, wrongChecksum(checked.bucket, key, stored));
-    if (onDamagedRow === undefined) throw error;
-    onDamagedRow(error);
+    throw lmdbError(page, offset, wrongChecksum(checked.bucket, key, stored));
   }
   return withoutChecksum(stored);
 }

@@ -30,6 +30,8 @@ export interface BboltWalkOptions {
   readonly reuses?: boolean | undefined;
   /** With `reuses`: whether the thread waits for the disk, which costs less in a long scan. */
   readonly blocks?: boolean | undefined;
+  /** If set, a damaged page is reported here and left out, instead of ending the iteration. */
+  readonly onDamage?: ((error: BboltError) => void) | undefined;
 }
 
 /**
@@ -156,7 +158,12 @@ export class BboltFile {
       return;
     }
     for await (const leaf of this.#leaves(root.page, options)) {
-      const elements = elementsOf(this.#requireRowsOnly(leaf));
+      const nested = this.#nestedBucket(leaf);
+      if (nested !== undefined) {
+        passDamage(nested, options);
+        continue;
+      }
+      const elements = elementsOf(leaf);
       yield isReverse ? elements.toReversed() : elements;
     }
   }
@@ -239,10 +246,15 @@ export class BboltFile {
   }
 
   #requireRowsOnly(leaf: LeafPlaces): LeafPlaces {
-    const { firstBucket, places, site } = leaf;
-    if (firstBucket === -1) return leaf;
+    const nested = this.#nestedBucket(leaf);
+    if (nested !== undefined) throw nested;
+    return leaf;
+  }
+
+  #nestedBucket({ firstBucket, places, site }: LeafPlaces): BboltError | undefined {
+    if (firstBucket === -1) return undefined;
     const offset = site.offset + (places[2 * firstBucket] ?? 0);
-    throw new BboltError({ file: this.path, offset }, 'a bucket within a bucket is not supported');
+    return new BboltError({ file: this.path, offset }, 'a bucket within a bucket is not supported');
   }
 
   async *#leaves(root: number, options: BboltWalkOptions): AsyncGenerator<LeafPlaces> {
@@ -250,13 +262,24 @@ export class BboltFile {
     const cursor = new LeafCursor(pages, root, options);
     try {
       for (;;) {
-        const next = cursor.next();
-        const leaf = next instanceof Promise ? await next : next;
-        if (leaf === undefined) return;
-        yield leaf;
+        try {
+          const next = cursor.next();
+          const leaf = next instanceof Promise ? await next : next;
+          if (leaf === undefined) return;
+          yield leaf;
+        } catch (error) {
+          passDamage(error, options);
+          cursor.skip();
+        }
       }
     } finally {
       await pages.settled();
     }
   }
+}
+
+/** Throws an error, unless it is damage and the walk goes on behind that. */
+function passDamage(error: unknown, { onDamage }: BboltWalkOptions): void {
+  if (onDamage === undefined || !(error instanceof BboltError)) throw error;
+  onDamage(error);
 }

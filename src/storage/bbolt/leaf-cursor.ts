@@ -82,7 +82,7 @@ export class LeafCursor {
       if (page === undefined && this.#blocks) {
         if (++this.#reads % (READS_PER_TURN + 1) === 0)
           return setImmediate().then(() => this.next());
-        page = this.#pages.readRun(id, this.#runLength(id));
+        page = this.#readRun(id);
       }
       if (page === undefined) {
         return this.#pages.read(id).then((read) => this.#enter(read) ?? this.next());
@@ -92,20 +92,30 @@ export class LeafCursor {
     }
   }
 
+  /** Leaves out the page at which {@link next} has thrown, and all pages below it. */
+  skip(): void {
+    this.#advance();
+  }
+
   /**
-   * Returns how many pages to read at `first`, so as to include the following siblings that lie
-   * close behind it. etcd reuses free pages all over its file, so often there are none.
+   * Reads a page together with the next siblings that lie close to it. etcd reuses free pages all
+   * over its file, so often there are none.
    */
-  #runLength(first: number): number {
+  #readRun(first: number): StoredPage | undefined {
     const { children = [], done = 0 } = this.#branches.at(-1) ?? {};
-    const end = first + this.#pages.runPages;
-    let last = first;
+    const isReverse = this.#isReverse;
+    // In reverse, the run ends with the first page, and needs room for its overflow pages.
+    const room = this.#pages.runPages - (isReverse ? MAX_GAP_PAGES : 0);
+    let span = 0;
     for (let index = done; index < children.length; index++) {
-      const { page } = children[index] as StoredChild;
-      if (page <= last || page > last + MAX_GAP_PAGES || page >= end) break;
-      last = page;
+      const { page } = children.at(isReverse ? -1 - index : index) as StoredChild;
+      const distance = isReverse ? first - page : page - first;
+      if (distance <= span || distance > span + MAX_GAP_PAGES || distance >= room) break;
+      span = distance;
     }
-    return last - first + 1;
+    return isReverse && span > 0
+      ? this.#pages.readRun(first, MAX_GAP_PAGES, span)
+      : this.#pages.readRun(first, span + 1);
   }
 
   /** Visits a page. Returns it if it is a leaf. */

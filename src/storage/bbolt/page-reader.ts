@@ -127,18 +127,19 @@ export class PageReader {
    * Reads `count` pages while the thread waits, over those of the last call. Returns the first page
    * with its overflow pages, or undefined if only {@link read} can read it.
    *
+   * @param before number of pages before the first one to read too
    * @throws BboltError like {@link read}
    */
-  readRun(id: number, count: number): StoredPage | undefined {
+  readRun(id: number, count: number, before = 0): StoredPage | undefined {
     if (this.#file.readSync === undefined) return undefined;
     const { pageBytes } = this.meta;
     this.#runMemory ??= Buffer.allocUnsafeSlow(this.runPages * pageBytes);
-    this.#runOffset = this.#offsetOf(id);
-    const memory = this.#runMemory.subarray(0, count * pageBytes);
+    this.#runOffset = this.#offsetOf(id) - before * pageBytes;
+    const memory = this.#runMemory.subarray(0, (before + count) * pageBytes);
     this.#run = this.#file.readSync(this.#runOffset, memory);
     const page = this.peek(id);
     if (page !== undefined || this.#run.length < memory.length) return page;
-    const needed = decodePageHeader(this.#run, 0).overflow + 1;
+    const needed = decodePageHeader(this.#run, before * pageBytes).overflow + 1;
     return needed > count && needed <= this.runPages ? this.readRun(id, needed) : undefined;
   }
 

@@ -1,8 +1,6 @@
-import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import type { Backend, Bucket } from '../../../storage/backend/backend.js';
-import { LMDB_FILE_NAME } from '../../../storage/backend/lmdb.js';
+import type { Bucket, Row } from '../../../storage/backend/backend.js';
 import type { EntryLog } from '../../logs/merged-log.js';
 import {
   compareWithOutcomes,
@@ -10,13 +8,13 @@ import {
 } from '../../replay/examination/compare-with-outcomes.js';
 import type { ExaminedDatabase } from '../../replay/examination/examine-database.js';
 import {
-  type CopiedKeys,
   compactionMarks,
   copySoundKeys,
   type Donor,
+  type SoundCopy,
   soundBuckets,
 } from '../../replay/examination/sound-pages.js';
-import { type DatabaseView, openScratchBackend } from '../../replay/state/replayed-file.js';
+import type { DatabaseView } from '../../replay/state/replayed-file.js';
 import { commitViews, hasLmdbName } from './file-views.js';
 import { type Loss, Losses, rangeText } from './losses.js';
 
@@ -66,27 +64,22 @@ export async function copyDamagedBase(
     donors.unshift({ ...view, isAlike, isLevel });
   }
   const losses = new Losses();
-  const backend = await openScratchBackend(fs, directory);
-  let copied: CopiedKeys;
-  try {
-    const level = donors.filter(({ isLevel }) => isLevel);
-    for (const group of GROUPS) {
-      const isFaulty = group[0].some((bucket) => bucket === damage?.row?.bucket);
-      const current = isFaulty ? level : [newest, ...level];
-      await copyGroup(group, current, [...commits, ...donors], backend, losses);
-    }
-    copied = await copySoundKeys({ ...newest, isLmdb }, donors, backend);
-  } finally {
-    await backend.close();
+  const level = donors.filter(({ isLevel }) => isLevel);
+  const buckets = new Map<Bucket, readonly Row[]>();
+  for (const group of GROUPS) {
+    const isFaulty = group[0].some((bucket) => bucket === damage?.row?.bucket);
+    const current = isFaulty ? level : [newest, ...level];
+    const found = await readGroup(group, current, [...commits, ...donors], losses);
+    for (const name of group[0]) buckets.set(name, found?.get(name) ?? []);
   }
-  const { lost, revision } = copied;
-  const copy = { fs, path: join(directory, LMDB_FILE_NAME) };
+  const copy = await copySoundKeys(newest, { isLmdb, donors, buckets, directory });
+  const { lost, revision } = copy;
   const isEndUnknown = position === undefined || lost.some(({ high }) => high > revision);
   const hasSlipped = isEndUnknown || agreement?.hasSlipped === true;
   const upTo = position?.appliedIndex ?? log?.outline.lastIndex ?? 0;
   const lacksGuards = losses.all.length > 0;
   const comparison = await compareWithOutcomes(copy, log, upTo, { lost, hasSlipped, lacksGuards });
-  noteLostRows(copied, comparison, losses);
+  noteLostRows(copy, comparison, losses);
   if (position === undefined) {
     const text = 'the database does not tell which entries it has, so some may be applied twice';
     losses.add('entries', text, revision);
@@ -100,37 +93,36 @@ export async function copyDamagedBase(
     losses.add('entries', text, 0);
   }
   // Without checksums, rows that can be read do not prove that none is missing.
-  const isUnexplained = !isLmdb && damage?.row === undefined && copied.used.length === 0;
+  const isUnexplained = !isLmdb && damage?.row === undefined && copy.used.length === 0;
   const reason =
     comparison.fault ?? agreement?.fault ?? (isUnexplained ? damage?.reason : undefined);
   if (reason !== undefined && losses.all.length === 0) {
     losses.add('revisions', `the effect of the damage to the database is unknown: ${reason}`, 0);
   }
   const found = Math.max(comparison.lastIndex, (log?.outline.firstIndex ?? 0) - 1);
-  const used = [newest, ...copied.used].map((each) => `the sound pages of ${each.path}`);
+  const used = [newest, ...copy.used].map((each) => `the sound pages of ${each.path}`);
   return { ...copy, index: position?.appliedIndex ?? found, revision, used, losses, comparison };
 }
 
-async function copyGroup(
+async function readGroup(
   [buckets, id, name]: (typeof GROUPS)[number],
   current: readonly DatabaseView[],
   earlier: readonly DatabaseView[],
-  backend: Backend,
   losses: Losses,
-): Promise<void> {
+): ReturnType<typeof soundBuckets> {
   let found: Awaited<ReturnType<typeof soundBuckets>>;
   for (const view of current) found ??= await soundBuckets(view, buckets);
   const isDamaged = found === undefined;
   for (const view of earlier) found ??= await soundBuckets(view, buckets);
-  for (const [bucket, rows] of found ?? []) for (const row of rows) backend.put(bucket, ...row);
-  if (!isDamaged || id === undefined) return;
+  if (!isDamaged || id === undefined) return found;
   const effect = id === 'leases' ? ', except for those that the log grants' : ': add them again';
   const fate = found === undefined ? `are lost${effect}` : 'are those of an earlier state';
   losses.add(id, `${name} are damaged in the database, and ${fate}`);
+  return found;
 }
 
 function noteLostRows(
-  { lost, isPlaceUnknown }: CopiedKeys,
+  { lost, isPlaceUnknown }: SoundCopy,
   { faults }: OutcomeComparison,
   losses: Losses,
 ): void {

@@ -135,6 +135,11 @@ function viewedFile(file: FileHandle, head: Buffer, { whole, bytes }: Extent): F
       if (position < head.length) head.copy(result, 0, position);
       return result;
     },
+    // A reader falls back on `read` for what this leaves out.
+    readSync: (position, memory) => {
+      const length = position < head.length ? 0 : Math.max(0, whole - position);
+      return file.readSync?.(position, memory.subarray(0, length)) ?? memory.subarray(0, 0);
+    },
     size: async () => bytes,
     close: () => file.close(),
     write: refuse,

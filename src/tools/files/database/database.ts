@@ -61,6 +61,8 @@ interface DatabaseWalkOptions {
   readonly reuses?: boolean | undefined;
   /** With `reuses`: whether the thread waits for the disk, which costs less in a long scan. */
   readonly blocks?: boolean | undefined;
+  /** If set, a damaged part is reported here and left out, after the rows before it. */
+  readonly onDamage?: ((error: DatabaseDamage) => void) | undefined;
 }
 
 export interface DatabaseBucket {

@@ -51,7 +51,7 @@ export type ScannedPage =
  * Reads a database file page by page and yields every leaf, including leaves that are no longer
  * part of a tree. This finds the surviving rows of a damaged file, and deleted rows that were not
  * overwritten. In an LMDB file, only the rows of the bucket `key` are found, and a row that does
- * not match its checksum is reported as a problem.
+ * not match its checksum is reported as a problem. Rows are valid until the next leaf is requested.
  * @param kind the file's format; if it is given, the meta pages may be damaged
  * @throws BboltError if the first page of a bbolt file is damaged
  * @throws ErrnoException, and any error from `databasePath`
@@ -82,7 +82,7 @@ async function* scanBbolt(
   pageBytes: number,
   highWaterMark: number,
 ): AsyncGenerator<ScannedPage> {
-  const windows = new FileWindows(file, Math.max(WINDOW_BYTES, pageBytes));
+  const windows = new FileWindows(file, Math.max(WINDOW_BYTES, pageBytes), { reuses: true });
   let next = 2;
   while (next < highWaterMark) {
     const page = next++;
@@ -101,7 +101,8 @@ async function* scanBbolt(
     }
     next += overflow;
     if (flags === PageKind.branch) continue;
-    const whole = overflow === 0 ? first : await file.read(offset, bytes);
+    const cached = windows.peek(offset, bytes);
+    const whole = cached?.length === bytes ? cached : await file.read(offset, bytes);
     try {
       const elements = decodeLeaf(whole, { file: file.path, offset });
       yield { page, rows: elements.map(({ key, value }): Row => [key, value]) };

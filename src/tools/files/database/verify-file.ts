@@ -50,22 +50,33 @@ export interface Salvage {
   readonly scannedRevision: number;
 }
 
-export type Verdict =
+/** @typeParam Details what is known about a damaged file, besides its first damage */
+export type FileCheck<Details = unknown> =
   | { readonly isSound: true; readonly kind: Database['kind']; readonly checked: CheckedDatabase }
-  | { readonly isSound: false; readonly damage: DamageSite; readonly salvage: Salvage };
+  | ({ readonly isSound: false; readonly damage: DamageSite } & Details);
+
+export type Verdict = FileCheck<{ readonly salvage: Salvage }>;
 
 export type VerifyProgress = (read: number, total: number) => void;
 
-/**
- * Checks every page and row and, for a snapshot, the hash at its end. If the file is damaged,
- * determines what is still readable.
- * @throws DatabaseNotFoundError, DatabaseChangedError, ErrnoException
- */
+/** Like {@link checkFile}. If the file is damaged, reads it again for what is still readable. */
 export async function verifyFile(
   fs: Fs,
   path: string,
   onProgress?: VerifyProgress,
 ): Promise<Verdict> {
+  return withReadableParts(fs, path, await checkFile(fs, path, onProgress));
+}
+
+/**
+ * Checks every page and row up to the first damage and, for a snapshot, the hash at its end.
+ * @throws DatabaseNotFoundError, DatabaseChangedError, ErrnoException
+ */
+export async function checkFile(
+  fs: Fs,
+  path: string,
+  onProgress?: VerifyProgress,
+): Promise<FileCheck> {
   let pageBytes = LMDB_PAGE_BYTES;
   try {
     return await readDatabase(fs, path, async (database) => {
@@ -76,12 +87,12 @@ export async function verifyFile(
   } catch (error) {
     const damage = damageOf(error, pageBytes);
     if (damage === undefined) throw error;
-    return { isSound: false, damage, salvage: await readableParts(fs, path) };
+    return { isSound: false, damage };
   }
 }
 
 /**
- * Checks a database like {@link verifyFile}. Returns a phrase such as `is damaged: ...`, or undefined
+ * Checks a database like {@link checkFile}. Returns a phrase such as `is damaged: ...`, or undefined
  * if the database is sound.
  */
 export async function damagePhrase(
@@ -89,11 +100,11 @@ export async function damagePhrase(
   path: string,
   onProgress?: VerifyProgress,
 ): Promise<string | undefined> {
-  return damageText(await verifyFile(fs, path, onProgress));
+  return damageText(await checkFile(fs, path, onProgress));
 }
 
 /** Like {@link damagePhrase}, for a verdict. */
-export function damageText(verdict: Verdict): string | undefined {
+export function damageText(verdict: FileCheck): string | undefined {
   if (verdict.isSound) return undefined;
   const { offset, reason } = verdict.damage;
   return `is damaged${offset === undefined ? '' : ` at offset ${offset}`}: ${reason}`;
@@ -116,7 +127,8 @@ function damageOf(error: unknown, pageBytes: number): DamageSite | undefined {
 }
 
 /** Determines what can be read in a damaged file. */
-export async function readableParts(fs: Fs, path: string): Promise<Salvage> {
+export async function withReadableParts(fs: Fs, path: string, check: FileCheck): Promise<Verdict> {
+  if (check.isSound) return check;
   const scanned = await scan(fs, path);
   const buckets: ReadableBucket[] = [];
   await untilDamage(async () => {
@@ -127,7 +139,7 @@ export async function readableParts(fs: Fs, path: string): Promise<Salvage> {
       await database.close();
     }
   });
-  return { buckets, ...scanned };
+  return { ...check, salvage: { buckets, ...scanned } };
 }
 
 async function readable(database: Database, bucket: DatabaseBucket): Promise<ReadableBucket> {

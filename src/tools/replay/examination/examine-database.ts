@@ -14,7 +14,7 @@ import {
   UnknownStorageVersionError,
 } from '../../files/database/storage-version.js';
 import type { AlarmName } from '../../files/database/stored-alarms.js';
-import { damageText, type Verdict, verifyFile } from '../../files/database/verify-file.js';
+import { checkFile, damageText, type FileCheck } from '../../files/database/verify-file.js';
 import { isMemberFileError } from '../../files/members/member-file-error.js';
 import { termAt } from '../../logs/log-coverage.js';
 import type { EntryLog } from '../../logs/merged-log.js';
@@ -44,7 +44,7 @@ interface StoredCluster {
 export interface ExaminedDatabase {
   readonly path: string;
   /** The check of all pages and rows; undefined if it was not made, or nothing can be read. */
-  readonly verdict: Verdict | undefined;
+  readonly verdict: FileCheck | undefined;
   /** A phrase such as `is damaged: ...`; undefined if the file is sound. */
   readonly fault: string | undefined;
   /** These are undefined if their part of the file is damaged. */
@@ -65,7 +65,7 @@ export async function examineDatabase(
   path: string,
   onProgress?: Progress,
 ): Promise<ExaminedDatabase> {
-  const verdict = await attempt(() => verifyFile(fs, path, onProgress));
+  const verdict = await attempt(() => checkFile(fs, path, onProgress));
   const glanced = await glanceAtDatabase(fs, path);
   if (verdict instanceof Error) return { ...glanced, fault: `cannot be read: ${verdict.message}` };
   if (!verdict.isSound) return { ...glanced, verdict, fault: damageText(verdict) };

@@ -1,6 +1,6 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { databasePath } from '../../files/database/database.js';
-import { readableParts, type Verdict, verifyFile } from '../../files/database/verify-file.js';
+import { type Verdict, verifyFile, withReadableParts } from '../../files/database/verify-file.js';
 import { snapDirectoryOf } from '../../logs/log-directory.js';
 import { inspectLog, type LogVerdict } from '../../logs/verify-log.js';
 import type { Progress } from './examine-database.js';
@@ -71,11 +71,12 @@ export async function examineDatabaseAt(
   const all = problemsIn(findings);
   const others = all.filter((finding) => !isOfDatabase(finding));
   const file = database?.path ?? (await databasePath(fs, path));
-  const verdict = database?.verdict ?? (await verifyFile(fs, file, onProgress));
+  const verdict = await (database?.verdict
+    ? withReadableParts(fs, file, database.verdict)
+    : verifyFile(fs, file, onProgress));
   const misfit = all.find(isOfDatabase);
   if (!verdict.isSound || misfit === undefined) return { file, verdict, others };
   const reason = misfit.text.replace(`the database ${file} `, 'it ');
   const damage = { offset: undefined, page: undefined, row: undefined, reason };
-  const salvage = await readableParts(fs, file);
-  return { file, verdict: { isSound: false, damage, salvage }, others };
+  return { file, verdict: await withReadableParts(fs, file, { isSound: false, damage }), others };
 }

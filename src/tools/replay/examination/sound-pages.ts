@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { keyText } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { checkRow } from '../../../member/bootstrap/take-over-rows.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
@@ -8,7 +9,7 @@ import {
   isStorableKey,
   type Row,
 } from '../../../storage/backend/backend.js';
-import { LMDB_FILE_NAME } from '../../../storage/backend/lmdb.js';
+import { writeBuckets } from '../../../storage/bbolt/stream-file.js';
 import {
   encodeMainRevision,
   isRevisionKey,
@@ -16,6 +17,7 @@ import {
   mainRevisionOf,
 } from '../../../storage/mvcc/revision-key.js';
 import {
+  type Database,
   findBucket,
   isDatabaseDamage,
   isLmdbFile,
@@ -29,7 +31,7 @@ import { attempt, resultOf } from './examine-database.js';
 
 /** A deletion that is further than this from the last readable put has a damaged revision. */
 const MAX_FINAL_DELETIONS = 1_000_000;
-/** More gaps than this count as one. */
+/** Further gaps count as a part of the last one. */
 const MAX_GAPS = 100;
 
 type Report = (damage: { file: string; offset: number | undefined; reason: string }) => void;
@@ -42,7 +44,7 @@ export interface Donor extends DatabaseView {
   readonly isLevel?: boolean;
 }
 
-export interface CopiedKeys {
+export interface SoundCopy extends DatabaseView {
   /** Revisions of which rows may be missing, or may be ones that a compaction had removed. */
   readonly lost: readonly Bounds[];
   /** The donors that had all rows of a damaged part. */
@@ -53,126 +55,175 @@ export interface CopiedKeys {
   readonly revision: number;
 }
 
-/** The rows between two others. Undefined stands for an end of the bucket. */
-type Gap = readonly [after: Buffer | undefined, before: Buffer | undefined];
+/** The rows between two others. */
+type Gap = readonly [after: Buffer, before: Buffer];
 
-function isIn([after, before]: Gap, key: Buffer): boolean {
-  return (after?.compare(key) ?? -1) < 0 && (before?.compare(key) ?? 1) > 0;
+/** These are before and after the key of any row. */
+const START = Buffer.alloc(1);
+const END = Buffer.alloc(1, 0xff);
+
+export interface SoundCopyOptions {
+  readonly isLmdb: boolean;
+  readonly donors: readonly Donor[];
+  /** The copy's other buckets. */
+  readonly buckets: ReadonlyMap<Bucket, readonly Row[]>;
+  /** A temporary directory for the copy. */
+  readonly directory: string;
+  readonly report?: Report;
 }
 
 /**
- * Copies the readable rows of the bucket `key`. The tree is read from both ends up to the damage.
- * The rows in between come from the donors, and else from all pages of the file, also free ones.
+ * Copies the readable rows of the bucket `key` to a new database. The rows of damaged pages come
+ * from the donors, and else from all pages of the file, also free ones.
  */
 export async function copySoundKeys(
-  damaged: DatabaseView & { readonly isLmdb: boolean },
-  donors: readonly Donor[],
-  backend: Backend,
-  report?: Report,
-): Promise<CopiedKeys> {
-  const { fs, path: file, isLmdb } = damaged;
-  const tell = (reason: string, offset?: number) => report?.({ file, offset, reason });
+  damaged: DatabaseView,
+  options: SoundCopyOptions,
+): Promise<SoundCopy> {
+  const { fs, path: file } = damaged;
+  const { directory, buckets, report } = options;
   let revision = 0;
-  const put = ([key, value]: Row): void => {
-    backend.put('key', key, value);
-    if (!isTombstoneKey(key)) revision = Math.max(revision, mainRevisionOf(key));
+  const notePuts = (rows: Iterable<Row>): undefined => {
+    for (const [key] of rows) {
+      if (!isTombstoneKey(key)) revision = Math.max(revision, mainRevisionOf(key));
+    }
   };
-  let gaps: Gap[] = [];
-  const middle: [Buffer | undefined, Buffer | undefined] = [undefined, undefined];
-  const copy = (side: 0 | 1) =>
-    walk(damaged, side === 1, backend, (row, hasSkipped) => {
-      if (!isIn(middle, row[0])) return false;
-      if (hasSkipped) gaps.push(side === 0 ? [middle[0], row[0]] : [row[0], middle[1]]);
-      put(row);
-      middle[side] = row[0];
-      return gaps.length < MAX_GAPS;
+  const { gaps, damage, isPlaceUnknown } = await walk(damaged, { rows: notePuts });
+  if (isDatabaseDamage(damage)) report?.({ file, offset: damage.offset, reason: damage.reason });
+  const patches = await openScratchBackend(fs, directory);
+  try {
+    const { open, used } = await findLostRows(damaged, gaps, patches, options);
+    const path = join(directory, 'db');
+    notePuts(patches.range('key', START));
+    let hasWildRows = false;
+    await writeBuckets(fs, path, async (add) => {
+      const rows = (all: readonly Row[]): Promise<void> => {
+        const kept = all.filter(([key]) => mainRevisionOf(key) < revision + MAX_FINAL_DELETIONS);
+        hasWildRows ||= kept.length < all.length;
+        return add('key', kept);
+      };
+      const gap = async (gap: Gap): Promise<void> => {
+        for (const row of found.range('key', ...gap)) if (isIn(gap, row[0])) await rows([row]);
+      };
+      await rows([]);
+      await patches.commit();
+      const found = await patches.snapshot();
+      await walk(damaged, { rows, gap }).finally(() => found.close());
+      for (const [name, kept] of buckets) await add(name, kept);
     });
-  const forward = await copy(0);
-  if (isDatabaseDamage(forward)) tell(forward.reason, forward.offset);
-  const isPlaceUnknown =
-    forward !== 'end' && (await copy(1)) === 'stopped' && forward !== 'stopped';
-  if (forward !== 'end') gaps.push(middle);
-  const used = new Set<Donor>();
-  for (const donor of donors.filter(({ isAlike }) => isAlike)) {
-    for (const gap of gaps) {
-      if (!(await fill(gap, donor, backend, put))) continue;
-      gaps = gaps.filter((each) => each !== gap);
-      used.add(donor);
-    }
+    if (hasWildRows) open.push([encodeMainRevision(revision), END]);
+    const lost = open.map(([after, before]) => ({
+      low: after === START ? 1 : mainRevisionOf(after),
+      high: before === END ? Number.POSITIVE_INFINITY : mainRevisionOf(before),
+    }));
+    return { fs, path, lost, used, isPlaceUnknown, revision };
+  } finally {
+    await patches.close();
   }
-  const putLost = (row: Row): boolean => {
-    if (gaps.some((gap) => isIn(gap, row[0]))) put(row);
-    return true;
-  };
-  for await (const leaf of gaps.length > 0 ? scanLeaves(fs, file, isLmdb ? 'lmdb' : 'bbolt') : []) {
-    if ('problem' in leaf) tell(`page ${leaf.page}: ${leaf.problem}`);
-    for (const row of 'rows' in leaf ? leaf.rows.filter(([key]) => isRevisionKey(key)) : []) {
-      if (isSoundKeyRow(row)) putLost(row);
-      else tell(`page ${leaf.page}: the row ${row[0].toString('hex')} is not a KeyValue`);
-    }
-    await backend.backpressure();
-  }
-  for (const donor of gaps.length > 0 ? donors : []) {
-    if ((await walk(donor, false, backend, putLost)) !== 'end')
-      await walk(donor, true, backend, putLost);
-  }
-  const wild = [...backend.range('key', encodeMainRevision(revision + MAX_FINAL_DELETIONS))];
-  for (const [key] of wild) backend.delete('key', key);
-  if (wild.length > 0) gaps.push([encodeMainRevision(revision), undefined]);
-  const lost = gaps.map(([after, before]) => ({
-    low: after === undefined ? 1 : mainRevisionOf(after),
-    high: before === undefined ? Number.POSITIVE_INFINITY : mainRevisionOf(before),
-  }));
-  return { lost, used: [...used], isPlaceUnknown, revision };
 }
 
-/** Returns whether a donor has led from one side of a gap to the other without damage. */
-async function fill(
-  gap: Gap,
-  donor: Donor,
-  backend: Backend,
-  put: (row: Row) => void,
-): Promise<boolean> {
-  if (gap[1] === undefined && !donor.isLevel) return false;
-  for (const reverse of [false, true]) {
-    const [near, far] = reverse ? [gap[1], gap[0]] : gap;
-    let isUnbroken = near === undefined;
-    const end = await walk(donor, reverse, backend, (row, hasSkipped) => {
-      isUnbroken = near?.equals(row[0]) || (isUnbroken && !hasSkipped);
-      if (isIn(gap, row[0])) put(row);
-      return far?.equals(row[0]) !== true;
+/** Puts rows for the gaps into `patches`. Returns the gaps of which no donor had all rows. */
+async function findLostRows(
+  { fs, path: file }: DatabaseView,
+  gaps: readonly Gap[],
+  patches: Backend,
+  { donors, isLmdb, report }: SoundCopyOptions,
+): Promise<{ open: Gap[]; used: Donor[] }> {
+  let open = [...gaps];
+  const used: Donor[] = [];
+  const patch = (rows: readonly Row[]): Promise<void> | undefined => {
+    for (const [key, value] of rows) {
+      if (open.some((gap) => isIn(gap, key))) patches.put('key', keyText(key), Buffer.from(value));
+    }
+    return patches.backpressure();
+  };
+  for (const donor of donors) {
+    if (!donor.isAlike || open.length === 0) continue;
+    const unseen = new Set(open.flat().map((edge) => keyText(edge)));
+    for (const edge of donor.isLevel ? [START, END] : [START]) unseen.delete(keyText(edge));
+    const own = await walk(donor, {
+      rows: (rows) => {
+        for (const [key] of rows) unseen.delete(keyText(key));
+        return patch(rows);
+      },
     });
-    if (isUnbroken && end === (far === undefined ? 'end' : 'stopped')) return true;
+    const left = open.filter(
+      (gap) =>
+        own.isPlaceUnknown ||
+        gap.some((edge) => unseen.has(keyText(edge))) ||
+        own.gaps.some(([after, before]) => after.compare(gap[1]) < 0 && before.compare(gap[0]) > 0),
+    );
+    if (left.length < open.length) used.push(donor);
+    open = left;
   }
-  return false;
+  if (open.length === 0) return { open, used };
+  for await (const leaf of scanLeaves(fs, file, isLmdb ? 'lmdb' : 'bbolt')) {
+    const tell = (problem: string) =>
+      report?.({ file, offset: undefined, reason: `page ${leaf.page}: ${problem}` });
+    if ('problem' in leaf) tell(leaf.problem);
+    for (const row of 'rows' in leaf ? leaf.rows : []) {
+      if (!isRevisionKey(row[0]) || !open.some((gap) => isIn(gap, row[0]))) continue;
+      if (isSoundKeyRow(row)) await patch([row]);
+      else tell(`the row ${row[0].toString('hex')} is not a KeyValue`);
+    }
+  }
+  for (const donor of donors) await walk(donor, { rows: patch });
+  return { open, used };
 }
 
-/** Passes the sound rows from one end of the tree, until it is damaged or `take` returns false. */
-function walk(
-  { fs, path }: DatabaseView,
-  reverse: boolean,
-  backend: Backend,
-  take: (row: Row, hasSkipped: boolean) => boolean,
-): Promise<'end' | 'stopped' | Error> {
-  return attempt(async () => {
-    const database = await openDatabase(fs, path);
-    try {
-      const bucket = await findBucket(database, 'key');
-      if (bucket === undefined) throw new SyntaxError(`${path} has no bucket "key"`);
-      let hasSkipped = false;
-      for await (const rows of bucket.rows({ reverse })) {
-        for (const row of rows) {
-          const isSound = isSoundKeyRow(row);
-          if (isSound && !take(row, hasSkipped)) return 'stopped';
-          hasSkipped = !isSound;
-        }
-        await backend.backpressure();
-      }
-      return hasSkipped ? 'stopped' : 'end';
-    } finally {
-      await database.close();
+function isIn([after, before]: Gap, key: Buffer): boolean {
+  return after.compare(key) < 0 && before.compare(key) > 0;
+}
+
+interface TreeVisitor {
+  /** The rows are valid only during the call. */
+  rows(rows: readonly Row[]): Promise<void> | undefined;
+  gap?(gap: Gap): Promise<void>;
+}
+
+/** Passes the sound rows of a tree and the gaps between them, in their order. */
+async function walk(
+  view: DatabaseView,
+  visitor: TreeVisitor,
+): Promise<{ gaps: Gap[]; damage: Error | undefined; isPlaceUnknown: boolean }> {
+  const gaps: Gap[] = [];
+  let damage: Error | undefined;
+  let [last, hasSkipped, isPlaceUnknown] = [START, false, false];
+  const onDamage = (error?: Error): void => {
+    damage ??= error;
+    hasSkipped = true;
+  };
+  const endGap = (before: Buffer): Promise<void> | undefined => {
+    hasSkipped = false;
+    gaps.push([(gaps.length === MAX_GAPS ? gaps.pop()?.[0] : undefined) ?? last, before]);
+    return visitor.gap?.([last, before]);
+  };
+  const take = async (rows: readonly Row[]): Promise<void> => {
+    const [first, final] = [rows[0], rows.at(-1)];
+    if (first === undefined || final === undefined) return;
+    if (hasSkipped) await endGap(Buffer.from(first[0]));
+    last = Buffer.from(final[0]);
+    await visitor.rows(rows);
+  };
+  let database: Database | undefined;
+  try {
+    database = await openDatabase(view.fs, view.path);
+    const bucket = await findBucket(database, 'key');
+    if (bucket === undefined) onDamage();
+    for await (const rows of bucket?.rows({ reuses: true, blocks: true, onDamage }) ?? []) {
+      if (rows.every(isSoundKeyRow)) await take(rows);
+      else for (const row of rows) await (isSoundKeyRow(row) ? take([row]) : onDamage());
     }
-  });
+  } catch (error) {
+    if (!isDatabaseDamage(error)) throw error;
+    // After its last row, a tree of LMDB compares its totals.
+    isPlaceUnknown = last !== START;
+    onDamage(error);
+  } finally {
+    await database?.close();
+  }
+  if (hasSkipped) await endGap(END);
+  return { gaps, damage, isPlaceUnknown };
 }
 
 /** Returns the rows that record compactions, or undefined if they cannot be read. */
@@ -191,20 +242,22 @@ export async function salvageDatabase(
   directory: string,
   report: Report,
 ): Promise<string> {
-  const backend = await openScratchBackend(fs, directory);
-  try {
-    const damaged = { fs, path, isLmdb: await isLmdbFile(fs, path) };
-    for (const row of (await compactionMarks(damaged)) ?? []) backend.put('meta', ...row);
-    let isReported = false;
-    await copySoundKeys(damaged, [], backend, (damage) => {
-      isReported = true;
-      report(damage);
-    });
-    if (!isReported) report({ file: path, offset: undefined, reason: 'a row cannot be read' });
-  } finally {
-    await backend.close();
-  }
-  return join(directory, LMDB_FILE_NAME);
+  let isReported = false;
+  const copy = await copySoundKeys(
+    { fs, path },
+    {
+      isLmdb: await isLmdbFile(fs, path),
+      donors: [],
+      buckets: new Map([['meta', (await compactionMarks({ fs, path })) ?? []]]),
+      directory,
+      report: (damage) => {
+        isReported = true;
+        report(damage);
+      },
+    },
+  );
+  if (!isReported) report({ file: path, offset: undefined, reason: 'a row cannot be read' });
+  return copy.path;
 }
 
 /** Returns the rows of small buckets, or undefined if one of them is damaged. */
