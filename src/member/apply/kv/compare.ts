@@ -68,7 +68,7 @@ export function compareAbsent(compare: Compare): boolean {
  * value is less, 0 if they are equal, and a positive number if it is greater. If the request has no
  * value for its target, that value counts as 0 or empty. Returns 0 for an unknown target.
  */
-function orderOf(
+export function orderOf(
   reader: MvccReader | undefined,
   compare: Compare,
   stored: Pick<IndexEntry, 'main' | 'created' | 'version'> & { readonly sub?: number },

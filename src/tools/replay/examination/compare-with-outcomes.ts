@@ -56,7 +56,7 @@ export function compareWithOutcomes(
     const comparison = new OutcomeComparison(facts, outcomes, outcomes === fitting, damage.lost);
     await comparison.readLog(log);
     const { bucket } = await openKeyspace(database);
-    for await (const rows of bucket?.rows({ reverse: true, reuses: true }) ?? []) {
+    for await (const rows of bucket?.rows({ reverse: true, reuses: true, blocks: true }) ?? []) {
       // A restore that bumps the revision leaves a row with an empty value.
       for (const [key, row] of rows) if (row.length > 0) comparison.take(key, KeyValue.decode(row));
     }
@@ -82,7 +82,7 @@ export class OutcomeComparison {
   readonly #fits: boolean;
   readonly #lost: Bounds[];
   readonly #history: HistoryCheck;
-  /** The revisions that entries of the log have made. */
+  /** The revisions that unbroken parts of the log have made. `low` holds only if the outcomes fit. */
   readonly #covered: { from: number; low: number; high: number }[] = [];
   readonly #seen = new Set<KeyText>();
   /** The first entry from which the log has all up to the database's last. */
@@ -107,7 +107,7 @@ export class OutcomeComparison {
   }
 
   async readLog(log: EntryLog | undefined): Promise<void> {
-    const { appliedIndex: to } = this.#facts;
+    const { appliedIndex: to, revision } = this.#facts;
     let [first, last, span] = [0, -1, { from: 0, low: 0, high: 0 }];
     await log?.entries(
       (entry) => {
@@ -117,9 +117,10 @@ export class OutcomeComparison {
         if (!this.outcomes || !before || !after || isOpaque(logged)) return;
         if (index > last + 1) {
           [first, span] = [index, { from: index, low: before.high + 1, high: 0 }];
-          if (this.#fits) this.#covered.push(span);
+          this.#covered.push(span);
         }
-        [last, span.high] = [index, after.low];
+        // No entry of etcd makes more than one revision.
+        [last, span.high] = [index, this.#fits ? after.low : revision - (to - index)];
         this.writes.take(index, logged, this.outcomes.of(entry), after);
       },
       { to },
@@ -174,8 +175,9 @@ export class OutcomeComparison {
 
   /** Compares the newest row of a key, which has `revision`, with the last writes of that key. */
   #judge(key: KeyText, stored: KeyValue | undefined, revision: number): void {
+    if (this.#seen.has(key)) return;
     const all = this.writes.of(key);
-    if (all.length === 0 || this.#seen.has(key)) return;
+    if (all.length === 0) return;
     this.#seen.add(key);
     const found = all.findLastIndex(
       (write) =>
@@ -210,7 +212,7 @@ export class OutcomeComparison {
   }
 
   #isCovered(revision: number): boolean {
-    return this.#covered.some(({ low, high }) => low <= revision && revision <= high);
+    return this.#fits && this.#covered.some(({ low, high }) => low <= revision && revision <= high);
   }
 
   #fail(fault: RowFault, high: number): void {

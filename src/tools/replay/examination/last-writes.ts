@@ -66,15 +66,24 @@ export class LastWrites {
   }
 
   #add(operation: Operation | undefined, write: LoggedWrite, succeeded?: boolean): void {
+    // Spreading the write would take most of the time.
+    const { index, isMade, revision, demanded } = write;
     if (operation?.$case === 'requestPut') {
       const { key, lease, ignoreValue, ignoreLease } = operation.value;
       const print = ignoreValue || ignoreLease ? crc32c(key) : printOf(operation.value);
       this.puts.add(print);
-      this.#push(keyText(key), { ...write, print, lease: ignoreLease ? undefined : lease });
+      this.#push(keyText(key), {
+        index,
+        isMade,
+        revision,
+        demanded,
+        print,
+        lease: ignoreLease ? undefined : lease,
+      });
     } else if (operation?.$case === 'requestDeleteRange') {
       const range = boundsOf(operation.value);
       if (isOneKey(range)) this.#push(range.start, write);
-      else if (write.isMade !== false) this.#delete(range, { ...write, demanded: undefined });
+      else if (isMade !== false) this.#delete(range, { index, isMade, revision });
     } else if (operation?.$case === 'requestTxn') {
       const { compare, success, failure } = operation.value;
       const only = compare.length === 1 && succeeded === false ? compare[0] : undefined;
@@ -84,7 +93,7 @@ export class LastWrites {
           const isOwn =
             request?.$case !== 'requestTxn' && request && only?.key.equals(request.value.key);
           const demanded = only && isOwn ? demandedRevision(only) : undefined;
-          this.#add(request, { ...write, isMade: write.isMade !== false && isTaken, demanded });
+          this.#add(request, { index, isMade: isMade !== false && isTaken, revision, demanded });
         }
       }
     }

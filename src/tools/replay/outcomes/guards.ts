@@ -131,14 +131,14 @@ export class Guards {
     return refusalOf(() => handlers[logged.kind as AuthKind](logged.request as never));
   }
 
-  /** Notes that a request was let in, because it changed keys. */
+  /** Notes that a request was let in, because it changed keys or made a lease. */
   prove(logged: AppliedRequest): void {
     if (logged.kind === 'leaseRevoke') return;
     const { username, authRevision } = logged.caller;
     if (this.#alarms === undefined && needsSpace(logged)) {
       this.#proofs.add(`${this.#alarmEpoch} no alarm`);
     }
-    if (this.#auth !== undefined) return;
+    if (this.#auth !== undefined || UNCHECKED.has(logged.kind)) return;
     this.#proofs.add(`${this.#authEpoch} ${username === '' ? 'disabled' : authRevision}`);
   }
 

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
 import { boundsOf, isOneKey, type RangeBounds } from '../../../base/range-bounds.js';
-import { compareAbsent, isSatisfied } from '../../../member/apply/kv/compare.js';
+import { compareAbsent, isSatisfied, orderOf } from '../../../member/apply/kv/compare.js';
 import {
   type Compare,
   Compare_CompareResult as CompareResult,
@@ -265,32 +265,24 @@ function holdsFor(compare: Compare, state: KeyState): Maybe {
 }
 
 /** Returns the signs that the stored value minus the given one can have. */
-function ordersOf({ target, targetUnion: given }: Compare, key: PresentKey): number[] {
-  const signs = ({ low, high }: Bounds, name: string): number[] => {
-    const value = given?.$case === name ? Number(given.value) : 0;
-    const isPossible = [low < value, low <= value && value <= high, high > value];
-    return [-1, 0, 1].filter((_, at) => isPossible[at]);
-  };
-  switch (target) {
-    case CompareTarget.VERSION:
-      return signs(key.version, 'version');
-    case CompareTarget.CREATE:
-      return signs(key.create, 'createRevision');
-    case CompareTarget.MOD:
-      return signs(key.mod, 'modRevision');
-    case CompareTarget.LEASE:
-      return [order(key.lease, given?.$case === 'lease' ? given.value : 0n)];
-    case CompareTarget.VALUE: {
-      const value = valueText(given?.$case === 'value' ? given.value : EMPTY_BYTES);
-      if (key.value === undefined) return [-1, 0, 1];
-      const isHashed =
-        Math.min(value.length, key.value.length) > MAX_VALUE_BYTES &&
-        value.startsWith(key.value.slice(0, MAX_VALUE_BYTES));
-      return isHashed && value !== key.value ? [-1, 1] : [order(key.value, value)];
-    }
-    default:
-      return [0];
+function ordersOf(compare: Compare, key: PresentKey): number[] {
+  const { target, targetUnion: given } = compare;
+  if (target === CompareTarget.LEASE) {
+    return [order(key.lease, given?.$case === 'lease' ? given.value : 0n)];
   }
+  if (target === CompareTarget.VALUE) {
+    const value = valueText(given?.$case === 'value' ? given.value : EMPTY_BYTES);
+    if (key.value === undefined) return [-1, 0, 1];
+    const isHashed =
+      Math.min(value.length, key.value.length) > MAX_VALUE_BYTES &&
+      value.startsWith(key.value.slice(0, MAX_VALUE_BYTES));
+    return isHashed && value !== key.value ? [-1, 1] : [order(key.value, value)];
+  }
+  const signAt = (end: keyof Bounds): number => {
+    const stored = { main: key.mod[end], created: key.create[end], version: key.version[end] };
+    return Math.sign(orderOf(undefined, compare, stored));
+  };
+  return [-1, 0, 1].slice(signAt('low') + 1, signAt('high') + 2);
 }
 
 function order<T extends string | bigint>(stored: T, given: T): number {

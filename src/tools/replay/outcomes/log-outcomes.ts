@@ -173,8 +173,10 @@ export class LogOutcomes {
     for (let pass = 1; pass <= MAX_PASSES; pass++) {
       const open = await this.#pass();
       bounds.narrow();
+      // Rows decide open outcomes, and can refute a database that is in doubt.
+      const needsRows = open > 0 ? pass === (this.beginsEmpty ? 2 : 1) : facts?.trusted;
+      if (facts !== undefined && needsRows && !bounds.traces) await this.#trace(fs, facts);
       if (open === 0) return;
-      if (facts !== undefined && pass === (this.beginsEmpty ? 2 : 1)) await this.#trace(fs, facts);
       if (pass > 1 && bounds.progress + this.#proofs.size === known) return;
       known = bounds.progress + this.#proofs.size;
     }
@@ -187,10 +189,9 @@ export class LogOutcomes {
     const proofs = this.#proofs;
     const pass = new OutcomePass({ bounds, beginsEmpty, facts, survey: this.#survey, proofs });
     const applied = facts?.appliedIndex ?? 0;
-    const lastStored = facts?.isIndexExact === false ? Number.POSITIVE_INFINITY : applied;
-    const survey = this.#survey === undefined ? new LogSurvey(lastStored) : undefined;
+    const survey = this.#survey === undefined ? new LogSurvey(facts) : undefined;
     const { firstIndex, lastIndex } = this.#positions;
-    if (applied > lastIndex || applied < firstIndex - 1) survey?.gap(Number.POSITIVE_INFINITY);
+    if (applied < firstIndex - 1) survey?.gap(Number.POSITIVE_INFINITY);
     let open = 0;
     const tellGap = (position: number) => {
       visitor?.gap(bounds.after(position - 1), bounds.after(position));
@@ -217,6 +218,7 @@ export class LogOutcomes {
         return undefined;
       },
     });
+    if (applied > lastIndex) survey?.gap(Number.POSITIVE_INFINITY);
     this.#survey ??= survey;
     return open;
   }

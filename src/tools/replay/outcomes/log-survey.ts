@@ -11,6 +11,7 @@ import {
   type Operation,
   operationOf,
 } from './logged-request.js';
+import type { StoredFacts } from './stored-facts.js';
 
 /** More changes of users and roles than this count as gaps. */
 const MAX_AUTH_CHANGES = 100_000;
@@ -75,16 +76,23 @@ export class LogSurvey {
   readonly authChanges: { readonly index: number; readonly authRevision: number }[] = [];
   /** Whether users log in with JSON web tokens, which keep the auth revision of the login. */
   hasLastingTokens = false;
+  /** Index of the last entry whose changes the database may have. */
   readonly #lastStored: number;
+  readonly #storedAuthRevision: number | undefined;
+  #lastLogin = 0;
+  /** Whether a request has shown that users and roles are already those of the database. */
+  #isAuthFinal = false;
 
-  /** @param lastStored index of the last entry whose changes the database may have */
-  constructor(lastStored: number) {
-    this.#lastStored = lastStored;
+  constructor(facts: StoredFacts | undefined) {
+    this.#lastStored =
+      facts?.isIndexExact === false ? Number.POSITIVE_INFINITY : (facts?.appliedIndex ?? 0);
+    this.#storedAuthRevision = facts?.authRevision || undefined;
   }
 
   /** Notes that anything may have happened up to an entry. */
   gap(index: number): void {
-    for (const name of ['auth', 'alarm', 'everything', 'gap', 'version'] as const) {
+    const auth = this.#isAuthFinal ? [] : (['auth', 'everything'] as const);
+    for (const name of [...auth, 'alarm', 'gap', 'version'] as const) {
       this.lastChange[name] = Math.max(this.lastChange[name], index);
     }
   }
@@ -92,8 +100,16 @@ export class LogSurvey {
   take(index: number, logged: LoggedRequest): void {
     if (!('caller' in logged)) return;
     forEachOperation(operationOf(logged), (operation) => this.#takeOperation(operation));
-    if (logged.kind === 'authenticate') this.hasLastingTokens ||= logged.request.simpleToken === '';
+    if (logged.kind === 'authenticate') {
+      this.hasLastingTokens ||= logged.request.simpleToken === '';
+      this.#lastLogin = index;
+    }
     if (index > this.#lastStored) return;
+    // Enabling authentication does not raise its revision, but a login shows that it is enabled.
+    this.#isAuthFinal ||=
+      logged.caller.authRevision === this.#storedAuthRevision &&
+      this.#lastLogin > this.lastChange.everything &&
+      !this.hasLastingTokens;
     if (logged.kind === 'leaseGrant' || logged.kind === 'leaseRevoke') {
       if (this.leases.size < MAX_KEYS) this.leases.set(logged.request.ID, index);
       else this.lastChange.gap = Math.max(this.lastChange.gap, index);
@@ -103,6 +119,7 @@ export class LogSurvey {
     if (changesAlarms(logged)) this.lastChange.alarm = Math.max(this.lastChange.alarm, index);
     const change = authChangeOf(logged);
     if (change === undefined) return;
+    this.#isAuthFinal = false;
     this.lastChange.auth = Math.max(this.lastChange.auth, index);
     if (this.authChanges.length >= MAX_AUTH_CHANGES) {
       this.gap(index);

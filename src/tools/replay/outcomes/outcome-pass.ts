@@ -203,13 +203,14 @@ export class OutcomePass {
     return () => this.#keys.exclude(key, demanded, before);
   }
 
-  #grant({ id, request }: AppliedRequest & { kind: 'leaseGrant' }, checked: Refusal): Refusal {
-    const { ID, TTL } = request;
+  #grant(logged: AppliedRequest & { kind: 'leaseGrant' }, checked: Refusal): Refusal {
+    const { ID, TTL } = logged.request;
     if (TTL > MAX_LEASE_TTL_SECONDS) return etcdError('LeaseTTLTooLarge');
     // A member takes the id of a new lease from the counter of its requests.
-    const age = BigInt.asUintN(63, id) - ID;
-    const existed =
-      this.#keys.hasLease(ID) ?? (age > 0n && age <= MAX_LEASE_AGE ? false : undefined);
+    const age = BigInt.asUintN(63, logged.id) - ID;
+    const isGenerated = age > 0n && age <= MAX_LEASE_AGE;
+    if (isGenerated && this.#options.facts?.leases.has(ID)) this.#guards.prove(logged);
+    const existed = this.#keys.hasLease(ID) ?? (isGenerated ? false : undefined);
     this.#keys.grant(ID, existed === false, existed === true || checked === undefined || undefined);
     return refusalIf(existed, 'LeaseExist') ?? checked;
   }

@@ -50,7 +50,7 @@ export class RevisionTraces {
     try {
       database = await openDatabase(fs, path);
       const { bucket, userKeyOf } = await openKeyspace(database);
-      for await (const rows of bucket?.rows({ reverse: true, reuses: true }) ?? []) {
+      for await (const rows of bucket?.rows({ reverse: true, reuses: true, blocks: true }) ?? []) {
         for (const row of rows) {
           const key = userKeyOf(row);
           const revision = mainRevisionOf(row[0]);

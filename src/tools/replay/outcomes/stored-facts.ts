@@ -36,6 +36,8 @@ export interface StoredFacts {
   readonly removedMembers: ReadonlySet<bigint>;
   readonly leases: ReadonlySet<bigint>;
   readonly hasAllLeases: boolean;
+  /** Rises with each change of a user or a role. */
+  readonly authRevision: number;
   readonly guardRows: Readonly<Record<(typeof GUARD_BUCKETS)[number], readonly Row[]>>;
   /**
    * What counts of a database that may be wrong: all but the rows that no request resembles, or
@@ -78,7 +80,10 @@ export function isUnusable(error: unknown): error is Error {
 export async function factsOf(database: Database): Promise<StoredFacts> {
   const meta = await findBucket(database, 'meta');
   const cluster = await findBucket(database, 'cluster');
-  const index = await meta?.get(Buffer.from('consistent_index'));
+  const numberOf = async (bucket: string, key: string): Promise<number> => {
+    const value = await (await findBucket(database, bucket))?.get(Buffer.from(key));
+    return value?.length === 8 ? Number(value.readBigUInt64BE()) : 0;
+  };
   const { currentRevision, compactRevision } = await openKeyspace(database);
   const idsOf = async (name: string): Promise<Set<bigint>> => {
     const names = (await rowsOf(database, name)).map(([key]) => key.toString());
@@ -87,7 +92,7 @@ export async function factsOf(database: Database): Promise<StoredFacts> {
   const leases = await rowsOf(database, 'lease', MAX_LEASES);
   return {
     path: database.path,
-    appliedIndex: index?.length === 8 ? Number(index.readBigUInt64BE()) : 0,
+    appliedIndex: await numberOf('meta', 'consistent_index'),
     isIndexExact: (await meta?.get(Buffer.from('term'))) !== undefined,
     revision: currentRevision,
     compacted: Math.max(0, compactRevision),
@@ -96,6 +101,7 @@ export async function factsOf(database: Database): Promise<StoredFacts> {
     removedMembers: await idsOf('members_removed'),
     leases: new Set(leases.flatMap(([key]) => (key.length === 8 ? key.readBigInt64BE() : []))),
     hasAllLeases: leases.length < MAX_LEASES,
+    authRevision: await numberOf('auth', 'authRevision'),
     guardRows: {
       alarm: await rowsOf(database, 'alarm'),
       auth: await rowsOf(database, 'auth'),
