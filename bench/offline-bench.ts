@@ -100,7 +100,12 @@ export class OfflineBench {
         await fillGigabyte(etcd.port, options.manyKeys);
         await etcd.stop();
         const step = { ...SALVAGE, title: 'salvage of a member of etcd' };
-        figures.push(...(await this.#step(step, { ...place, data: join(etcd.directory, 'data') })));
+        const data = join(etcd.directory, 'data');
+        figures.push(...(await this.#step(step, { ...place, data })));
+        // The member has made no snapshot, so its log is whole.
+        rmSync(join(data, 'member', 'snap', 'db'));
+        const lost = { ...SALVAGE, title: 'salvage of the same without its database' };
+        figures.push(...(await this.#step(lost, { ...place, data })));
         await end(etcd);
       }
       rmSync(root, { recursive: true });

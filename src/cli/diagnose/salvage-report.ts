@@ -17,7 +17,7 @@ export interface SalvageRun {
 }
 
 export function salvageText(report: SalvageReport, run: SalvageRun): string {
-  const { revision, keys, used, unused, proved, home, program } = report;
+  const { revision, keys, used, unused, proved, uncheckedKeys, home, program } = report;
   const section = (title: string, items: readonly string[]) =>
     items.length === 0 ? [] : [title, ...items.map((text) => `  ${text}`)];
   const lines = [
@@ -27,6 +27,8 @@ export function salvageText(report: SalvageReport, run: SalvageRun): string {
     ...section('Found:', unused),
     ...section('Proved:', proved),
     ...section('Unchecked:', uncheckedOf(report)),
+    ...(uncheckedKeys.length === 0 ? [] : ['These keys depend on such conditions:']),
+    ...listed(uncheckedKeys.map((key) => shownKey(key))),
     ...lossLines(report),
     ...report.notes,
     ...(run.format === 'etcdkit' && program === 'etcd'
@@ -49,9 +51,9 @@ function uncheckedOf({ uncheckedRevision, oddEntry }: SalvageReport): string[] {
   const odd = oddEntry === undefined ? [] : [text];
   if (uncheckedRevision === 0) return odd;
   return [
-    ...odd,
     `etcd's database has no checksums, so changed bytes in values up to revision ${uncheckedRevision}, which are older than the log, would not be noticed.`,
     'The same holds for its users and leases, and for entries that it skipped before the log begins.',
+    ...odd,
   ];
 }
 
@@ -125,6 +127,7 @@ export function salvageJson(
     faults: report.unused,
     proved: report.proved,
     unchecked,
+    unchecked_keys: report.uncheckedKeys.map((key) => key.toString('base64')),
     losses: report.losses,
     uncertain_keys: report.uncertainKeys.map((key) => key.toString('base64')),
     peers: report.peers.map(({ id, name, clientUrls }) => {

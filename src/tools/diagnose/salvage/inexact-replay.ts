@@ -111,7 +111,9 @@ export class InexactReplay {
     const taken = isDecided
       ? logged.request[succeeded ? 'success' : 'failure']
       : [{ request: operationOf(logged) }];
-    this.#write(taken.flatMap(kept), kind === 'unknown' ? logged.caller.username : 'root');
+    const wanted = taken.flatMap(kept);
+    if (wanted.length > 0)
+      this.#write(wanted, kind === 'unknown' ? logged.caller.username : 'root');
   }
 
   #write(operations: RequestOp[], user: string): void {

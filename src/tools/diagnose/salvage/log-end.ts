@@ -44,5 +44,5 @@ export function meetsEveryMajority(
 ): boolean {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const { length } = voters.filter(({ id }) => given.some(({ self }) => self?.id === id));
-  return length > 0 && 2 * length >= voters.length && (length > 1 || voters.length === 1);
+  return 2 * length >= voters.length && (length > 1 || voters.length === 1);
 }

@@ -72,6 +72,8 @@ export interface NewestState extends Start {
   readonly isAuthEnabled: boolean;
   /** The first entry that names a revision that its key never had. */
   readonly oddEntry: number | undefined;
+  /** The keys that depend on such conditions, sorted. */
+  readonly uncheckedKeys: readonly Buffer[];
 }
 
 /**
@@ -115,6 +117,10 @@ function soundStart(sound: SoundBase | undefined): Start {
   const { fs, name, examined, doubt, proof, disputes = [] } = sound;
   const { path, agreement, position } = examined;
   if (doubt !== undefined) losses.add('unconfirmed-backup', doubt, 0);
+  if (sound.isPlaced) {
+    const text = `only the keys in ${name} tell where the log goes on, so its users and leases may be those of another moment`;
+    losses.add('unconfirmed-backup', text, revisionOf(examined));
+  }
   for (const dispute of disputes) {
     losses.add('revisions', pairText(dispute), (dispute.revision ?? 0) - 1);
     for (const key of dispute.keys) losses.uncertainKeys.add(key);
@@ -239,6 +245,7 @@ async function advance(options: StateOptions, start: Start, upTo?: number): Prom
     base: file,
     losses,
     oddEntry,
+    uncheckedKeys: isConfirmed ? [] : [...named.keys].sort().map(keyBytes),
     index,
     used: [...start.used, ...entries],
     proved: [

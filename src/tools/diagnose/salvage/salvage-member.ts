@@ -58,7 +58,7 @@ export interface SalvageOptions extends MemberPlace, OperationOptions {
 export interface SalvageReport
   extends Pick<
     NewestState,
-    'revision' | 'keys' | 'used' | 'proved' | 'uncheckedRevision' | 'oddEntry'
+    'revision' | 'keys' | 'used' | 'proved' | 'uncheckedRevision' | 'oddEntry' | 'uncheckedKeys'
   > {
   /** Every key whose last change is at or before this revision is right, unless it is uncertain. */
   readonly exactRevision: number;
@@ -142,6 +142,7 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
       losses: losses.all,
       uncertainKeys: [...losses.uncertainKeys].sort().map((key) => Buffer.from(key, 'latin1')),
       oddEntry: state.oddEntry,
+      uncheckedKeys: state.uncheckedKeys,
       unused: found.unused,
       notes: [...notes, ...(found.mayBeRaised ? [MAY_BE_RAISED] : [])],
     };

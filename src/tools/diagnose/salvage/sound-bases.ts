@@ -30,6 +30,7 @@ import {
 } from '../../replay/examination/examine-database.js';
 import { atLeastAt, type OpenMember } from '../../replay/examination/examine-member.js';
 import { receivedIndexOf } from '../../replay/examination/member-files.js';
+import { placeInLog } from './backup-place.js';
 import { commitViews } from './file-views.js';
 
 const DATABASE_NAMES = [OWN_DATABASE, FOREIGN_DATABASE, IMPORTED_DATABASE, DAMAGED_DATABASE];
@@ -40,6 +41,8 @@ export interface SoundBase extends NamedDatabase {
   readonly proof?: string | undefined;
   /** Why a backup may not be an earlier state of this member. */
   readonly doubt?: string | undefined;
+  /** Whether only its keys tell its last entry, so that its users and leases may be of another. */
+  readonly isPlaced?: boolean;
   /** Differences from other members, which may be the right ones. It is the first side of each. */
   readonly disputes?: readonly DatabasePair[];
 }
@@ -128,7 +131,9 @@ export async function findBases(search: BaseSearch): Promise<Bases> {
   const backup = search.backup && (await chooseBackup(search, search.backup));
   const rank = (examined: ExaminedDatabase) =>
     examined.agreement?.hasSlipped ? -1 : indexOf({ examined });
-  const sound = backup && indexOf(backup) > (chosen ? indexOf(chosen) : 0) ? backup : chosen;
+  const own = chosen ? indexOf(chosen) : 0;
+  const needed = backup?.isPlaced && chosen && log ? lastSoundIndex(log.outline, own) : own;
+  const sound = backup && indexOf(backup) > needed ? backup : chosen;
   return { sound, damaged: damaged.sort((a, b) => rank(b) - rank(a)), unused };
 }
 
@@ -136,20 +141,24 @@ function byEntries(a: SoundBase, b: SoundBase): number {
   return indexOf(b) - indexOf(a) || revisionOf(b.examined) - revisionOf(a.examined);
 }
 
-/** Returns the first database that no other member disputes, or else the first. */
+/** Returns the newest database that no other member disputes, or else the newest. */
 async function chooseAmong(
   bases: readonly SoundBase[],
   unused: string[],
 ): Promise<SoundBase | undefined> {
   const pairs = await comparePairs(bases);
-  unused.push(...pairs.filter(({ revision }) => revision !== undefined).map(pairText));
-  const base = bases.find((each) => disputesOf(each, pairs).length === 0) ?? bases[0];
-  if (base === undefined) return undefined;
-  const unchecked = base.examined.agreement?.uncheckedRevision ?? 0;
-  const pair = pairs.find(({ sides, confirmed }) => sides.includes(base) && confirmed >= unchecked);
-  const witness = unchecked > 0 ? pair?.sides.find((each) => each !== base) : undefined;
-  const proof = witness && `${witness.name} has the same keys`;
-  return { ...base, proof, disputes: disputesOf(base, pairs) };
+  unused.push(...pairs.filter(({ revision, part }) => revision ?? part).map(pairText));
+  const judged = bases.map((base) => {
+    const unchecked = base.examined.agreement?.uncheckedRevision ?? 0;
+    const pair = pairs.find(
+      ({ sides, confirmed, part }) => sides.includes(base) && confirmed >= unchecked && !part,
+    );
+    const witness = unchecked > 0 ? pair?.sides.find((each) => each !== base) : undefined;
+    const proof = witness && `${witness.name} has the same keys`;
+    return { ...base, proof, disputes: disputesOf(base, pairs), isProved: !!proof || !unchecked };
+  });
+  const undisputed = judged.filter(({ disputes }) => disputes.length === 0);
+  return undisputed.sort((a, b) => byEntries(a, b) || +b.isProved - +a.isProved)[0] ?? judged[0];
 }
 
 /** Stored changes are used only if the log does not go on from their full backup. */
@@ -158,7 +167,11 @@ async function chooseBackup(search: BaseSearch, backup: GivenBackup): Promise<So
   const [{ extended, name }, { log }, index] = [backup, search, indexOf(full)];
   const isJoined = log && [index - 1, index].some((at) => lastSoundIndex(log.outline, at) > at);
   if (extended === undefined || (isJoined && full.doubt === undefined)) return full;
-  return backupBase(search, { path: extended.path, name });
+  const base = await backupBase(search, { path: extended.path, name });
+  const { fs, examined } = base;
+  const appliedIndex = log && (await placeInLog({ fs, path: examined.path }, log));
+  if (appliedIndex === undefined) return base;
+  return { ...base, examined: atLeastAt(examined, appliedIndex), isPlaced: true };
 }
 
 async function backupBase(

@@ -1,6 +1,3 @@
-import { keyText } from '../../../base/bytes.js';
-import { Role, User } from '../../../protocol/proto/gen/authpb/auth.js';
-import type { Bucket, Row } from '../../../storage/backend/backend.js';
 import { type Database, readDatabase, rowsOf } from '../../files/database/database.js';
 import { openKeyspace } from '../../files/database/keyspace.js';
 import { lastSoundIndex, termAt } from '../../logs/log-coverage.js';
@@ -9,6 +6,7 @@ import { LogContents } from '../state/log-contents.js';
 import { Replay } from '../state/replay.js';
 import type { DatabaseView } from '../state/replayed-file.js';
 import { differenceText, RowComparison } from '../state/row-comparison.js';
+import { differentPart } from './compare-buckets.js';
 import { compareWithOutcomes } from './compare-with-outcomes.js';
 
 /** What a log proves about a database of etcd, which has no checksums. */
@@ -77,15 +75,14 @@ async function replayUpTo(
     ...(hasSlipped ? [`it has revision ${stored}, but its entries lead to ${logged}`] : []),
     ...(difference.revision ? [`it is not what the log says ${differenceText(difference)}`] : []),
   ];
-  for (const [bucket, name, meaning] of GUARDS) {
-    const sides = [await rowsOf(database, bucket), replay.rowsOf(bucket)];
-    const [one, other] = sides.map((rows) => JSON.stringify(rows.flatMap(meaning)));
-    if (one === other || faults.length > 0) continue;
+  const part = await differentPart(
+    (bucket) => rowsOf(database, bucket),
+    (bucket) => replay.rowsOf(bucket),
+    'replay',
+  );
+  if (part !== undefined && faults.length === 0) {
     if (!isIndexExact) return undefined;
-    faults.push(`its ${name} are not what the log says`);
-  }
-  if (faults.length === 0 && isIndexExact && (await hasOtherPassword(database, replay))) {
-    faults.push('its passwords are not what the log says');
+    faults.push(`its ${part} are not what the log says`);
   }
   return {
     fault: faults.join('; ') || undefined,
@@ -93,26 +90,4 @@ async function replayUpTo(
     uncheckedRevision: 0,
     isUnrelated: false,
   };
-}
-
-/** Both have the same users. The replay has no hash of a password that was logged in plain text. */
-async function hasOtherPassword(database: Database, replay: Replay): Promise<boolean> {
-  const hashOf = ([, value]: Row): string => keyText(User.decode(value).password);
-  const logged = replay.rowsOf('authUsers').map(hashOf);
-  const stored = (await rowsOf(database, 'authUsers')).map(hashOf);
-  return stored.some((hash, at) => hash !== '' && logged[at] !== '' && hash !== logged[at]);
-}
-
-/** What a row means for later requests. Its other bytes depend on the release and its flags. */
-const GUARDS: readonly (readonly [Bucket, string, (row: Row) => readonly string[]])[] = [
-  ['lease', 'leases', ([id]) => [keyText(id)]],
-  ['auth', 'settings of authentication', ([key, value]) => (value[0] === 1 ? [keyText(key)] : [])],
-  ['authUsers', 'users', ([name, value]) => [keyText(name), ...User.decode(value).roles.sort()]],
-  ['authRoles', 'roles', ([name, value]) => [keyText(name), ...new Set(rangesOf(value).sort())]],
-];
-
-function rangesOf(role: Buffer): string[] {
-  return Role.decode(role).keyPermission.map(
-    ({ permType, key, rangeEnd }) => `${permType} ${key} ${rangeEnd}`,
-  );
 }

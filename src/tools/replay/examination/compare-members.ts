@@ -1,9 +1,11 @@
 import { crc32c } from '../../../base/crc32c.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { formatId } from '../../../member/membership/member.js';
+import { readDatabase, rowsOf } from '../../files/database/database.js';
 import { lastSoundIndex, restoreOf } from '../../logs/log-coverage.js';
 import type { EntryLog } from '../../logs/merged-log.js';
 import { compareDatabases, type Difference, differenceText } from '../state/row-comparison.js';
+import { differentPart } from './compare-buckets.js';
 import type { ExaminedDatabase } from './examine-database.js';
 import type { OpenMember } from './examine-member.js';
 
@@ -19,6 +21,8 @@ export interface NamedDatabase {
 
 export interface DatabasePair extends Difference {
   readonly sides: readonly [NamedDatabase, NamedDatabase];
+  /** Such as `users`, if they differ in another part than their keys. */
+  readonly part: string | undefined;
 }
 
 export function indexOf({ examined }: Pick<NamedDatabase, 'examined'>): number {
@@ -35,18 +39,30 @@ export async function comparePairs(databases: readonly NamedDatabase[]): Promise
     ({ examined }) => examined.verdict?.isSound && examined.position,
   );
   const view = ({ fs, examined }: NamedDatabase) => ({ fs, path: examined.path });
+  const reader =
+    ({ fs, examined }: NamedDatabase) =>
+    (bucket: string) =>
+      readDatabase(fs, examined.path, (database) => rowsOf(database, bucket));
   const pairs: DatabasePair[] = [];
   for (const [at, a] of readable.entries()) {
     for (const b of readable.slice(at + 1)) {
       const difference = await compareDatabases(view(a), view(b), indexOf(a) - indexOf(b));
-      pairs.push({ ...difference, sides: [a, b] });
+      // etcd 3.4 stores no term, and its index lags behind entries that change no key.
+      const isLevel = indexOf(a) === indexOf(b) && a.examined.position?.term !== 0;
+      const part = await differentPart(
+        reader(a),
+        reader(b),
+        isLevel ? 'level member' : 'other member',
+      );
+      pairs.push({ ...difference, sides: [a, b], part });
     }
   }
   return pairs;
 }
 
 export function pairText(pair: DatabasePair): string {
-  return `${pair.sides[0].name} and ${pair.sides[1].name} differ ${differenceText(pair)}`;
+  const where = pair.revision === undefined ? `in their ${pair.part}` : differenceText(pair);
+  return `${pair.sides[0].name} and ${pair.sides[1].name} differ ${where}`;
 }
 
 /** Returns the differences in which neither its log nor a third member proves a database right. */

@@ -1,0 +1,71 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import { Role, User } from '../../../protocol/proto/gen/authpb/auth.js';
+import { Lease } from '../../../protocol/proto/gen/leasepb/lease.js';
+import type { Bucket, Row } from '../../../storage/backend/backend.js';
+
+/** A member raises a lease's TTL to one and a half election timeouts, which are at most 50 s. */
+const MAX_MINIMUM_TTL = 75;
+/** The part of a bcrypt hash that holds its version, cost and salt. */
+const SALTED_LENGTH = 29;
+
+/** What a database is compared with. A member at another entry may have other leases. */
+type Source = 'replay' | 'level member' | 'other member';
+
+type BucketReader = (bucket: Bucket) => readonly Row[] | Promise<readonly Row[]>;
+
+/** Whether two rows with one key mean the same. Other bytes depend on the release and its flags. */
+type Equivalence = (one: Buffer, other: Buffer, source: Source) => boolean;
+
+function by(meaning: (row: Buffer) => unknown): Equivalence {
+  return (one, other) => JSON.stringify(meaning(one)) === JSON.stringify(meaning(other));
+}
+
+const PARTS: readonly (readonly [Bucket, name: string, Equivalence?])[] = [
+  ['lease', 'leases', by((row) => Math.max(Lease.decode(row).TTL, MAX_MINIMUM_TTL))],
+  ['auth', 'settings of authentication'],
+  ['authUsers', 'users', by((row) => User.decode(row).roles.sort())],
+  ['authRoles', 'roles', by(permissionsOf)],
+  ['authUsers', 'passwords', hasSamePassword],
+];
+
+/** Compares the leases, users and roles of two states, and names the first part that differs. */
+export async function differentPart(
+  first: BucketReader,
+  second: BucketReader,
+  source: Source,
+): Promise<string | undefined> {
+  for (const [bucket, name, isSame] of PARTS) {
+    const [one, other] = [await rowsByKey(first, bucket), await rowsByKey(second, bucket)];
+    const hasSameKeys = source !== 'other member' || bucket !== 'lease';
+    for (const key of [...one.keys(), ...other.keys()]) {
+      const [a, b] = [one.get(key), other.get(key)];
+      if (a && b ? isSame?.(a, b, source) === false : hasSameKeys) return name;
+    }
+  }
+  return undefined;
+}
+
+/** Of the bucket `auth`, only a switch that is on counts. */
+async function rowsByKey(read: BucketReader, bucket: Bucket): Promise<Map<KeyText, Buffer>> {
+  const rows = (await read(bucket)).filter(([, value]) => bucket !== 'auth' || value[0] === 1);
+  return new Map(rows.map(([key, value]) => [keyText(key), value]));
+}
+
+function permissionsOf(role: Buffer): string[] {
+  const texts = Role.decode(role).keyPermission.map(
+    ({ permType, key, rangeEnd }) => `${permType} ${keyText(key)} ${keyText(rangeEnd)}`,
+  );
+  return [...new Set(texts)].sort();
+}
+
+/**
+ * etcd 3.4 logs passwords in plain text, and each member hashes them with a salt of its own. So
+ * the hashes of two members prove a difference only if they share their salt or their digest. A
+ * replay has no hash of such a password.
+ */
+function hasSamePassword(one: Buffer, other: Buffer, source: Source): boolean {
+  const [a = '', b = ''] = [one, other].map((row) => keyText(User.decode(row).password));
+  if (source === 'replay') return a === b || a === '' || b === '';
+  const isSameSalt = a.slice(0, SALTED_LENGTH) === b.slice(0, SALTED_LENGTH);
+  return isSameSalt === (a.slice(SALTED_LENGTH) === b.slice(SALTED_LENGTH));
+}
