@@ -19,12 +19,13 @@ export const AREAS = {
     sources: [
       'src/tools/diagnose/salvage/{log-end,named-revisions,newest-state}.ts',
       'src/tools/logs/merged-log.ts',
-      'src/tools/replay/examination/{agreement,compare-members,compare-with-outcomes,last-writes}.ts',
+      'src/tools/replay/examination/{agreement,compare-*,last-writes}.ts',
       'src/tools/replay/state/row-comparison.ts',
     ],
     tests: [
-      'test/tools/replay/agreement.test.ts',
-      'test/tools/diagnose/salvage/verdicts.slow.test.ts',
+      'test/tools/logs/merged-log.test.ts',
+      'test/tools/replay/*.test.ts',
+      'test/tools/diagnose/salvage/{log-end,named-revisions,verdicts.slow,proofs.slow}.test.ts',
     ],
   },
   synced: {

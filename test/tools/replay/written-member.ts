@@ -4,13 +4,19 @@ import { prefixRange } from '../../../src/base/key-range.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { compare, operation } from '../../../src/client/transactions.js';
 import { encodeMember } from '../../../src/member/membership/member.js';
+import { User } from '../../../src/protocol/proto/gen/authpb/auth.js';
 import {
+  AuthEnableRequest,
+  AuthRoleAddRequest,
+  AuthUserAddRequest,
+  AuthUserGrantRoleRequest,
   CompactionRequest,
   LeaseGrantRequest,
   LeaseRevokeRequest,
   TxnRequest,
 } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { Lease } from '../../../src/protocol/proto/gen/leasepb/lease.js';
+import { ClusterVersionSetRequest } from '../../../src/protocol/proto/gen/membershippb/membership.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { ConfChange } from '../../../src/protocol/proto/gen/raftpb/raft.js';
 import { encodeInternalRequest } from '../../../src/protocol/proto/hot/internal-request.js';
@@ -31,7 +37,9 @@ const FIRST = 11;
 
 /**
  * One of `put KEY VALUE [LEASE]`, `del KEY`, `del PREFIX/`, `if MOD KEY VALUE`, `was OLD KEY VALUE`,
- * `grant ID`, `revoke ID`, `compact REVISION`, and `term N`, the first entry of a leader.
+ * `grant ID`, `revoke ID`, `compact REVISION`, `user NAME HASH`, and `term N`, the first entry of a
+ * leader. Only for a log: `version V`, `role NAME`, `give USER ROLE`, `enable`, `garbage`, `v2`, and
+ * `nested USER KEY VALUE`, a put in an inner transaction.
  */
 type Request = string;
 
@@ -46,6 +54,10 @@ export interface MemberPlan {
   /** The first entry that is not purged. */
   readonly logFrom?: number;
   readonly isRestored?: boolean;
+  /** Whether the database stores no term, as that of etcd 3.4. */
+  readonly lacksTerm?: boolean;
+  /** The last entry that the database names, if it has later ones, as with stored changes. */
+  readonly storedIndex?: number;
   /** Entries that the database claims to have, but lacks. */
   readonly skipped?: readonly number[];
 }
@@ -103,7 +115,8 @@ export async function writeMember(
   );
   await writeFile(log, [...encoder.parts(), Buffer.alloc(2048)]);
   const database = join(path, 'member', 'snap', 'db');
-  if (applied > 0) await model.write(database, applied, voters);
+  if (applied > 0)
+    await model.write(database, plan.storedIndex ?? applied, voters, !plan.lacksTerm);
   return { path, log, database };
 }
 
@@ -132,13 +145,17 @@ function memberRow(id: number): Row {
   ];
 }
 
-function dataOf([verb, a = '', b = '', c = '0']: readonly string[], index: number): Buffer {
+export function dataOf([verb, a = '', b = '', c = '0']: readonly string[], index: number): Buffer {
   const wrap = (
     kind: Parameters<typeof encodeInternalRequest>[1],
     bytes: { finish(): Uint8Array },
   ) =>
     encodeInternalRequest(
-      { id: BigInt(index), username: '', authRevision: 0 },
+      {
+        id: BigInt(index),
+        username: verb === 'nested' ? a : '',
+        authRevision: verb === 'nested' ? 99 : 0,
+      },
       kind,
       bytes.finish(),
     );
@@ -159,6 +176,25 @@ function dataOf([verb, a = '', b = '', c = '0']: readonly string[], index: numbe
       return wrap('leaseRevoke', LeaseRevokeRequest.encode({ ID: BigInt(a) }));
     case 'compact':
       return wrap('compaction', CompactionRequest.encode({ revision: Number(a), physical: false }));
+    case 'nested':
+      return txn(operation.txn({ success: [operation.put({ key: b, value: c })] }));
+    case 'user':
+      return wrap(
+        'authUserAdd',
+        AuthUserAddRequest.encode(AuthUserAddRequest.create({ name: a, hashedPassword: btoa(b) })),
+      );
+    case 'role':
+      return wrap('authRoleAdd', AuthRoleAddRequest.encode({ name: a }));
+    case 'give':
+      return wrap('authUserGrantRole', AuthUserGrantRoleRequest.encode({ user: a, role: b }));
+    case 'enable':
+      return wrap('authEnable', AuthEnableRequest.encode({}));
+    case 'version':
+      return wrap('clusterVersionSet', ClusterVersionSetRequest.encode({ ver: a }));
+    case 'v2':
+      return Buffer.from('\x08\x01\x12\x03PUT\x1a\x04/1/k', 'latin1');
+    case 'garbage':
+      return Buffer.from([0xff]);
     default:
       return Buffer.alloc(0);
   }
@@ -167,6 +203,7 @@ function dataOf([verb, a = '', b = '', c = '0']: readonly string[], index: numbe
 class Model {
   readonly #keys = new Map<string, KeyValue>();
   readonly #leases = new Set<bigint>();
+  readonly #users: Row[] = [];
   #changes: { key: string; revision: number; row: Row }[] = [];
   #revision = 1;
   #compacted = 0;
@@ -178,6 +215,11 @@ class Model {
     if (verb === 'if' && (this.#keys.get(b)?.modRevision ?? 0) === Number(a)) this.#put(b, c, 0n);
     if (verb === 'was' && this.#keys.get(b)?.value.toString() === a) this.#put(b, c, 0n);
     if (verb === 'del') this.#delete((key) => (a.endsWith('/') ? key.startsWith(a) : key === a));
+    if (verb === 'user')
+      this.#users.push([
+        Buffer.from(a),
+        User.encode(User.create({ name: Buffer.from(a), password: Buffer.from(b) })).finish(),
+      ]);
     if (verb === 'grant') this.#leases.add(BigInt(a));
     if (verb === 'revoke' && this.#leases.delete(BigInt(a)))
       this.#delete((key) => this.#keys.get(key)?.lease === BigInt(a));
@@ -190,7 +232,7 @@ class Model {
     this.#changes = [...kept, ...this.#changes.slice(old.length)];
   }
 
-  async write(path: string, index: number, voters: number): Promise<void> {
+  async write(path: string, index: number, voters: number, hasTerm: boolean): Promise<void> {
     const number = (value: number | bigint) =>
       Buffer.from(value.toString(16).padStart(16, '0'), 'hex');
     const mark = this.#compacted > 0 ? encodeRevisionKey(this.#compacted, 0) : undefined;
@@ -199,9 +241,10 @@ class Model {
       finishedCompactRev: mark,
       scheduledCompactRev: mark,
       storageVersion: Buffer.from('3.7.0'),
-      term: number(this.#term),
+      term: hasTerm ? number(this.#term) : undefined,
     };
     const rows: Record<string, Row[]> = {
+      authUsers: this.#users,
       key: this.#changes.map(({ row }) => row),
       lease: [...this.#leases]
         .sort()

@@ -6,7 +6,10 @@ import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { bcryptPasswordHasher } from '../../../../src/base/platform/passwords/bcrypt-password-hasher.js';
 import type { Random } from '../../../../src/base/platform/random/random.js';
 import Salvage from '../../../../src/commands/salvage.js';
+import { Role, User } from '../../../../src/protocol/proto/gen/authpb/auth.js';
+import { Lease } from '../../../../src/protocol/proto/gen/leasepb/lease.js';
 import { appliedIndexOf } from '../../../../src/tools/files/database/applied-index.js';
+import { readDatabase, rowsOf } from '../../../../src/tools/files/database/database.js';
 import { examineMember } from '../../../../src/tools/replay/examination/examine-member.js';
 import { AGING_MILLIS, type Aged, copyAged } from '../../../support/aged/aged-directory.js';
 import type { AgedMember, AgedShape } from '../../../support/aged/aged-member.js';
@@ -21,6 +24,8 @@ import { differentKeys, hashOfFiles, keysIn, type SalvageJson } from './support.
 
 const COUNT = Number(process.env.ETCDKIT_SALVAGE_SEEDS ?? 48);
 const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
+/** A database is wrong, and the log that shows it has lost its end. */
+const HARD_SEEDS = [83, 94, 171];
 const SERVERS = ['etcd-3.4', 'etcd-3.5', 'etcd-3.7'] as const;
 const SHAPES: readonly AgedShape[] = [
   'whole',
@@ -52,7 +57,9 @@ afterAll(() =>
   ),
 );
 
-it.each(Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at))(
+it.each([
+  ...new Set([...Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at), ...HARD_SEEDS]),
+])(
   'what salvage calls proved is what the clients were told (seed %i)',
   async (seed) => {
     // Hashing the plain passwords in a log of 3.4 would take most of the time. Nobody logs in here.
@@ -150,16 +157,6 @@ async function check(
   const fail = (what: string, named: readonly string[]) =>
     assert(named.length === 0, `${what}: ${named} ${stdout}`);
   assert.equal(report.keys, keys.size);
-  const endsEarlier =
-    report.revision < record.revision && hit('log').some(Boolean) && hit('database').every(Boolean);
-  if (
-    report.exact &&
-    endsEarlier &&
-    damage.flat().some(({ part, kind }) => part === 'log' && kind !== 'flip')
-  ) {
-    if (!hasSlipped) fail('no earlier state', differentKeys(keys, keysAt(record, report.revision)));
-    return 'log and database went back together, without a trace';
-  }
   const lastChange = (key: string) =>
     record.changes.findLast((each) => each.key === key)?.revision ?? 0;
   const mayHide =
@@ -167,10 +164,10 @@ async function check(
     damage.flat().some(({ part, kind }) => part === 'database' && /flip|zero/.test(kind));
   // The three entries that were skipped made revisions that the database gave to later ones.
   const unchecked = report.unchecked_revision && report.unchecked_revision + (hasSlipped ? 3 : 0);
-  const isOdd = stdout.includes('that its key never had');
+  const isOdd = report.unchecked_keys.length > 0;
   assert(mayHide || !isOdd, stdout);
   const isAdmitted = (key: string) =>
-    isOdd ||
+    report.unchecked_keys.includes(btoa(key)) ||
     (mayHide && unchecked > 0 && lastChange(key) <= unchecked) ||
     (report.start_revision > report.revision &&
       (lastChange(key) === 0 ||
@@ -188,15 +185,24 @@ async function check(
       'a sound database has more',
       wrong.filter((key) => !report.uncertain_keys.includes(btoa(key)) || !mayHide),
     );
-  // Behind a hole, the database's users do not tell who could write, so nothing refutes its rows.
-  const isBlind = mayHide && hit('log').some(Boolean);
-  const logged = wrong.filter((key) => provable.includes(key));
   fail(
     'the log has more',
-    logged.filter((key) => !isBlind || lastChange(key) > unchecked),
+    wrong.filter((key) => provable.includes(key)),
   );
-  if (logged.length > 0) return `${report.verdict}, and lacks a put that a log with holes has`;
+  if (report.verdict === 'proved') {
+    fail('proved, but wrong', wrong);
+    assert.deepEqual(await rightsIn(to), await rightsIn(original.members[0].dataDirectory));
+  }
   return `${report.verdict}, ${wrong.length === 0 ? 'all keys right' : 'some keys wrong, as it admits'}`;
+}
+
+/** Returns the leases, roles and users of a member. The hash of a password may have another salt. */
+function rightsIn(path: string) {
+  return readDatabase(nodeFs, path, async (database) => [
+    (await rowsOf(database, 'lease')).map(([id, row]) => [id, Lease.decode(row).TTL]),
+    (await rowsOf(database, 'authRoles')).map(([, row]) => Role.decode(row)),
+    (await rowsOf(database, 'authUsers')).map(([name, row]) => [name, User.decode(row).roles]),
+  ]);
 }
 
 /** Returns the keys whose last request is a plain put, and whose bytes some member's log still has. */

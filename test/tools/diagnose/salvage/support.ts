@@ -23,6 +23,7 @@ export interface SalvageJson {
   readonly start_revision: number;
   readonly losses: readonly { readonly id: string; readonly text: string }[];
   readonly uncertain_keys: readonly string[];
+  readonly unchecked_keys: readonly string[];
   readonly command: string;
 }
 

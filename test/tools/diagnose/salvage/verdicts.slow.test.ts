@@ -6,9 +6,8 @@ import Doctor from '../../../../src/commands/doctor.js';
 import History from '../../../../src/commands/history.js';
 import PickSurvivor from '../../../../src/commands/pick-survivor.js';
 import Salvage from '../../../../src/commands/salvage.js';
-import { endDoubtOf } from '../../../../src/tools/diagnose/salvage/log-end.js';
+import { salvageMember } from '../../../../src/tools/diagnose/salvage/salvage-member.js';
 import { readDatabase, rowsOf } from '../../../../src/tools/files/database/database.js';
-import { examineMember } from '../../../../src/tools/replay/examination/examine-member.js';
 import { runCommand } from '../../../support/run-command.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import {
@@ -171,6 +170,182 @@ describe('a lone member', () => {
     });
   });
 
+  it('loses only the revisions of its damaged pages, and not those between them', async () => {
+    const member = await writeMember([...PUTS, ...PUTS.map((each) => each.replace('v', 'w'))], {
+      logFrom: 22,
+    });
+    for (const value of ['v3.', 'w3.']) await zeroPage(member.database, value);
+    const report = await salvage([member]);
+    expect(report.text.match(/\d+ to \d+/g)).toEqual(['3 to 6', '9 to 12']);
+    expect(report).toMatchObject({
+      values: 'w1 w2 w5 w6',
+      used: [`the sound pages of ${member.database}`],
+      proved: [],
+      unchecked_revision: 12,
+    });
+  });
+
+  it('takes lost pages from an older state, also rows that its log compacts later', async () => {
+    const requests = [...PUTS, 'put /3 w3', 'compact 8', 'put /hole in-the-hole', 'put /z z'];
+    const [member, backup] = [
+      await writeMember(requests, { logFrom: 13 }),
+      await writeMember(requests, { applied: 13 }),
+    ];
+    await zeroPage(member.database, 'v1.');
+    const flags = ['--backup', backup.database];
+    const used = [`the backup ${backup.database}, up to entry 13`, 'entries 14 to 20 of the log'];
+    const values = 'v1 v2 w3 v4 v5 v6 in-the-hole z';
+    expect(await salvage([member], ...flags)).toMatchObject({ values, ids: [], used });
+    await flip(member.log, 'in-the-hole');
+    expect(await salvage([member], ...flags)).toMatchObject({
+      values,
+      ids: ['revisions'],
+      used: [`the sound pages of ${member.database}`, used[0], 'entries 14 to 18 of the log'],
+    });
+  });
+
+  it('does without damaged pages that have no more than its log', async () => {
+    const member = await writeMember(PUTS);
+    await zeroPage(member.database, 'consistent_index');
+    expect(await salvage([member])).toMatchObject({
+      ...PROVED,
+      used: ['entries 1 to 16 of the log'],
+    });
+  });
+
+  it('keeps the revisions that its clients saw after a skipped entry, also behind a compaction', async () => {
+    const member = await writeMember(
+      ['put /a 1', 'put /b b', 'put /a 2', 'put /a 3', 'compact 4'],
+      { skipped: [12] },
+    );
+    expect(await salvage([member])).toMatchObject({
+      values: '3 b',
+      ids: ['entries'],
+      used: [`the sound pages of ${member.database}`],
+    });
+    const late = await writeMember(['put /b b', 'put /a 1', 'put /a 2', 'put /c c', 'compact 5'], {
+      skipped: [11, 13, 14],
+    });
+    expect(await salvage([late])).toMatchObject({ values: '2 b c', ids: ['entries'] });
+  });
+
+  it('keeps a wrong row if the log has nothing to put in its place', async () => {
+    const member = await writeMember(['put /z z', 'put /a first', 'put /a second', 'put /b b'], {
+      logFrom: 12,
+    });
+    await flip(member.database, 'first');
+    const { rows, ...report } = await salvage([member]);
+    expect(report).toMatchObject({ values: 'second b z', uncertain: ['/a'], revision: 5 });
+    expect(`${await rows('key')}`).toContain('!irst');
+  });
+
+  it('leaves compacted rows to the first start only if its entries add little', async () => {
+    const count = async (last: string, plan = { applied: 16 }) =>
+      (await (await alone([...PUTS, last, 'compact 8'], plan)).rows('key')).length;
+    expect([await count('put /1 small'), await count(PUTS[0] ?? '')]).toEqual([7, 6]);
+  });
+
+  it('names an entry that cannot be decoded, and the keys of the v2 store', async () => {
+    expect(await alone(['put /a a', 'garbage', 'put /b b'], { applied: 11 })).toMatchObject({
+      values: 'a b',
+      exact_revision: 2,
+      uncertain: ['/b'],
+      text: expect.stringContaining('"entry 12 of the log cannot be read'),
+    });
+    expect(await alone(['put /a a', 'v2'], {})).toMatchObject({
+      ids: ['v2-store'],
+      start_revision: 2,
+    });
+  });
+
+  const USERS = ['user root r', 'user guest g', 'role root', 'give root root', 'enable'];
+
+  it.each([
+    ['3.4.0', 'v', ['entries']],
+    ['3.5.0', '', ['entries']],
+    ['3.7.0', '', []],
+  ])(
+    'of %s gets "%s" from a request that only some releases permit',
+    async (version, values, ids) => {
+      const requests = [`version ${version}`, ...USERS, 'nested guest /k v'];
+      expect(await alone(requests, { applied: 0 })).toMatchObject({ values, ids });
+    },
+  );
+
+  it('does not say that authentication is off if its log enables it', async () => {
+    expect((await alone(['put /a a', ...USERS], { applied: 0, logFrom: 11 })).ids).not.toContain(
+      'authentication',
+    );
+  });
+
+  it.each([
+    ['authentication', 'authUsers', ['authentication', 'entries', 'authentication']],
+    ['leases', 'lease', ['leases', 'entries']],
+  ])('doubts the entries after a database that has lost its %s', async (_, bucket, ids) => {
+    const member = await writeMember(PUTS, { logFrom: 12, applied: 14 });
+    await edit(member.database, bucket, (bytes, at) =>
+      bytes.fill('x', at + bucket.length - 1, at + bucket.length),
+    );
+    expect(await salvage([member])).toMatchObject({
+      values: ALL,
+      ids,
+      exact_revision: 5,
+      uncertain: ['/5', '/6'],
+    });
+  });
+
+  it('does not name a key without its lease that a later entry has written', async () => {
+    const member = await writeMember(
+      ['grant 4', 'put /a a 4', 'put /b b 4', 'put /c c', 'put /b new'],
+      { logFrom: 14, applied: 14 },
+    );
+    await edit(member.database, 'lease', (bytes, at) => bytes.fill('x', at + 4, at + 5));
+    expect((await salvage([member])).text.match(/\S+(?= has lost its lease)/g)).toEqual(['/a']);
+  });
+
+  it('names the keys that depend on a revision that their key never had', async () => {
+    const member = await writeMember(['put /a 1', 'if 9 /a 2', 'put /b b', 'if 3 /b c'], {
+      applied: 0,
+    });
+    expect(await salvage([member])).toMatchObject({
+      verdict: 'unchecked',
+      unchecked_keys: [btoa('/a')],
+    });
+    const { stdout } = await runCommand(Salvage, [member.path, '--to', `${member.path}.new`]);
+    expect(stdout).toMatch(/Entry 12 names.*conditions:\n {2}\/a\n.*keep the original/s);
+  });
+
+  it('that has never had a leader has lost nothing', async () => {
+    expect(await alone([], { applied: 0, logTo: 1 })).toMatchObject({ ids: [], keys: 0 });
+  });
+
+  it('is proved by nothing if its log confirms no row', async () => {
+    expect(await alone([...PUTS, 'term 3'], { logFrom: 17 })).toMatchObject({
+      proved: [],
+      unchecked_revision: 7,
+    });
+    const member = await writeMember(PUTS);
+    expect(await salvage([member])).toMatchObject({
+      proved: [`${member.database}: its keys agree with the log`],
+    });
+  });
+
+  it('in the format of etcdkit is proved by its checksums', async () => {
+    const member = await writeMember(PUTS);
+    const own = { ...member, path: (await salvage([member], '--format=etcdkit')).to };
+    expect(await salvage([own])).toMatchObject({
+      ...PROVED,
+      proved: [expect.stringContaining('its checksums are right')],
+    });
+    await flip(join(own.path, 'member', 'snap', 'db.lmdb'), 'v3.');
+    expect(await salvage([own])).toMatchObject({
+      values: 'v1 v2 v4 v5 v6',
+      ids: ['revisions'],
+      exact_revision: 2,
+      unchecked_revision: 0,
+    });
+  });
+
   it('gets a changed key back from its log', async () => {
     const member = await writeMember([...PUTS, 'put /key v7', 'put /z v8'], { logFrom: 12 });
     await flip(member.database, '/key');
@@ -264,6 +439,71 @@ describe('a lone member', () => {
   });
 });
 
+describe('a backup with stored changes', () => {
+  const REQUESTS = [
+    'put /a a',
+    'put /b b',
+    'if 0 /pod p',
+    'put /pod q',
+    'put /c c',
+    'if 5 /pod r',
+    'put /c c',
+  ];
+  const salvaged = async (plan: MemberPlan, stored: number) => {
+    const [member, full, later] = [
+      await writeMember(REQUESTS, plan),
+      await writeMember(REQUESTS, { applied: 11 }),
+      await writeMember(REQUESTS, { applied: stored, storedIndex: 11 }),
+    ];
+    const backup = {
+      name: 'store',
+      path: full.database,
+      extended: { path: later.database, revision: stored - 9 },
+    };
+    const to = join(await tempDir(), 'new');
+    const report = await salvageMember({
+      fs: nodeFs,
+      dataDirectory: member.path,
+      to,
+      format: 'etcd',
+      backup,
+    });
+    const ids = report.losses.map(({ id }) => id).filter((id) => id !== 'peers');
+    return { ...report, ids, values: [...(await keysIn(to)).values()].join(' ') };
+  };
+
+  it.each([13, 14, 15, 16, 17])('up to entry %i gets each later entry once', async (stored) => {
+    expect(await salvaged({ applied: 0, logFrom: 13 }, stored)).toMatchObject({
+      values: 'a b r c',
+      revision: 8,
+      exactRevision: stored - 9,
+      ids: ['unconfirmed-backup'],
+    });
+  });
+
+  it('that ends before the log leaves a gap', async () => {
+    expect(await salvaged({ applied: 0, logFrom: 14 }, 12)).toMatchObject({
+      values: 'a b r c',
+      ids: ['entries'],
+    });
+  });
+
+  it('is not used if the log goes on from a database or from the full backup', async () => {
+    expect(await salvaged({ applied: 13, logFrom: 13 }, 16)).toMatchObject({
+      revision: 8,
+      ids: [],
+    });
+    expect(await salvaged({ applied: 0, logFrom: 12 }, 17)).toMatchObject({ revision: 8, ids: [] });
+  });
+
+  it('is named if it has more than the log', async () => {
+    expect(await salvaged({ applied: 0, logTo: 15 }, 16)).toMatchObject({
+      revision: 6,
+      ids: ['later-writes'],
+    });
+  });
+});
+
 describe('the end of a log', () => {
   const tear = (bytes: Buffer, at: number) => bytes.fill(0, at);
   const cut = (bytes: Buffer, at: number) => bytes.subarray(0, at);
@@ -283,18 +523,7 @@ describe('the end of a log', () => {
       reason ? [['later-writes'], true] : [[], false],
     );
     expect(text).toContain(reason ?? '[]');
-  });
-
-  it('is doubted if its last file is full, and has no successor', async () => {
-    const member = await examineMember(nodeFs, { dataDirectory: (await writeMember(PUTS)).path });
-    const { log } = member;
-    if (log instanceof Error) throw log;
-    const doubt = (bytes: number, usedBytes: number) => {
-      const segments = log.outline.segments.map((each) => ({ ...each, bytes, usedBytes }));
-      return endDoubtOf({ ...member, log: { ...log, outline: { ...log.outline, segments } } });
-    };
-    expect(doubt(64e6, 64e6)).toContain('is full');
-    expect([doubt(64e6, 900), doubt(900, 900)]).toEqual([undefined, undefined]);
+    expect(text).not.toContain(`in ${member.path},`);
   });
 
   it('is doubted if a later file is empty', async () => {
@@ -421,6 +650,66 @@ describe('several members', () => {
     });
     await flip(b.database, 'v2.');
     expect(await salvage([a, b, c])).toMatchObject({ verdict: 'incomplete', values: ALL });
+  });
+
+  it('confirm each other only if their users are the same too', async () => {
+    const requests = [`user alice ${'salt'.padEnd(29, '.')}digest`, ...PUTS, 'grant 5'];
+    const [a, b, c] = await three({ logFrom: 17 }, requests);
+    expect(
+      await salvage([a, await write(2, { logFrom: 17, applied: 17 }, requests)]),
+    ).toMatchObject({
+      ...PROVED,
+      proved: [expect.stringContaining('has the same keys')],
+    });
+    await flip(a.database, 'digest');
+    expect(await salvage([a, b])).toMatchObject({
+      verdict: 'unchecked',
+      faults: [expect.stringContaining('differ in their passwords')],
+    });
+    const { rows, ...report } = await salvage([a, b, c]);
+    expect(report).toMatchObject(PROVED);
+    expect(`${await rows('authUsers')}`).toContain('digest');
+  });
+
+  it('at the same entry must have the same leases, unless they are of etcd 3.4', async () => {
+    const verdictOf = async (lacksTerm: boolean) => {
+      const [plan, requests] = [{ logFrom: 17, lacksTerm }, ['grant 5', ...PUTS]];
+      return (
+        await salvage([
+          await write(1, plan, requests),
+          await write(2, { ...plan, skipped: [11] }, requests),
+        ])
+      ).verdict;
+    };
+    expect([await verdictOf(false), await verdictOf(true)]).toEqual(['unchecked', 'proved']);
+  });
+
+  it('confirm the revisions, whatever their clients name', async () => {
+    const members = await three({ applied: 0 }, ['put /a 1', 'if 9 /a 2']);
+    expect(await salvage(members)).toMatchObject({ verdict: 'proved', unchecked_keys: [] });
+  });
+
+  it('trust a whole log more than a database that has skipped an entry', async () => {
+    expect(
+      await salvage([await write(1, { skipped: [12] }), await write(2, { applied: 0 })]),
+    ).toMatchObject(PROVED);
+  });
+
+  it('say whose log has lost its end', async () => {
+    const [a, b] = await three({ applied: 12 });
+    await flip(a.log, 'v6.');
+    expect((await salvage([a, b])).losses).toEqual([
+      { id: 'later-writes', text: expect.stringContaining(`lost: in ${a.path}, `) },
+    ]);
+  });
+
+  it('leave out entries of a leader that the database has outlived', async () => {
+    const stale = await write(1, { commit: 11 }, ['put /a a', 'put /x x', 'put /y y']);
+    await cp((await write(1, {}, ['put /a a', 'term 3'])).database, stale.database);
+    expect(await salvage([stale])).toMatchObject({
+      values: 'a',
+      text: expect.stringContaining('"entry 13 of the log cannot'),
+    });
   });
 
   it('give each other the pages that they have lost', async () => {

@@ -1,4 +1,4 @@
-import { rm } from 'node:fs/promises';
+import { cp, rm } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import {
@@ -10,7 +10,14 @@ import {
   examineMember,
   withMembers,
 } from '../../../src/tools/replay/examination/examine-member.js';
-import { edit, flip, type MemberPlan, type WrittenMember, writeMember } from './written-member.js';
+import {
+  edit,
+  flip,
+  type MemberPlan,
+  type WrittenMember,
+  writeMember,
+  zeroPage,
+} from './written-member.js';
 
 const examine = async ({ path }: WrittenMember) =>
   (await examineMember(nodeFs, { dataDirectory: path })).database?.agreement;
@@ -75,6 +82,14 @@ describe.each([
     });
   });
 
+  it('values that are all in the log, but at other revisions, are found', async () => {
+    const write = (order: string) =>
+      writeMember([...OLD, ...[...order].map((value) => `put /b ${value}`)], { logFrom });
+    const member = await write('123');
+    await cp((await write('213')).database, member.database);
+    expect(await examine(member)).toMatchObject({ fault: expect.any(String) });
+  });
+
   it('a database that lags is sound', async () => {
     expect(await judge([...OLD, 'put /b 1', 'put /b 2'], { logFrom, applied: 15 })).toMatchObject({
       fault: undefined,
@@ -129,6 +144,47 @@ it('entries that a later leader has replaced do not count against a database', a
   expect(database?.agreement).toMatchObject({ fault: undefined, uncheckedRevision: 3 });
 });
 
+describe('a whole log', () => {
+  const REQUESTS = [...OLD, 'user alice secret-hash', 'grant 6'];
+
+  it('names the revisions and keys of a skipped entry, and not the leases as well', async () => {
+    expect((await judge(REQUESTS, { skipped: [13] }))?.fault).toBe(
+      'it has revision 3, but its entries lead to 4; it is not what the log says from revision 4 on, in the key /l',
+    );
+  });
+
+  it.each([
+    ['passwords', 'secret-hash', 0],
+    ['leases', '\x08\x05\x10', 4],
+  ])('finds a changed byte in the %s', async (part, text, offset) => {
+    const member = await writeMember(REQUESTS);
+    expect(await examine(member)).toMatchObject({ fault: undefined });
+    await edit(member.database, text, (bytes, at) => bytes.fill('!', at + offset, at + offset + 1));
+    expect((await examine(member))?.fault).toBe(`its ${part} are not what the log says`);
+  });
+
+  it('lets a database of etcd 3.4 have users and leases from later entries', async () => {
+    const plan = { storedIndex: 14 };
+    expect((await judge(REQUESTS, plan))?.fault).toContain('leases');
+    expect(await judge(REQUESTS, { ...plan, lacksTerm: true })).toMatchObject({ fault: undefined });
+  });
+
+  it('confirms nothing before an entry that cannot be decoded', async () => {
+    const [log, stored] = [
+      await writeMember([...OLD, 'garbage', 'put /z z']),
+      await writeMember([...OLD, 'put /hidden h', 'put /z z']),
+    ];
+    await cp(stored.database, log.database);
+    expect(await examine(log)).toMatchObject({ fault: undefined, uncheckedRevision: 5 });
+  });
+
+  it('that has lost its end still refutes the rows of its other entries', async () => {
+    const member = await writeMember([...OLD, 'put /z z'], { logTo: 14 });
+    await flip(member.database, 'old-d');
+    expect((await examine(member))?.fault).toContain('/d/1 at revision 3');
+  });
+});
+
 describe('members of one cluster', () => {
   const REQUESTS = [...OLD, 'del /d/', 'put /a new-a', 'put /b new-b', 'compact 6', 'put /c c'];
   const write = (id: number, plan: MemberPlan = {}, requests = REQUESTS) =>
@@ -166,6 +222,28 @@ describe('members of one cluster', () => {
       'm1',
       'm2',
     ]);
+  });
+
+  it('are not compared with a database whose pages are damaged', async () => {
+    const long = REQUESTS.map((each) => each.replace('new-a', 'new-a'.padEnd(3000, '.')));
+    const [a, b] = [await write(1, {}, long), await write(2, {}, long)];
+    await zeroPage(b.database, 'new-a');
+    expect(await compared([a, b])).toMatchObject({ texts: [], disputed: [] });
+    await rm(b.database);
+    expect(await compared([a, b])).toMatchObject({ texts: [], disputed: [] });
+  });
+
+  it('differ if one lacks the last change of the same entries', async () => {
+    const [a, b] = [await write(1, { skipped: [19] }), await write(2)];
+    for (const members of [
+      [a, b],
+      [b, a],
+    ]) {
+      expect(await compared(members)).toMatchObject({
+        texts: ['from revision 8 on, in the key /c'],
+        disputed: ['m1'],
+      });
+    }
   });
 
   it('name the keys that a skipped entry has affected', async () => {
