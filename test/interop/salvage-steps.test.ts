@@ -64,6 +64,16 @@ it.each(['../etcd.wal', 'member/wal'])('the printed step works with a log in %s'
   expect(await json(Doctor, path, '--wal-dir', wal)).toMatchObject({ healthy: true });
 });
 
+it('the printed step syncs after its last move, which may have been a copy', async () => {
+  const { path } = await writeMember(['put /a a']);
+  const wal = `${path}-log`;
+  await rename(join(path, 'member', 'wal'), wal);
+  const { install_command } = await json(Salvage, path, '--wal-dir', wal, '--to', `${path}.new`);
+  const atSync = sh(`sync() { ls ${path}/member/snap ${wal}; }; ${install_command}`);
+  expect(atSync).toContain('.snap\n');
+  expect(atSync).toBe(sh(`ls ${path}/member/snap ${wal}`));
+});
+
 it('the printed step stops if the old log cannot be moved', async () => {
   const { path, log } = await writeMember(['put /a a', 'put /b b'], { logFrom: 11 });
   const wal = `${path}-log`;

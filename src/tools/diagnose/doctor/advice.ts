@@ -240,6 +240,8 @@ export function installCommand(from: string, directory: Directory, place: Direct
     ...setAside(directory, place),
     commandLine(['mv', made, path]),
     ...(walDirectory ? [`mv -n ${log}/* ${shellWord(walDirectory)}`, `rmdir ${log}`] : []),
+    // To another file system `mv` copies, and neither it nor etcd syncs the copy of a .snap file.
+    'sync',
   ].join(' && ');
 }
 
