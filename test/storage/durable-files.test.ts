@@ -316,6 +316,20 @@ it('snapshot files that are unexpected, broken or not written are logged', async
   ]);
 });
 
+it('a snapshot file is not set aside for an error that says nothing about it', async () => {
+  const fs = new SimulatedFs();
+  const snapshotter = new Snapshotter(fs, '/', { clock });
+  await snapshotter.save(SNAPSHOT);
+  const file = await fs.open(`/${snapshotFileName(2, 7)}`, { read: true });
+  const get = () => {
+    throw new RangeError('out of memory');
+  };
+  file.read = async () => Object.defineProperty(Buffer.alloc(1), 'length', { get });
+  vi.spyOn(fs, 'open').mockResolvedValueOnce(file);
+  await expect(snapshotter.load()).rejects.toThrow('out of memory');
+  expect(await snapshotter.load()).toEqual(SNAPSHOT);
+});
+
 describe('a repair', () => {
   it.each([
     [0, false],
@@ -387,15 +401,21 @@ describe('a log', () => {
   it('syncs a new term at once, and commit indexes only when many are waiting', async () => {
     const { fs, disk } = watchedDisk();
     const writer = await createWriter(fs, { segmentBytes: 2 ** 20 });
-    await writer.save(state(1, 0), []);
+    // With this vote, each record takes 32 bytes.
+    const vote = 2n ** 50n;
+    await writer.save(state(1, 0, vote), []);
     disk.log.length = 0;
-    await writer.save(state(2, 0), []);
-    await writer.sync();
-    expect(writesAndSyncs(disk.log)).toBe('write sync');
-    for (let commit = 1; commit <= 5000; commit++) await writer.save(state(2, commit), []);
+    const save = (commit: number) => writer.save(state(2, commit, vote), []);
+    await save(0);
     expect(writesAndSyncs(disk.log)).toBe('write sync');
     await writer.sync();
-    expect((await readWal(fs, WAL)).hardState).toEqual(state(2, 5000));
+    for (let bytes = 0; bytes < 128 * 1024; bytes += 32) await save(1);
+    expect(writesAndSyncs(disk.log)).toBe('');
+    await save(2);
+    expect(writesAndSyncs(disk.log)).toBe('write sync');
+    await save(3);
+    await writer.sync();
+    expect((await readWal(fs, WAL)).hardState?.commit).toBe(3);
   });
 
   it.each([

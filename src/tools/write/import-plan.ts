@@ -22,6 +22,8 @@ export interface ImportOptions {
   readonly replaces: 'nothing' | 'same-cluster' | 'all';
   /** Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out. */
   readonly dropsLostLeases: boolean;
+  /** Default: {@link MAX_REMEMBERED_KEYS}. */
+  readonly maxRememberedKeys?: number;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -31,7 +33,7 @@ export interface ImportOptions {
  */
 export async function planImport(options: ImportOptions): Promise<WritePlan> {
   const { read, replaces, dropsLostLeases, signal } = options;
-  if (replaces === 'nothing') await refuseContradictions(read(true), signal);
+  if (replaces === 'nothing') await refuseContradictions(read(true), options);
   else for await (const _writes of read(true)) signal?.throwIfAborted();
   async function* batches(writer: Writer): AsyncGenerator<PlanBatch> {
     const records = replaces === 'nothing' ? withStrictGuards(read(false), writer) : read(false);
@@ -76,7 +78,8 @@ async function* withStrictGuards(batches: Batches, writer: Writer): AsyncGenerat
  * Reads all writes. If a key has two values, the first would be written and would keep out the
  * second, which is usually the newer one.
  */
-async function refuseContradictions(batches: Batches, signal?: AbortSignal): Promise<void> {
+async function refuseContradictions(batches: Batches, options: ImportOptions): Promise<void> {
+  const { signal, maxRememberedKeys = MAX_REMEMBERED_KEYS } = options;
   const digest = (bytes: Buffer): string => createHash('sha1').update(bytes).digest('binary');
   const values = new Map<string, string>();
   for await (const writes of batches) {
@@ -92,7 +95,7 @@ async function refuseContradictions(batches: Batches, signal?: AbortSignal): Pro
           { hint: 'remove all but one; with "import --overwrite", the last one counts' },
         );
       }
-      if (values.size < MAX_REMEMBERED_KEYS) values.set(name, value);
+      if (values.size < maxRememberedKeys) values.set(name, value);
     }
   }
 }

@@ -124,7 +124,7 @@ it('a pod keeps the node that it has got since', async () => {
   await scene.put({ [JOB]: {}, [path]: pod('sales', {}) });
   const revision = await scene.put({ [path]: pod('typo', {}) });
   await scene.put({ [path]: pod('typo', { nodeName: 'a' }) });
-  await output(revert(scene, `--rev=${revision}`));
+  expect(await output(revert(scene, `--rev=${revision}`))).not.toContain('has validated');
   expect(await read(scene, path)).toMatchObject({
     metadata: { labels: { team: 'sales' } },
     spec: { nodeName: 'a' },

@@ -232,3 +232,18 @@ it('the search for a last change gives only the hints that apply', async () => {
     hint: 'the history has a gap at revisions 5 to 6',
   });
 });
+
+it('an import remembers only so many keys to find one with two values', async () => {
+  async function* read() {
+    yield ['j', 'k', 'k'].map((key, at) => ({
+      key: Buffer.from(key),
+      content: { value: Buffer.of(at), lease: 0n },
+      notAfter: 0,
+      isCopy: false,
+    }));
+  }
+  const plan = (maxRememberedKeys: number) =>
+    planImport({ read, replaces: 'nothing', dropsLostLeases: false, maxRememberedKeys });
+  await expect(plan(2)).rejects.toThrow('k occurs with different values');
+  expect(await batchSizes(await plan(1))).toEqual([3]);
+});
