@@ -1,6 +1,6 @@
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/etcdctl/kv/get.js';
-import { badArguments, CommandFailure } from '../cli/exit.js';
+import { badArguments, type CommandFailure } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';

@@ -4,9 +4,9 @@ import { type WholeFile, withWholeFile } from '../../base/platform/files/whole-f
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { compare, operation } from '../../client/transactions.js';
-import {
-  type DeleteRangeRequest,
-  type DeleteRangeResponse,
+import type {
+  DeleteRangeRequest,
+  DeleteRangeResponse,
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import { keyPages, type SourceRange } from '../../tools/sources/source.js';

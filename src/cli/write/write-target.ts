@@ -7,7 +7,7 @@ import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
-import { type CommandLine } from '../frame/args/flag-set.js';
+import type { CommandLine } from '../frame/args/flag-set.js';
 import { CONFIRM_FLAGS, TO_FLAG } from '../frame/args/grammar.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';

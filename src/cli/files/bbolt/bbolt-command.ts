@@ -1,6 +1,6 @@
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { errorMessage } from '../../../base/errors.js';
-import { type Flags, type NoFlags } from '../../../base/flags/declaration.js';
+import type { Flags, NoFlags } from '../../../base/flags/declaration.js';
 import { clampToSafe, parseGoUint } from '../../../base/flags/flag-values.js';
 import { quoteGo } from '../../../base/go-format.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';

@@ -1,4 +1,4 @@
-import { type Flags, type NoFlags } from '../../../base/flags/declaration.js';
+import type { Flags, NoFlags } from '../../../base/flags/declaration.js';
 import { type Progress, withProgress } from '../../reading.js';
 import { OfflineCommand } from './offline-command.js';
 

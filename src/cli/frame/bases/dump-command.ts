@@ -1,4 +1,4 @@
-import { type Flags, type NoFlags } from '../../../base/flags/declaration.js';
+import type { Flags, NoFlags } from '../../../base/flags/declaration.js';
 import { isErrno } from '../../../base/platform/errno.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { DatabaseCommand } from './database-command.js';

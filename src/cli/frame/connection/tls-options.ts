@@ -5,7 +5,7 @@ import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import type { ClientOptions } from '../../../client/client.js';
 import { loadKeyPair } from '../../../protocol/tls/key-pair.js';
 import { parseTrustedCertificates } from '../../../protocol/tls/x509/trusted-certificates.js';
-import { badArguments, CommandFailure } from '../../exit.js';
+import { badArguments, type CommandFailure } from '../../exit.js';
 import type { GlobalValues } from '../catalog/global-flags.js';
 
 export type TlsOptions = NonNullable<ClientOptions['tls']>;
