@@ -1,4 +1,5 @@
-import { cp, rm, symlink, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { cp, mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
@@ -6,6 +7,7 @@ import Doctor from '../../../../src/commands/doctor.js';
 import History from '../../../../src/commands/history.js';
 import PickSurvivor from '../../../../src/commands/pick-survivor.js';
 import Salvage from '../../../../src/commands/salvage.js';
+import SnapshotRestore from '../../../../src/commands/snapshot/restore.js';
 import { salvageMember } from '../../../../src/tools/diagnose/salvage/salvage-member.js';
 import { readDatabase, rowsOf } from '../../../../src/tools/files/database/database.js';
 import { runCommand } from '../../../support/run-command.js';
@@ -430,6 +432,22 @@ describe('a lone member', () => {
       verdict: 'proved',
       faults: [expect.stringContaining('torn write')],
     });
+  });
+
+  it('of which too little is left gets a backup by the steps of the doctor', async () => {
+    const { path } = await writeMember(PUTS.slice(4), { applied: 0, isRestored: true });
+    await mkdir(join(path, 'lost+found'));
+    const backup = (await salvage([await writeMember(PUTS)], '--format=snapshot')).to;
+    const { verdicts } = JSON.parse((await runCommand(Doctor, [path, '-w=json'])).stdout);
+    const [first, install, restore] = verdicts[0].next;
+    await runCommand(Salvage, first.command.split(' ').slice(2));
+    await rename(/move (\S+) away.*the step before/.exec(restore.text)?.[1] ?? '', `${path}.few`);
+    await runCommand(
+      SnapshotRestore,
+      restore.command.replace('BACKUP.db', backup).split(' ').slice(3),
+    );
+    execFileSync('sh', ['-c', install.command]);
+    expect((await keysIn(path)).size).toBe(6);
   });
 
   it('shows in its history what only a named log has', async () => {

@@ -156,10 +156,11 @@ function salvageSteps(
 
 function aloneSteps(directory: DirectoryFacts, own?: MemberFacts): readonly Step[] {
   const to = besideOf(directory.path, 'new');
+  const then = own === undefined ? '' : ', and then take the step before this one';
   return [
     ...salvageSteps(directory, own, SALVAGE),
     {
-      text: 'Only if too little is left, restore a backup instead',
+      text: `Only if too little is left, move ${to} away, restore a backup instead${then}`,
       command: restoreCommand(to, own, own === undefined ? [] : [own]),
     },
   ];
