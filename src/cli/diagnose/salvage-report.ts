@@ -51,7 +51,7 @@ function uncheckedOf({ uncheckedRevision, oddEntry }: SalvageReport): string[] {
   const odd = oddEntry === undefined ? [] : [text];
   if (uncheckedRevision === 0) return odd;
   return [
-    `etcd's database has no checksums, so changed bytes in values up to revision ${uncheckedRevision}, which are older than the log, would not be noticed.`,
+    `etcd's database has no checksums, so changed bytes in values up to revision ${uncheckedRevision}, which are older than the log or than a lost part of it, would not be noticed.`,
     'The same holds for its users and leases, and for entries that it skipped before the log begins.',
     ...odd,
   ];

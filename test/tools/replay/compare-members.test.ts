@@ -196,12 +196,12 @@ describe('the small buckets', () => {
   };
   const hash = (salt: string, digest: string) => user(salt.repeat(29) + digest.repeat(31));
   const enabled = (byte: number) => ({ auth: row(Buffer.from([byte])) });
-  const ALL = ['replay', 'level member', 'other member'] as const;
+  const ALL = ['replay', 'member'] as const;
 
   it.each<[string, Record<string, Row[]>, Record<string, Row[]>, readonly string[]]>([
     ['leases', lease(600), lease(601), ALL],
     ['leases', lease(1), lease(75, 9), []],
-    ['leases', lease(600), {}, ['replay', 'level member']],
+    ['leases', lease(600), {}, ALL],
     ['settings of authentication', enabled(1), enabled(0), ALL],
     ['settings of authentication', enabled(1), enabled(1), []],
     ['settings of authentication', {}, enabled(0), []],

@@ -13,7 +13,7 @@ async function compare(first: string, second: string, limit?: number) {
   const keyspace = { bucket: b === '' ? undefined : { rows }, compactRevision: Number(other) };
   const comparison = new RowComparison(keyspace as never, Number(one), limit);
   await comparison.take(rowsOf(a));
-  return comparison.finish();
+  return { ...(await comparison.finish()), conflicts: [...comparison.conflicts.values()] };
 }
 
 it.each<[string, string, string, number, number | undefined, string, number]>([
@@ -41,9 +41,10 @@ it.each<[string, string, string, number, number | undefined, string, number]>([
 });
 
 it('keeps the rows of the second that the first should have, up to a bound', async () => {
-  const { rows } = await compare('3b=y 4c=x 6e=x|2', '2a=x 3b=y 4c=z 5d=x');
+  const { rows, conflicts } = await compare('3b=y 4c=x 6e=x|2', '2a=x 3b=y 4c=z 5d=x');
   expect([...rows.keys()].map((key) => mainRevisionOf(keyBytes(key)))).toEqual([4, 5]);
   expect([...rows.values()]).toEqual(rowsOf('4c=z 5d=x').map(([, row]) => row));
+  expect(conflicts).toEqual(rowsOf('4c=x').map(([, row]) => row));
   const many = Array.from({ length: 1001 }, (_, at) => `${at + 2}a=x`).join(' ');
   expect((await compare('', many)).rows.size).toBe(1000);
 });

@@ -1,52 +1,53 @@
-import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import { isTombstoneKey } from '../../../storage/mvcc/revision-key.js';
-import { type Database, findBucket, readDatabase } from '../../files/database/database.js';
+import { readDatabase } from '../../files/database/database.js';
 import type { EntryLog } from '../../logs/merged-log.js';
-import { LogOutcomes } from '../../replay/outcomes/log-outcomes.js';
 import {
-  forEachOperation,
-  loggedRequestOf,
-  operationOf,
-} from '../../replay/outcomes/logged-request.js';
+  compareWithOutcomes,
+  type OutcomeComparison,
+} from '../../replay/examination/compare-with-outcomes.js';
+import { loggedRequestOf } from '../../replay/outcomes/logged-request.js';
+import { RevisionTraces } from '../../replay/outcomes/revision-traces.js';
 import { factsOf } from '../../replay/outcomes/stored-facts.js';
 import type { DatabaseView } from '../../replay/state/replayed-file.js';
 
-/** Of the entries that put the same value, at most this many are tried. */
+/** Number of the backup's last revisions that are searched in the log. */
+const SEARCHED_REVISIONS = 256;
+/** Maximum number of entries with which the whole backup is compared. */
 const MAX_CANDIDATES = 8;
 
 /**
- * Finds the entry that made the last put of a backup. Stored changes have revisions, but no indexes.
- * Of several that fit, it returns the first, so that no later write is passed over.
+ * Finds the entry that made the last revision of a backup. Stored changes have revisions, but no
+ * indexes. Of several that fit, it returns the first, so that no later write is passed over.
  */
 export async function placeInLog(
-  { fs, path }: DatabaseView,
+  backup: DatabaseView,
   log: EntryLog,
-): Promise<number | undefined> {
-  const [stored, last] = await readDatabase(
-    fs,
-    path,
-    async (database) => [await factsOf(database), await lastPut(database)] as const,
-  );
-  if (last === undefined) return undefined;
-  const candidates = new Set<number>();
-  await log.entries((entry) =>
-    forEachOperation(operationOf(loggedRequestOf(entry)), ({ $case, value: put }) => {
-      if ($case !== 'requestPut' || candidates.size === MAX_CANDIDATES) return;
-      if (put.key.equals(last.key) && put.value.equals(last.value)) candidates.add(entry.index);
-    }),
-  );
-  const facts = { ...stored, revision: last.modRevision, isIndexExact: false, hasAllLeases: false };
-  for (const appliedIndex of candidates) {
-    if (await LogOutcomes.given(fs, log, { ...facts, appliedIndex, trusted: 'logged-rows' }))
-      return appliedIndex;
+): Promise<{ readonly index: number; readonly comparison: OutcomeComparison } | undefined> {
+  for (const index of (await candidatesOf(backup, log)).slice(0, MAX_CANDIDATES)) {
+    const comparison = await compareWithOutcomes(backup, log, index, { isBackup: true });
+    if (comparison.fault === undefined) return { index, comparison };
   }
   return undefined;
 }
 
-async function lastPut(database: Database): Promise<KeyValue | undefined> {
-  for await (const rows of (await findBucket(database, 'key'))?.rows({ reverse: true }) ?? []) {
-    const row = rows.find(([key]) => !isTombstoneKey(key));
-    if (row !== undefined) return KeyValue.decode(row[1]);
-  }
-  return undefined;
+/** Goes back to a put that only one entry has, and from there forward, one revision at a time. */
+async function candidatesOf({ fs, path }: DatabaseView, log: EntryLog): Promise<number[]> {
+  const facts = await readDatabase(fs, path, factsOf);
+  const first = Math.max(2, facts.revision - SEARCHED_REVISIONS + 1);
+  const count = log.outline.runs.reduce((sum, run) => sum + run.lastIndex - run.firstIndex + 1, 0);
+  const traces = new RevisionTraces(count, first, facts.revision);
+  const indexes: number[] = [];
+  await log.entries((entry) =>
+    traces.takeRequest(indexes.push(entry.index), loggedRequestOf(entry)),
+  );
+  await traces.readRows(fs, facts);
+  const makers = (revision: number, after = 0): number[] =>
+    indexes.filter((index, at) => index > after && traces.canMake(at + 1, revision));
+  const isAnchor = (revision: number): boolean =>
+    traces.deletedAt(revision) === undefined && makers(revision).length === 1;
+  let revision = facts.revision;
+  while (revision > first && !isAnchor(revision)) revision -= 1;
+  let found = makers(revision);
+  // A revision that no entry has made is older than the log, so the search begins anew.
+  while (revision < facts.revision) found = makers(++revision, found[0]);
+  return found;
 }

@@ -1,10 +1,10 @@
 import { SEGMENT_BYTES } from '../../../storage/wal/writer.js';
 import type { LogOutline } from '../../logs/log-outline.js';
-import type { Examination } from '../../replay/examination/examine-member.js';
+import type { Examination, OpenMember } from '../../replay/examination/examine-member.js';
 import { isOfDatabase } from '../../replay/examination/finding.js';
 
 /** Says why a member may have written entries after the last one in its log. */
-export function endDoubtOf({ log, findings, database }: Examination): string | undefined {
+export function endDoubtOf({ log, findings, database, reader }: OpenMember): string | undefined {
   if (log instanceof Error) return log.message;
   const trace = findings.find(({ kind }) => kind === 'log-end-lost');
   if (trace !== undefined) return trace.text;
@@ -17,9 +17,14 @@ export function endDoubtOf({ log, findings, database }: Examination): string | u
     return 'the log ends within a record, and the database does not confirm that end';
   }
   // A server cuts the unused space off a full file just before it begins the next one.
-  const { bytes = 0, usedBytes } = segments.at(-1) ?? {};
-  const isFull = bytes >= SEGMENT_BYTES && bytes === usedBytes;
-  return isFull ? 'the last file of the log is full, and the next one is missing' : undefined;
+  const { bytes = 0, usedBytes, path } = segments.at(-1) ?? {};
+  if (bytes !== usedBytes) return undefined;
+  if (bytes >= SEGMENT_BYTES)
+    return 'the last file of the log is full, and the next one is missing';
+  // So does the repair of a torn write, which keeps a copy of the file.
+  return isBehind && !reader?.files.brokenCopies.includes(`${path}.broken`)
+    ? 'the last file of the log lacks its unused space, and the database does not confirm that end'
+    : undefined;
 }
 
 /** Whether damage follows the last entry, so that it may have destroyed later ones. */

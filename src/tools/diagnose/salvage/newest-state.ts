@@ -59,7 +59,7 @@ interface Start {
   /** Rows of `base` to replace, or to drop. */
   readonly corrections?: ReadonlyMap<KeyText, Buffer | undefined>;
   /** Tells what `base` lacks of its entries. */
-  readonly comparison?: OutcomeComparison;
+  readonly comparison?: OutcomeComparison | undefined;
   /** The first entry whose client had seen other revisions than the log leads to. */
   readonly slippedAt?: number | undefined;
 }
@@ -102,6 +102,13 @@ export async function buildNewestState(options: StateOptions): Promise<NewestSta
     losses.add('v2-store', 'the keys of the v2 store are left out');
   }
   noteLaterWrites(options, state);
+  if (state.oddEntry !== undefined && losses.hasLostChanges) {
+    losses.add(
+      'revisions',
+      `entry ${state.oddEntry} leaves it open which revisions the loss affects`,
+      0,
+    );
+  }
   const stored = options.backup?.extended?.revision ?? 0;
   if (stored > Math.min(state.revision, losses.exactRevision)) {
     const text = `the backup has all changes up to revision ${stored}; "etcdkit backup restore" gives that state`;
@@ -114,15 +121,17 @@ function soundStart(sound: SoundBase | undefined): Start {
   const losses = new Losses();
   const empty = { base: undefined, index: 0, used: [], proved: [], losses, uncheckedRevision: 0 };
   if (sound === undefined) return empty;
-  const { fs, name, examined, doubt, proof, disputes = [] } = sound;
+  const { fs, name, examined, doubt, proof, placedBy: comparison, disputes = [] } = sound;
   const { path, agreement, position } = examined;
   if (doubt !== undefined) losses.add('unconfirmed-backup', doubt, 0);
-  if (sound.isPlaced) {
+  if (comparison !== undefined) {
     const text = `only the keys in ${name} tell where the log goes on, so its users and leases may be those of another moment`;
     losses.add('unconfirmed-backup', text, revisionOf(examined));
   }
   for (const dispute of disputes) {
-    losses.add('revisions', pairText(dispute), (dispute.revision ?? 0) - 1);
+    const { revision, part } = dispute;
+    if (revision !== undefined) losses.add('revisions', pairText(dispute), revision - 1);
+    else losses.add(part === 'leases' ? part : 'authentication', pairText(dispute));
     for (const key of dispute.keys) losses.uncertainKeys.add(key);
   }
   // Two other members outvote a row.
@@ -137,7 +146,17 @@ function soundStart(sound: SoundBase | undefined): Start {
   const proved = isProved ? [`${name}: ${proof ?? reason}`] : [];
   const [index, term] = [indexOf(sound), position?.term];
   const used = [`${name}, up to entry ${index}`];
-  return { base: { fs, path }, index, term, used, proved, losses, uncheckedRevision, corrections };
+  return {
+    base: { fs, path },
+    index,
+    term,
+    used,
+    proved,
+    losses,
+    uncheckedRevision,
+    corrections,
+    comparison,
+  };
 }
 
 /** Returns undefined if no damaged database has more than the sound one and the log. */
@@ -148,7 +167,9 @@ async function damagedStart(
   const { fs, log, bases, scratch, cluster } = options;
   const [first, ...others] = bases.damaged;
   if (first === undefined) return undefined;
-  const reach = sound && log ? lastSoundIndex(log.outline, sound.index) : (sound?.index ?? 0);
+  // The log does not go on exactly from a backup that only its keys place in it.
+  const goesOn = sound && log && sound.comparison === undefined;
+  const reach = goesOn ? lastSoundIndex(log.outline, sound.index) : (sound?.index ?? 0);
   const isReached = (first.position?.appliedIndex ?? Number.POSITIVE_INFINITY) <= reach;
   // The clients of a lone member that has slipped were told what its database has.
   const mayHaveForked = first.agreement?.hasSlipped === true && cluster.length < 2;

@@ -1,4 +1,5 @@
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { keyBytes, keyText } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import {
@@ -7,6 +8,8 @@ import {
   OWN_DATABASE,
 } from '../../../member/bootstrap/take-over.js';
 import { DAMAGED_DATABASE } from '../../../member/repair/damaged-file.js';
+import { keyOf } from '../../../protocol/proto/hot/key-value.js';
+import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
 import { databasePath } from '../../files/database/database.js';
 import { lastSoundIndex, restoreOf, termAt } from '../../logs/log-coverage.js';
@@ -20,6 +23,7 @@ import {
   pairText,
   revisionOf,
 } from '../../replay/examination/compare-members.js';
+import type { OutcomeComparison } from '../../replay/examination/compare-with-outcomes.js';
 import {
   type ExaminedDatabase,
   examineDatabase,
@@ -30,6 +34,7 @@ import {
 } from '../../replay/examination/examine-database.js';
 import { atLeastAt, type OpenMember } from '../../replay/examination/examine-member.js';
 import { receivedIndexOf } from '../../replay/examination/member-files.js';
+import { conflictingRows } from '../../replay/examination/sound-pages.js';
 import { placeInLog } from './backup-place.js';
 import { commitViews } from './file-views.js';
 
@@ -41,8 +46,8 @@ export interface SoundBase extends NamedDatabase {
   readonly proof?: string | undefined;
   /** Why a backup may not be an earlier state of this member. */
   readonly doubt?: string | undefined;
-  /** Whether only its keys tell its last entry, so that its users and leases may be of another. */
-  readonly isPlaced?: boolean;
+  /** Set if only its keys tell its last entry, so that its users and leases may be of another. */
+  readonly placedBy?: OutcomeComparison;
   /** Differences from other members, which may be the right ones. It is the first side of each. */
   readonly disputes?: readonly DatabasePair[];
 }
@@ -127,12 +132,13 @@ export async function findBases(search: BaseSearch): Promise<Bases> {
         .slice(0, 1),
     );
   }
-  const chosen = await chooseAmong(best.sort(byEntries), unused);
+  const newest = await chooseAmong(best.sort(byEntries), log, unused);
+  const chosen = newest && (await withVotesOf(fs, damaged, newest));
   const backup = search.backup && (await chooseBackup(search, search.backup));
   const rank = (examined: ExaminedDatabase) =>
     examined.agreement?.hasSlipped ? -1 : indexOf({ examined });
   const own = chosen ? indexOf(chosen) : 0;
-  const needed = backup?.isPlaced && chosen && log ? lastSoundIndex(log.outline, own) : own;
+  const needed = backup?.placedBy && chosen && log ? lastSoundIndex(log.outline, own) : own;
   const sound = backup && indexOf(backup) > needed ? backup : chosen;
   return { sound, damaged: damaged.sort((a, b) => rank(b) - rank(a)), unused };
 }
@@ -144,9 +150,10 @@ function byEntries(a: SoundBase, b: SoundBase): number {
 /** Returns the newest database that no other member disputes, or else the newest. */
 async function chooseAmong(
   bases: readonly SoundBase[],
+  log: EntryLog | undefined,
   unused: string[],
 ): Promise<SoundBase | undefined> {
-  const pairs = await comparePairs(bases);
+  const pairs = await comparePairs(bases, log);
   unused.push(...pairs.filter(({ revision, part }) => revision ?? part).map(pairText));
   const judged = bases.map((base) => {
     const unchecked = base.examined.agreement?.uncheckedRevision ?? 0;
@@ -161,6 +168,34 @@ async function chooseAmong(
   return undisputed.sort((a, b) => byEntries(a, b) || +b.isProved - +a.isProved)[0] ?? judged[0];
 }
 
+/** Two damaged databases outvote a row that nothing confirms. One alone may be wrong itself. */
+async function withVotesOf(
+  fs: Fs,
+  damaged: readonly ExaminedDatabase[],
+  base: SoundBase,
+): Promise<SoundBase> {
+  const { path, agreement } = base.examined;
+  const others = damaged.filter((each) => dirname(each.path) !== dirname(path));
+  const limit = base.proof === undefined ? (agreement?.uncheckedRevision ?? 0) : 0;
+  if (limit === 0 || others.length < 2) return base;
+  const votes = [];
+  for (const examined of others) {
+    const [view] = await commitViews(fs, examined.path);
+    const rows = await conflictingRows(view, { fs: base.fs, path }, limit);
+    votes.push({ fs, examined, name: examined.path, rows });
+  }
+  const disputes = votes.flatMap((voter, _, all): DatabasePair[] => {
+    const rows = [...voter.rows].filter(([key, row]) =>
+      all.some((other) => other !== voter && other.rows.get(key)?.equals(row)),
+    );
+    if (rows[0] === undefined) return [];
+    const revision = mainRevisionOf(keyBytes(rows[0][0]));
+    const keys = [...new Set(rows.map(([, row]) => keyText(keyOf(row))))].sort();
+    return [{ sides: [base, voter], revision, keys, rows: new Map(rows), confirmed: 0 }];
+  });
+  return { ...base, disputes: [...disputes, ...(base.disputes ?? [])] };
+}
+
 /** Stored changes are used only if the log does not go on from their full backup. */
 async function chooseBackup(search: BaseSearch, backup: GivenBackup): Promise<SoundBase> {
   const full = await backupBase(search, backup);
@@ -169,9 +204,9 @@ async function chooseBackup(search: BaseSearch, backup: GivenBackup): Promise<So
   if (extended === undefined || (isJoined && full.doubt === undefined)) return full;
   const base = await backupBase(search, { path: extended.path, name });
   const { fs, examined } = base;
-  const appliedIndex = log && (await placeInLog({ fs, path: examined.path }, log));
-  if (appliedIndex === undefined) return base;
-  return { ...base, examined: atLeastAt(examined, appliedIndex), isPlaced: true };
+  const place = log && (await placeInLog({ fs, path: examined.path }, log));
+  if (place === undefined) return base;
+  return { ...base, examined: atLeastAt(examined, place.index), placedBy: place.comparison };
 }
 
 async function backupBase(

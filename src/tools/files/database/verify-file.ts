@@ -38,7 +38,7 @@ export interface ReadableBucket {
 }
 
 /** The readable parts of a damaged file. */
-export interface Salvage {
+interface Salvage {
   /** The buckets that can be found, sorted by name. */
   readonly buckets: readonly ReadableBucket[];
   /**

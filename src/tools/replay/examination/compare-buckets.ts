@@ -8,8 +8,8 @@ const MAX_MINIMUM_TTL = 75;
 /** The part of a bcrypt hash that holds its version, cost and salt. */
 const SALTED_LENGTH = 29;
 
-/** What a database is compared with. A member at another entry may have other leases. */
-type Source = 'replay' | 'level member' | 'other member';
+/** What a database is compared with. */
+type Source = 'replay' | 'member';
 
 type BucketReader = (bucket: Bucket) => readonly Row[] | Promise<readonly Row[]>;
 
@@ -36,10 +36,9 @@ export async function differentPart(
 ): Promise<string | undefined> {
   for (const [bucket, name, isSame] of PARTS) {
     const [one, other] = [await rowsByKey(first, bucket), await rowsByKey(second, bucket)];
-    const hasSameKeys = source !== 'other member' || bucket !== 'lease';
     for (const key of [...one.keys(), ...other.keys()]) {
       const [a, b] = [one.get(key), other.get(key)];
-      if (a && b ? isSame?.(a, b, source) === false : hasSameKeys) return name;
+      if (!a || !b || isSame?.(a, b, source) === false) return name;
     }
   }
   return undefined;

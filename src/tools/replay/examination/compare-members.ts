@@ -3,7 +3,10 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { formatId } from '../../../member/membership/member.js';
 import { readDatabase, rowsOf } from '../../files/database/database.js';
 import { lastSoundIndex, restoreOf } from '../../logs/log-coverage.js';
-import type { EntryLog } from '../../logs/merged-log.js';
+import { type EntryLog, mergeLogs } from '../../logs/merged-log.js';
+import { authChangeOf } from '../outcomes/log-survey.js';
+import { loggedRequestOf } from '../outcomes/logged-request.js';
+import { isOpaque } from '../outcomes/outcome-pass.js';
 import { compareDatabases, type Difference, differenceText } from '../state/row-comparison.js';
 import { differentPart } from './compare-buckets.js';
 import type { ExaminedDatabase } from './examine-database.js';
@@ -22,7 +25,9 @@ export interface NamedDatabase {
 export interface DatabasePair extends Difference {
   readonly sides: readonly [NamedDatabase, NamedDatabase];
   /** Such as `users`, if they differ in another part than their keys. */
-  readonly part: string | undefined;
+  readonly part?: string | undefined;
+  /** Whether no entry can explain that. */
+  readonly isPartWrong?: boolean;
 }
 
 export function indexOf({ examined }: Pick<NamedDatabase, 'examined'>): number {
@@ -34,30 +39,59 @@ export function revisionOf({ verdict }: ExaminedDatabase): number {
 }
 
 /** Compares the content of each two databases whose rows can all be read. */
-export async function comparePairs(databases: readonly NamedDatabase[]): Promise<DatabasePair[]> {
+export async function comparePairs(
+  databases: readonly NamedDatabase[],
+  log: EntryLog | undefined,
+): Promise<DatabasePair[]> {
   const readable = databases.filter(
     ({ examined }) => examined.verdict?.isSound && examined.position,
   );
   const view = ({ fs, examined }: NamedDatabase) => ({ fs, path: examined.path });
-  const reader =
-    ({ fs, examined }: NamedDatabase) =>
-    (bucket: string) =>
-      readDatabase(fs, examined.path, (database) => rowsOf(database, bucket));
   const pairs: DatabasePair[] = [];
   for (const [at, a] of readable.entries()) {
     for (const b of readable.slice(at + 1)) {
       const difference = await compareDatabases(view(a), view(b), indexOf(a) - indexOf(b));
-      // etcd 3.4 stores no term, and its index lags behind entries that change no key.
-      const isLevel = indexOf(a) === indexOf(b) && a.examined.position?.term !== 0;
-      const part = await differentPart(
-        reader(a),
-        reader(b),
-        isLevel ? 'level member' : 'other member',
-      );
-      pairs.push({ ...difference, sides: [a, b], part });
+      pairs.push({ ...difference, ...(await compareParts(a, b, log)), sides: [a, b] });
     }
   }
   return pairs;
+}
+
+/** Compares leases, users and roles. The entries that only one side has may have changed them. */
+async function compareParts(
+  a: NamedDatabase,
+  b: NamedDatabase,
+  log: EntryLog | undefined,
+): Promise<Pick<DatabasePair, 'part' | 'isPartWrong'>> {
+  // etcd 3.4 stores no term, and its index lags behind entries that change no key.
+  const isIndexExact = [a, b].every(({ examined }) => examined.position?.term);
+  const from = Math.min(indexOf(a), indexOf(b)) + 1;
+  const to = isIndexExact ? Math.max(indexOf(a), indexOf(b)) : Number.POSITIVE_INFINITY;
+  const leases = new Set<bigint>();
+  let harmless = 0;
+  await log?.entries(
+    (entry) => {
+      const logged = loggedRequestOf(entry);
+      if (logged.kind === 'leaseGrant' || logged.kind === 'leaseRevoke')
+        leases.add(logged.request.ID);
+      const mayChangeUsers = isOpaque(logged) || ('caller' in logged && authChangeOf(logged));
+      if (!mayChangeUsers && entry.status !== 'doubtful') harmless += 1;
+    },
+    { from, to },
+  );
+  const reader =
+    ({ fs, examined }: NamedDatabase) =>
+    async (bucket: string) => {
+      const rows = await readDatabase(fs, examined.path, (database) => rowsOf(database, bucket));
+      return rows.filter(([id]) => bucket !== 'lease' || !leases.has(id.readBigInt64BE()));
+    };
+  const part = await differentPart(reader(a), reader(b), 'member');
+  return { part, isPartWrong: part !== undefined && harmless > to - from };
+}
+
+/** Returns the revision from which two members differ for certain. Users and leases have none. */
+function forkOf({ revision, isPartWrong }: DatabasePair): number | undefined {
+  return revision ?? (isPartWrong ? 1 : undefined);
 }
 
 export function pairText(pair: DatabasePair): string {
@@ -68,13 +102,16 @@ export function pairText(pair: DatabasePair): string {
 /** Returns the differences in which neither its log nor a third member proves a database right. */
 export function disputesOf(own: NamedDatabase, pairs: readonly DatabasePair[]): DatabasePair[] {
   const mine = pairs.filter(({ sides }) => sides.includes(own));
-  return mine.filter(({ sides, revision }) => {
+  return mine.filter((pair) => {
+    const [{ sides }, revision] = [pair, forkOf(pair)];
     const other = sides[0] === own ? sides[1] : sides[0];
     if (revision === undefined || other.examined.fault !== undefined) return false;
     const isProved = ({ examined }: NamedDatabase) =>
       examined.fault === undefined && (examined.agreement?.uncheckedRevision ?? 0) < revision;
     if (isProved(own) !== isProved(other)) return isProved(other);
-    return !mine.some((third) => third.revision === undefined && third.confirmed >= revision);
+    const confirms = (third: DatabasePair): boolean =>
+      pair.revision === undefined ? third.part === undefined : third.confirmed >= revision;
+    return !mine.some((third) => third.revision === undefined && confirms(third));
   });
 }
 
@@ -151,9 +188,9 @@ export async function compareMembers(
       ? { fs, name: files.dataDirectory, examined }
       : [],
   );
-  const pairs = await comparePairs(named);
+  const pairs = await comparePairs(named, mergeLogs(members.flatMap(({ reader }) => reader ?? [])));
   return {
-    differences: pairs.filter(({ revision }) => revision !== undefined),
+    differences: pairs.filter(forkOf),
     disputed: named.filter((each) => disputesOf(each, pairs).length > 0).map(({ name }) => name),
   };
 }

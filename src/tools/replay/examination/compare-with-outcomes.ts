@@ -25,6 +25,8 @@ export interface KnownDamage {
   readonly hasSlipped?: boolean;
   /** Whether its users and leases may not be those after its last entry. */
   readonly lacksGuards?: boolean;
+  /** Whether it is a backup with stored changes: its rows are right, but it may lack leases. */
+  readonly isBackup?: boolean;
 }
 
 interface RowFault {
@@ -48,9 +50,12 @@ export function compareWithOutcomes(
 ): Promise<OutcomeComparison> {
   return readDatabase(fs, path, async (database) => {
     const facts = { ...(await factsOf(database)), appliedIndex: index };
+    if (damage.isBackup) facts.hasAllLeases = false;
     const solve = (trusted: StoredFacts['trusted']) =>
       log && !damage.lacksGuards ? LogOutcomes.given(fs, log, { ...facts, trusted }) : undefined;
-    const fitting = damage.hasSlipped ? undefined : await solve('logged-rows');
+    const fitting = damage.hasSlipped
+      ? undefined
+      : await solve(damage.isBackup ? 'all-rows' : 'logged-rows');
     const outcomes =
       fitting ?? (await solve('guards')) ?? (log && (await LogOutcomes.find(fs, log, undefined)));
     const comparison = new OutcomeComparison(facts, outcomes, outcomes === fitting, damage.lost);

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { keyText } from '../../../base/bytes.js';
+import { type KeyText, keyText } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { checkRow } from '../../../member/bootstrap/take-over-rows.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
@@ -22,11 +22,14 @@ import {
   isDatabaseDamage,
   isLmdbFile,
   openDatabase,
+  readDatabase,
   rowsOf,
 } from '../../files/database/database.js';
+import { openKeyspace } from '../../files/database/keyspace.js';
 import { scanLeaves } from '../../files/database/scan-keys.js';
 import type { Bounds } from '../outcomes/outcome.js';
 import { type DatabaseView, openScratchBackend } from '../state/replayed-file.js';
+import { RowComparison } from '../state/row-comparison.js';
 import { attempt, resultOf } from './examine-database.js';
 
 /** A deletion that is further than this from the last readable put has a damaged revision. */
@@ -224,6 +227,20 @@ async function walk(
   }
   if (hasSkipped) await endGap(END);
   return { gaps, damage, isPlaceUnknown };
+}
+
+/** Returns the readable rows of a damaged database in whose place a sound one has others. */
+export function conflictingRows(
+  damaged: DatabaseView,
+  { fs, path }: DatabaseView,
+  lastRevision: number,
+): Promise<ReadonlyMap<KeyText, Buffer>> {
+  return readDatabase(fs, path, async (sound) => {
+    const comparison = new RowComparison(await openKeyspace(sound), 0, lastRevision);
+    await walk(damaged, { rows: (rows) => comparison.take(rows) });
+    await comparison.finish();
+    return comparison.conflicts;
+  });
 }
 
 /** Returns the rows that record compactions, or undefined if they cannot be read. */

@@ -50,7 +50,9 @@ export class RevisionTraces {
     try {
       database = await openDatabase(fs, path);
       const { bucket, userKeyOf } = await openKeyspace(database);
-      for await (const rows of bucket?.rows({ reverse: true, reuses: true, blocks: true }) ?? []) {
+      // The revisions of a damaged page stay without rows.
+      const scan = { reverse: true, reuses: true, blocks: true, onDamage: () => {} };
+      for await (const rows of bucket?.rows(scan) ?? []) {
         for (const row of rows) {
           const key = userKeyOf(row);
           const revision = mainRevisionOf(row[0]);
@@ -58,7 +60,7 @@ export class RevisionTraces {
           if (revision > last || this.hasRow(revision)) continue;
           if (!isTombstoneKey(row[0])) {
             const print = fingerprint(key, valueBytesOf(row[1]));
-            const counts = trusted === undefined || this.#puts.has(print);
+            const counts = trusted !== 'logged-rows' || this.#puts.has(print);
             if (counts) this.#storedPuts[revision - this.#firstRevision] = print;
           } else if (this.#storedDeletions.size < MAX_KEYS) {
             this.#storedDeletions.set(revision, keyText(key));

@@ -40,10 +40,10 @@ export interface StoredFacts {
   readonly authRevision: number;
   readonly guardRows: Readonly<Record<(typeof GUARD_BUCKETS)[number], readonly Row[]>>;
   /**
-   * What counts of a database that may be wrong: all but the rows that no request resembles, or
-   * only its users, leases and alarms. Default: all.
+   * Set for a database that may not fit the log. It says what counts: everything, all but the rows
+   * that no request resembles, or only the users, leases and alarms.
    */
-  readonly trusted?: 'logged-rows' | 'guards' | undefined;
+  readonly trusted?: 'all-rows' | 'logged-rows' | 'guards' | undefined;
 }
 
 /** Returns the facts of a database, or why there are none. The member may be running. */

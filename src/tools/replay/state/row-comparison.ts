@@ -28,6 +28,8 @@ export interface Difference {
 
 /** Compares rows that are passed in their order with those of a database. */
 export class RowComparison {
+  /** Passed rows in whose place the database has others. */
+  readonly conflicts = new Map<KeyText, Buffer>();
   readonly #batches: AsyncIterator<readonly Row[]> | undefined;
   readonly #compacted: readonly [number, number];
   readonly #limit: number;
@@ -88,8 +90,8 @@ export class RowComparison {
     if (mayBeCompacted && compacted > this.#limit) return;
     if (!mayBeCompacted) {
       this.#first = Math.min(this.#first, revision);
-      if (side === 1 && this.#rows.size < MAX_ROWS)
-        this.#rows.set(keyText(rowKey), Buffer.from(row));
+      const kept = side === 1 ? this.#rows : isInBoth && this.conflicts;
+      if (kept && kept.size < MAX_ROWS) kept.set(keyText(rowKey), Buffer.from(row));
     }
     const key = keyText(keyOf(row));
     const { values = [] } = this.#open.get(key) ?? {};

@@ -8,7 +8,9 @@ const at = (file: string, offset: number) => ({
     { file, offset },
   ],
 });
-const files = (bytes: number, usedBytes: number) => ({ segments: [{}, {}, { bytes, usedBytes }] });
+const files = (bytes: number, usedBytes: number) => ({
+  segments: [{}, {}, { bytes, usedBytes, path: '2' }],
+});
 const stored = (appliedIndex: number) => ({ database: { position: { appliedIndex } } });
 const found = (kind: string) => ({ findings: [{ kind: 'log-torn' }, { kind, text: kind }] });
 const [TORN, CUT] = [{ torn: { kind: 'zeros' } }, { torn: { kind: 'cut' } }];
@@ -34,6 +36,8 @@ it.each([
   ['within a record', TORN, found('database-damaged')],
   ['within a record', CUT, stored(8)],
   ['within a record', CUT, { database: {} }],
+  ['unused space', files(900, 900), stored(8)],
+  ['unused space', files(900, 900), { reader: { files: { brokenCopies: ['1.broken'] } } }],
   ['is full', files(64e6, 64e6), {}],
 ])('the end of a log is in doubt: %s (%#)', (reason, outline, member) => {
   expect(doubtOf(outline, member)).toContain(reason);
@@ -47,7 +51,16 @@ it.each([
   ['a torn write', TORN, stored(8)],
   ['a cut that the database confirms', CUT, stored(9)],
   ['room in the last file', files(64e6, 900), {}],
-  ['a short last file', files(900, 900), {}],
+  [
+    'a short last file that a damaged database confirms',
+    files(900, 900),
+    { ...found('database-damaged'), ...stored(9) },
+  ],
+  [
+    'a last file that a start has repaired',
+    files(900, 900),
+    { reader: { files: { brokenCopies: ['2.broken'] } } },
+  ],
 ])('the end of a log with %s is sound', (_, outline, member) => {
   expect(doubtOf(outline, member)).toBeUndefined();
 });

@@ -10,6 +10,7 @@ import Salvage from '../../../../src/commands/salvage.js';
 import SnapshotRestore from '../../../../src/commands/snapshot/restore.js';
 import { salvageMember } from '../../../../src/tools/diagnose/salvage/salvage-member.js';
 import { readDatabase, rowsOf } from '../../../../src/tools/files/database/database.js';
+import { factsOf } from '../../../../src/tools/replay/outcomes/stored-facts.js';
 import { runCommand } from '../../../support/run-command.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import {
@@ -467,16 +468,22 @@ describe('a backup with stored changes', () => {
     'if 5 /pod r',
     'put /c c',
   ];
-  const salvaged = async (plan: MemberPlan, stored: number) => {
+  const salvaged = async (
+    plan: MemberPlan | WrittenMember,
+    stored: number,
+    requests = REQUESTS,
+    skipped: number[] = [],
+  ) => {
     const [member, full, later] = [
-      await writeMember(REQUESTS, plan),
-      await writeMember(REQUESTS, { applied: 11 }),
-      await writeMember(REQUESTS, { applied: stored, storedIndex: 11 }),
+      'path' in plan ? plan : await writeMember(requests, plan),
+      await writeMember(requests, { applied: 11 }),
+      await writeMember(requests, { applied: stored, storedIndex: 11, skipped }),
     ];
+    const { revision } = await readDatabase(nodeFs, later.database, factsOf);
     const backup = {
       name: 'store',
       path: full.database,
-      extended: { path: later.database, revision: stored - 9 },
+      extended: { path: later.database, revision },
     };
     const to = join(await tempDir(), 'new');
     const report = await salvageMember({
@@ -504,6 +511,51 @@ describe('a backup with stored changes', () => {
       values: 'a b r c',
       ids: ['entries'],
     });
+  });
+
+  const LOST = { applied: 0, logFrom: 14 };
+  const OLD = ['put /a a', 'put /beat b', 'put /job j'];
+
+  it('is not joined at an entry that only repeats its last put', async () => {
+    expect(await salvaged(LOST, 12, [...OLD, 'if 0 /new n', 'put /beat b'])).toMatchObject({
+      values: 'a b n',
+      ids: ['entries'],
+    });
+  });
+
+  it('is joined after its last deletion, and after many equal puts', async () => {
+    const requests = [
+      ...OLD,
+      'put /c c',
+      'if 0 /job never',
+      'del /job',
+      ...Array(12).fill('put /beat b'),
+    ];
+    for (const stored of [16, 27]) {
+      expect(await salvaged(LOST, stored, requests)).toMatchObject({
+        values: 'a b c',
+        revision: 18,
+        ids: ['unconfirmed-backup'],
+      });
+    }
+  });
+
+  it('gets a lease from the log that had no key yet', async () => {
+    const requests = [...OLD, 'grant 5', 'put /c c', 'put /l l 5'];
+    expect(await salvaged(LOST, 15, requests, [14])).toMatchObject({
+      values: 'a b j c l',
+      ids: ['unconfirmed-backup'],
+    });
+  });
+
+  it('gives its rows to a damaged database that has later ones', async () => {
+    const member = await writeMember(PUTS, { logFrom: 14 });
+    await zeroPage(member.database, 'v1.');
+    const { used, keys } = await salvaged(member, 14, PUTS);
+    expect([used, keys]).toEqual([
+      [`the sound pages of ${member.database}`, 'the backup store, up to entry 14'],
+      6,
+    ]);
   });
 
   it('is not used if the log goes on from a database or from the full backup', async () => {
@@ -681,25 +733,76 @@ describe('several members', () => {
     });
     await flip(a.database, 'digest');
     expect(await salvage([a, b])).toMatchObject({
-      verdict: 'unchecked',
+      ids: expect.arrayContaining(['authentication']),
       faults: [expect.stringContaining('differ in their passwords')],
     });
+    expect((await runCommand(Doctor, paths([a, b, c]))).stdout).toMatch(
+      /differ in their passwords.*member remove 1 /s,
+    );
     const { rows, ...report } = await salvage([a, b, c]);
     expect(report).toMatchObject(PROVED);
     expect(`${await rows('authUsers')}`).toContain('digest');
   });
 
-  it('at the same entry must have the same leases, unless they are of etcd 3.4', async () => {
-    const verdictOf = async (lacksTerm: boolean) => {
-      const [plan, requests] = [{ logFrom: 17, lacksTerm }, ['grant 5', ...PUTS]];
-      return (
-        await salvage([
-          await write(1, plan, requests),
-          await write(2, { ...plan, skipped: [11] }, requests),
-        ])
-      ).verdict;
-    };
-    expect([await verdictOf(false), await verdictOf(true)]).toEqual(['unchecked', 'proved']);
+  it.each<[string, MemberPlan, MemberPlan, string]>([
+    ['a skipped grant', { skipped: [11] }, {}, 'leases'],
+    ['the same, if the other lags', { skipped: [11], applied: 20 }, { applied: 17 }, 'leases'],
+    [
+      'a grant and a revocation that the other has not reached',
+      { applied: 20 },
+      { applied: 18 },
+      'proved',
+    ],
+    [
+      'the same, if no log has the grant',
+      { applied: 20, logFrom: 20 },
+      { applied: 18, logTo: 18 },
+      'unchecked',
+    ],
+    ['a user that the other has not reached', {}, { applied: 20 }, 'unchecked'],
+    [
+      'a grant that etcd 3.4 has, although its index is older',
+      { applied: 19, storedIndex: 18, lacksTerm: true },
+      { applied: 18 },
+      'proved',
+    ],
+    ['a grant that etcd 3.4 lacks', { skipped: [11], lacksTerm: true }, {}, 'unchecked'],
+  ])('differ by %s', async (_, one, other, expected) => {
+    const requests = ['grant 4', 'grant 5', ...PUTS, 'grant 6', 'revoke 5', 'user alice hash'];
+    const members = [
+      await write(1, { logFrom: 17, ...one }, requests),
+      await write(2, { logFrom: 17, ...other }, requests),
+    ];
+    const { ids, verdict } = await salvage(members);
+    expect(ids[0] ?? verdict).toBe(expected);
+  });
+
+  it('that lag outvote a missing lease, unless they differ in another way', async () => {
+    const requests = ['grant 4', ...PUTS, 'user alice hash'];
+    const at = (id: number, applied: number, ...skipped: number[]) =>
+      write(id, { logFrom: 16, applied, skipped }, requests);
+    const { rows, verdict } = await salvage([
+      await at(1, 17, 11),
+      await at(2, 16),
+      await at(3, 16),
+    ]);
+    expect([verdict, (await rows('lease')).length]).toEqual(['proved', 1]);
+    expect(
+      (await salvage([await at(1, 18, 11), await at(2, 18), await at(3, 17)])).used[0],
+    ).toContain('m3');
+  });
+
+  it('outvote a value with their sound pages, but only two together', async () => {
+    const [a, b, c] = await three({ logFrom: 16 });
+    for (const { database } of [b, c]) await zeroPage(database, 'v3.');
+    await flip(b.database, 'v2.');
+    expect(await salvage([a, b, c])).toMatchObject({ verdict: 'unchecked', values: ALL });
+    await flip(a.database, 'v1.');
+    expect(await salvage([a, b, c])).toMatchObject({
+      values: ALL,
+      uncertain: ['/1'],
+      exact_revision: 1,
+    });
   });
 
   it('confirm the revisions, whatever their clients name', async () => {

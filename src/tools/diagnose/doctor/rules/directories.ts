@@ -140,7 +140,7 @@ function divergence(facts: Facts, directory: DirectoryFacts, evidence: readonly 
       : [{ text, command: salvageCommand(all, besideOf(all[0]?.path ?? path, 'new')) }];
   return {
     id: 'data-differs',
-    title: `The keys in ${path} differ from those of other members`,
+    title: `The data in ${path} differs from that of other members`,
     evidence,
     next,
   };
