@@ -31,3 +31,23 @@ it.each([
   const output = await runBlocks(blocks, { cwd, environment, endpoint: etcd.endpoint });
   expect(output).toMatch(/: sound .*\n\S+\.db\.gz\.age\n/);
 });
+
+it('the unit waits for a member that starts after it, as at boot', async () => {
+  const path = 'docs/examples/etcd-backup.service';
+  // Only with the "-" does the unit also back up a cluster that stays unhealthy.
+  const commands =
+    readDocument(path).match(/(?<=^ExecStart(Pre=-|=)\/usr\/local\/bin\/).*/gm) ?? [];
+  const cwd = await tempDir();
+  const recipient = await identityToRecipient(await generateX25519Identity());
+  await writeFile(join(cwd, 'recipients.txt'), recipient);
+  const urls = ['listen', 'advertise'].map((use) => `--${use}-client-urls=http://127.0.0.1:12379`);
+  const script = [
+    `(sleep 3; etcdkit serve ${urls.join(' ')} --listen-peer-urls=http://127.0.0.1:12380) 2>log &`,
+    'export BACKUP_TO=store ETCDCTL_ENDPOINTS=127.0.0.1:12379',
+    ...commands.slice(0, -1),
+    'grep "ready to serve" log',
+    commands.at(-1)?.replaceAll('/etc/etcdkit/', './'),
+  ];
+  const blocks = parseBlocks(path, ['```sh', ...script, '```'].join('\n'));
+  expect(await runBlocks(blocks, { cwd })).toContain('Backup saved');
+});
