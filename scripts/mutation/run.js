@@ -18,6 +18,8 @@ import { instrument, sampleOf } from './mutants.js';
 /** A mutant hangs if its tests take this many times as long as without it, and this much more. */
 const HANG_FACTOR = 4;
 const HANG_SECONDS = 60;
+/** Files that take less run by themselves first, so that a hang in them is noticed soon. */
+const QUICK_SECONDS = 3;
 /** Failures that a busy machine can cause too. */
 const TIME_OUT = /timed out|deadline ?exceeded|did not succeed in|waited in vain/i;
 
@@ -112,6 +114,18 @@ function testsFor(mutant, mutants, traces) {
 /** A time-out counts only if the tests pass without the mutant, and then fail with it again. */
 async function judge({ id }, tests) {
   if (tests.length === 0) return { verdict: 'UNREACHED' };
+  const isQuick = ({ seconds }) => seconds < QUICK_SECONDS;
+  const first = await judgeBy(id, tests.filter(isQuick));
+  return first.verdict === 'SURVIVED'
+    ? judgeBy(
+        id,
+        tests.filter((test) => !isQuick(test)),
+      )
+    : first;
+}
+
+async function judgeBy(id, tests) {
+  if (tests.length === 0) return { verdict: 'SURVIVED' };
   const files = tests.toSorted((a, b) => a.seconds - b.seconds).map(({ file }) => file);
   const first = await tryMutant(
     id,
@@ -120,8 +134,9 @@ async function judge({ id }, tests) {
   );
   if (!first.isTimeOut) return first;
   fs.writeFileSync(paths.active, 'none');
-  const { failed, durationMs } = await runTests(files, {});
-  return failed ? { verdict: 'UNDECIDED' } : tryMutant(id, files, durationMs / 1000);
+  const started = process.uptime();
+  const { failed } = await runTests(files, {});
+  return failed ? { verdict: 'UNDECIDED' } : tryMutant(id, files, process.uptime() - started);
 }
 
 async function tryMutant(id, files, usualSeconds) {

@@ -3,11 +3,15 @@ import { cp, mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import Doctor from '../../../../src/commands/doctor.js';
 import History from '../../../../src/commands/history.js';
 import PickSurvivor from '../../../../src/commands/pick-survivor.js';
 import Salvage from '../../../../src/commands/salvage.js';
 import SnapshotRestore from '../../../../src/commands/snapshot/restore.js';
+import { EMPTY_CONF_STATE } from '../../../../src/raft/types.js';
+import { Snapshotter } from '../../../../src/storage/snap/snapshotter.js';
+import { encodeV2Store } from '../../../../src/storage/snap/v2-store-json.js';
 import { salvageMember } from '../../../../src/tools/diagnose/salvage/salvage-member.js';
 import { readDatabase, rowsOf } from '../../../../src/tools/files/database/database.js';
 import { factsOf } from '../../../../src/tools/replay/outcomes/stored-facts.js';
@@ -803,6 +807,29 @@ describe('several members', () => {
       uncertain: ['/1'],
       exact_revision: 1,
     });
+  });
+
+  it('name the keys of the v2 store, even if only one has a snapshot with them', async () => {
+    const [a, b] = await three({});
+    const members = [1n, 2n, 3n].map((id) => ({
+      id,
+      name: '',
+      peerUrls: [`http://127.0.0.1:${id}`],
+      clientUrls: [],
+      isLearner: false,
+    }));
+    const store = JSON.parse(
+      `${encodeV2Store({ members, removed: [], clusterVersion: undefined })}`,
+    );
+    store.Root.Children['1'].Children = { k: { Path: '/1/k', Value: 'v' } };
+    const snapshotter = new Snapshotter(nodeFs, dirname(b.database), { clock: nodeClock });
+    await snapshotter.save({
+      index: 12,
+      term: 2,
+      confState: EMPTY_CONF_STATE,
+      data: Buffer.from(JSON.stringify(store)),
+    });
+    expect((await salvage([a, b])).ids).toEqual(['v2-store']);
   });
 
   it('confirm the revisions, whatever their clients name', async () => {
