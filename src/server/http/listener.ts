@@ -96,7 +96,6 @@ async function resolve(host: string): Promise<string> {
 async function listenUnix(url: MemberUrl, options: ListenOptions): Promise<Listener> {
   const path = url.host + url.path;
   // Remove a socket file left by a killed server; otherwise binding fails.
-  // An earlier server may have left its socket file.
   await removeIfPresent(nodeFs, path);
   const server = createServer(options);
   try {
