@@ -106,13 +106,14 @@ export class KnownKeys {
 
   /** Whether a comparison holds. */
   holds(compare: Compare): Maybe {
+    if (compare.rangeEnd.length === 0) return holdsFor(compare, this.stateOf(keyText(compare.key)));
     let answer: Maybe = true;
     let isEmpty = true;
     for (const [, state] of this.#statesIn(boundsOf(compare))) {
       if (state.exists === false) continue;
       isEmpty = false;
       const holds = holdsFor(compare, state);
-      if (holds === false && (state.exists || compare.rangeEnd.length === 0)) return false;
+      if (holds === false && state.exists) return false;
       if (holds !== true) answer = undefined;
     }
     return isEmpty ? holdsFor(compare, ABSENT) : answer;
@@ -278,11 +279,11 @@ function ordersOf(compare: Compare, key: PresentKey): number[] {
       value.startsWith(key.value.slice(0, MAX_VALUE_BYTES));
     return isHashed && value !== key.value ? [-1, 1] : [order(key.value, value)];
   }
-  const signAt = (end: keyof Bounds): number => {
-    const stored = { main: key.mod[end], created: key.create[end], version: key.version[end] };
-    return Math.sign(orderOf(undefined, compare, stored));
-  };
-  return [-1, 0, 1].slice(signAt('low') + 1, signAt('high') + 2);
+  const signOf = (main: number, created: number, version: number): number =>
+    Math.sign(orderOf(undefined, compare, { main, created, version }));
+  const low = signOf(key.mod.low, key.create.low, key.version.low);
+  const high = signOf(key.mod.high, key.create.high, key.version.high);
+  return low === high ? [low] : [-1, 0, 1].slice(low + 1, high + 2);
 }
 
 function order<T extends string | bigint>(stored: T, given: T): number {
