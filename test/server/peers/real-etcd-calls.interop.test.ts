@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { HttpPeerCalls } from '../../../src/server/peers/http-peer-calls.js';
@@ -29,11 +29,14 @@ describeReleases('requests to a real etcd', ALL_RELEASES, (release) => {
     expect(members).toMatchObject([
       { name: 'real', peerUrls: [url], clientUrls: [`http://${etcd.endpoint}`], isLearner: false },
     ]);
-    expect(await calls.version([url], TIMEOUT_MILLIS)).toEqual({
-      server: release.version,
-      cluster: `3.${release.minor}.0`,
-      storage: release.minor >= 6 ? `3.${release.minor}.0` : '',
-    });
+    // etcd is healthy before it has set the versions of its cluster and its storage.
+    await expect
+      .poll(() => calls.version([url], TIMEOUT_MILLIS))
+      .toEqual({
+        server: release.version,
+        cluster: `3.${release.minor}.0`,
+        storage: release.minor >= 6 ? `3.${release.minor}.0` : '',
+      });
     expect(await calls.downgradeEnabled([url], TIMEOUT_MILLIS)).toBe(false);
   });
 
@@ -78,9 +81,12 @@ describeReleases('requests to a real etcd', ALL_RELEASES, (release) => {
       etcdError('MemberNotLearner'),
     );
     // etcd 3.4 answers a change of members before Raft knows that it is applied. Until then, Raft
-    // drops the next one without an answer.
-    await expect
-      .poll(() => calls.promote([url], 1n, undefined, TIMEOUT_MILLIS).catch((error) => error))
-      .toEqual(etcdError('MemberNotFound'));
+    // drops the next one without an answer. So each server gets only one.
+    const other = await startRealEtcd({ release, flags: ['--logger=zap'] });
+    onTestFinished(() => other.stop());
+    const urls = [`http://127.0.0.1:${other.ports.peer}`];
+    await expect(calls.promote(urls, 1n, undefined, TIMEOUT_MILLIS)).rejects.toEqual(
+      etcdError('MemberNotFound'),
+    );
   });
 });
