@@ -168,7 +168,7 @@ async function chooseAmong(
   return undisputed.sort((a, b) => byEntries(a, b) || +b.isProved - +a.isProved)[0] ?? judged[0];
 }
 
-/** Two damaged databases outvote a row that nothing confirms. One alone may be wrong itself. */
+/** Two damaged members outvote a row that nothing confirms. One alone may be wrong itself. */
 async function withVotesOf(
   fs: Fs,
   damaged: readonly ExaminedDatabase[],
@@ -185,8 +185,10 @@ async function withVotesOf(
     votes.push({ fs, examined, name: examined.path, rows });
   }
   const disputes = votes.flatMap((voter, _, all): DatabasePair[] => {
+    // The files of one member may be copies of each other.
+    const peers = all.filter(({ name }) => dirname(name) !== dirname(voter.name));
     const rows = [...voter.rows].filter(([key, row]) =>
-      all.some((other) => other !== voter && other.rows.get(key)?.equals(row)),
+      peers.some((other) => other.rows.get(key)?.equals(row)),
     );
     if (rows[0] === undefined) return [];
     const revision = mainRevisionOf(keyBytes(rows[0][0]));

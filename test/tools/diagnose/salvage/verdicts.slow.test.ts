@@ -832,6 +832,14 @@ describe('several members', () => {
     expect((await salvage([a, b])).ids).toEqual(['v2-store']);
   });
 
+  it('have one vote each, however many databases they hold', async () => {
+    const [a, b] = await three({ logFrom: 16 });
+    await zeroPage(b.database, 'v3.');
+    await flip(b.database, 'v2.');
+    await cp(b.database, join(dirname(b.database), '0000000000000010.snap.db'));
+    expect(await salvage([a, b])).toMatchObject({ verdict: 'unchecked', values: ALL });
+  });
+
   it('confirm the revisions, whatever their clients name', async () => {
     const members = await three({ applied: 0 }, ['put /a 1', 'if 9 /a 2']);
     expect(await salvage(members)).toMatchObject({ verdict: 'proved', unchecked_keys: [] });
