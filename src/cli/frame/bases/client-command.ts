@@ -52,11 +52,15 @@ export abstract class ClientCommand<
   /** The output formats that this command supports in addition to etcdctl's. */
   protected readonly moreFormats: readonly OutputFormat[] = ['jsonl', 'yaml'];
 
-  /** Runs `work` with a session and closes the session afterwards. */
+  /**
+   * Runs `work` with a session and closes the session afterwards.
+   * @param input the flags that say how to connect
+   */
   protected async withSession<T>(
     work: (session: Session, printer: Printer) => Promise<T>,
+    input = this.parsedArguments,
   ): Promise<T> {
-    const { flags, given } = this.parsedArguments;
+    const { flags, given } = input;
     const session = await Session.open({
       terminal: this.terminal,
       inheritedFlags: this.#inheritedFlags(),
