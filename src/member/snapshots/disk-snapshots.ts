@@ -79,6 +79,8 @@ export class DiskSnapshots {
       .finally(() => {
         this.#running = undefined;
       });
+    // As in etcd, so that small values of both settings make a lagging member get a snapshot.
+    this.#log.compact(index);
   }
 
   /** See {@link LogCompactor.removeUpTo}. */

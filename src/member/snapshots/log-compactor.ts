@@ -56,12 +56,14 @@ export class LogCompactor {
 
   /** Must be called whenever the applied index advances. */
   onApplied(index: number): void {
+    if (index - this.#cutAt > CUT_ENTRIES || this.#isTooLarge()) this.compact(index);
+  }
+
+  /** Removes the entries before the applied entry `index` that no lagging member may ask for. */
+  compact(index: number): void {
+    if (index <= this.#cutAt) return;
     const { storage, snapshotCatchUpEntries, confState } = this.#options;
-    const { catchUpBytes = Number.POSITIVE_INFINITY } = this.#options;
-    const whenAlone =
-      storage.firstIndex() > 1 ? MAX_PARTIAL_BYTES_WHEN_ALONE : MAX_BYTES_WHEN_ALONE;
-    const isTooLarge = storage.bytes > (this.#isAlone() ? whenAlone : catchUpBytes);
-    if (index - this.#cutAt <= (isTooLarge ? 0 : CUT_ENTRIES)) return;
+    const isTooLarge = this.#isTooLarge();
     this.#cutAt = index;
     const latest = index - snapshotCatchUpEntries;
     // Keep the whole log as long as it is short, so that a second member can catch up from it.
@@ -88,6 +90,13 @@ export class LogCompactor {
   /** Must be called after a snapshot has replaced the log. */
   replaced(index: number): void {
     this.#cutAt = index;
+  }
+
+  #isTooLarge(): boolean {
+    const { storage, catchUpBytes = Number.POSITIVE_INFINITY } = this.#options;
+    const whenAlone =
+      storage.firstIndex() > 1 ? MAX_PARTIAL_BYTES_WHEN_ALONE : MAX_BYTES_WHEN_ALONE;
+    return storage.bytes > (this.#isAlone() ? whenAlone : catchUpBytes);
   }
 
   /** Whether there is no other member that could lag behind and need the entries. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { LocalMember } from '../../../src/member/local-member.js';
 import { isEtcdError } from '../../../src/protocol/proto/errors.js';
 import { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
@@ -131,6 +131,22 @@ describe('three members', () => {
     expect(await hashes(members)).toHaveProperty('size', 1);
     expect(await put(late, 'late')).toBe(1002);
     expect(cluster?.failures.size).toBe(0);
+  });
+
+  it.each([
+    [10, true],
+    [1000, false],
+  ])('cut the log at each snapshot to disk (--snapshot-count %i)', async (snapshotCount, isCut) => {
+    const members = await start({ snapshotCatchUpEntries: 5, snapshotCount });
+    const late = members.find(({ isLeader }) => !isLeader) as LocalMember;
+    cluster?.network.isolate(late.cluster.localMemberId);
+    const leader = await leaderAmong(members.filter((member) => member !== late));
+    for (let i = 0; i < 50; i++) await put(leader, `k${i}`);
+    const sendSnapshot = vi.spyOn(leader.transport, 'sendSnapshot');
+    cluster?.network.heal();
+    await catchUp(late);
+    expect(sendSnapshot.mock.calls.length > 0).toBe(isCut);
+    expect(await hashes(members)).toHaveProperty('size', 1);
   });
 
   it('reconnect after all of them were stopped', async () => {
