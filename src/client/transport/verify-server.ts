@@ -1,7 +1,11 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { verifyPeer } from '../../protocol/tls/x509/peer-certificates.js';
+import {
+  namesOfSocket,
+  type ServerNames,
+  verifyPeer,
+} from '../../protocol/tls/x509/peer-certificates.js';
 import {
   parseTrustedCertificates,
   systemTrustedCertificates,
@@ -37,6 +41,12 @@ export async function verifyServer(
 ): Promise<void> {
   if (!(socket instanceof TLSSocket)) return;
   const roots = tls.insecureSkipVerify === true ? undefined : (await authoritiesOf(tls)).pool;
-  const host = tls.serverName ?? (target.kind === 'tcp' ? target.host : 'localhost');
-  verifyPeer(socket, { role: 'server', roots, host, nowMillis: nodeClock.wallMillis() });
+  const names = namesOf(target, tls);
+  verifyPeer(socket, { role: 'server', roots, ...names, nowMillis: nodeClock.wallMillis() });
+}
+
+function namesOf(target: Endpoint['target'], { serverName }: ClientTlsOptions): ServerNames {
+  if (serverName !== undefined) return { host: serverName };
+  if (target.kind === 'unix') return namesOfSocket(target.path);
+  return { host: target.kind === 'tcp' ? target.host : 'localhost' };
 }

@@ -21,7 +21,11 @@ import {
 import type { TlsConfig } from '../../protocol/tls/server/tls-config.js';
 import { RefusalAlert } from '../../protocol/tls/tls-alert.js';
 import { ciphersForGoKeys } from '../../protocol/tls/tls-ciphers.js';
-import { verifyPeer } from '../../protocol/tls/x509/peer-certificates.js';
+import {
+  namesOfSocket,
+  type ServerNames,
+  verifyPeer,
+} from '../../protocol/tls/x509/peer-certificates.js';
 import {
   parseTrustedCertificates,
   systemTrustedCertificates,
@@ -181,8 +185,10 @@ export class PeerAgents {
     socket.on('error', putInGoWords);
     await this.#settled(socket, 'secureConnect');
     alert.handshakeIsOver();
+    const socketPath = serverName === undefined ? target.socketPath : undefined;
+    const names = typeof socketPath === 'string' ? namesOfSocket(socketPath) : { host };
     try {
-      await this.#verify(socket, trusted, host);
+      await this.#verify(socket, trusted, names);
     } catch (error) {
       alert.refuse(toError(error), this.#options.clock);
       throw error;
@@ -195,12 +201,12 @@ export class PeerAgents {
   async #verify(
     socket: tls.TLSSocket,
     trusted: TrustedCertificates | undefined,
-    host: string,
+    names: ServerNames,
   ): Promise<void> {
     const certificates = verifyPeer(socket, {
       role: 'server',
       roots: trusted?.pool,
-      host,
+      ...names,
       nowMillis: this.#options.clock.wallMillis(),
     });
     for (const check of this.#checks) await check(certificates, socket.remoteAddress ?? '');

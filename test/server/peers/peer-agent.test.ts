@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:https';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { TlsConfig } from '../../../src/protocol/tls/server/tls-config.js';
 import { MessageType } from '../../../src/raft/types.js';
 import { TestAuthority } from '../../support/certificates.js';
@@ -41,10 +43,10 @@ async function exchange(a: PeerMember, b: PeerMember): Promise<void> {
 }
 
 /** Sends a request to another member. Returns the error message, or `no failure`. */
-async function dialFailure(from: PeerMember, to: PeerMember): Promise<string> {
-  const { port } = new URL(to.url);
+async function dialFailure(from: PeerMember, to: Pick<PeerMember, 'url'>): Promise<string> {
+  const url = to.url.startsWith('unixs:') ? to.url : `https://127.0.0.1:${new URL(to.url).port}`;
   return new Promise((resolve) => {
-    const request = from.agents.request(`https://127.0.0.1:${port}`, {
+    const request = from.agents.request(url, {
       method: 'GET',
       path: '/raft/probing',
     });
@@ -123,6 +125,21 @@ describe('connections to peers', () => {
     const b = await startSecure(2n, two, { isAutomatic: true });
     await connectMembers(a, b);
     await exchange(a, b);
+  });
+
+  it.each([
+    ['store', 'no failure'],
+    ['localhost', 'no failure'],
+    ['other', expect.stringContaining('certificate is valid for other, not store')],
+  ])('check a certificate for %s against the name of a unix socket', async (name, outcome) => {
+    const directory = await tempDir();
+    const authority = new TestAuthority(directory);
+    const a = await startSecure(1n, directory, mutual(authority, 'a'));
+    const { certificate, key } = authority.issue('b', { names: [name] });
+    const server = createServer({ cert: certificate, key }, (_, response) => response.end());
+    onTestFinished(() => void server.close());
+    await once(server.listen(`${directory}/store:2380`), 'listening');
+    expect(await dialFailure(a, { url: `unixs://${directory}/store:2380` })).toEqual(outcome);
   });
 
   it('can use unix sockets', async () => {

@@ -4,6 +4,7 @@ import { errorMessage } from '../../../base/errors.js';
 import type { Certificate } from './certificate.js';
 import { recallCertificate } from './certificate-cache.js';
 import type { CertificatePool } from './certificate-pool.js';
+import { hostProblem } from './host-name.js';
 import { keyWeakness } from './signature.js';
 import { CertificatePurpose, verifyCertificate } from './verify-certificate.js';
 
@@ -40,7 +41,21 @@ export interface PeerDemands {
   readonly roots: CertificatePool | undefined;
   /** The name or address for which a server's certificate must be valid. */
   readonly host?: string;
+  /** Whether a certificate for `localhost` is accepted too, as it is on a Unix socket. */
+  readonly allowsLocalhost?: boolean;
   readonly nowMillis: number;
+}
+
+/** The names for which the certificate of a server must be valid. */
+export type ServerNames = Pick<PeerDemands, 'host' | 'allowsLocalhost'>;
+
+/**
+ * Returns the names that are accepted from a server on a Unix socket. etcd takes the name of the
+ * file without a port, such as `store` for `/run/store:2379`.
+ */
+export function namesOfSocket(path: string): ServerNames {
+  const fileName = path.slice(path.lastIndexOf('/') + 1);
+  return { host: fileName.replace(/:[^:]*$/, ''), allowsLocalhost: true };
 }
 
 /** The certificates that the other side sent. The first one is its own. */
@@ -53,7 +68,7 @@ export type PeerCertificates = readonly [Certificate, ...Certificate[]];
  * @throws Error with Go's text; {@link CertificateError} if the certificate is not accepted
  */
 export function verifyPeer(socket: TLSSocket, demands: PeerDemands): PeerCertificates {
-  const { role, roots, host, nowMillis } = demands;
+  const { role, roots, allowsLocalhost = false, nowMillis } = demands;
   const isServer = role === 'server';
   const [leaf, ...others] = presentedCertificates(socket).map(({ raw }) => {
     const certificate = read(raw, isServer);
@@ -67,6 +82,8 @@ export function verifyPeer(socket: TLSSocket, demands: PeerDemands): PeerCertifi
   if (leaf === undefined) throw new Error(`tls: ${role} didn't provide a certificate`);
   if (roots !== undefined) {
     const purpose = isServer ? CertificatePurpose.server : CertificatePurpose.client;
+    const isForLocalhost = allowsLocalhost && hostProblem(leaf, 'localhost') === undefined;
+    const host = isForLocalhost ? 'localhost' : demands.host;
     verifyCertificate(leaf, others, { roots, purpose, host, nowMillis });
   }
   const { kind, rsaBits } = leaf.publicKey;

@@ -205,16 +205,23 @@ describe('a server with TLS', () => {
     }
   });
 
-  it('listens on unix sockets', async () => {
-    const path = join(directory.path, 'socket');
+  it.each([
+    ['socket', 'localhost', true],
+    ['store:2379', 'localhost', true],
+    ['store:2379', 'store', true],
+    ['store.sock', 'store.sock', true],
+    ['store:2379', 'other', false],
+  ])('listens on the unix socket %s, with a certificate for %s', async (file, name, isAccepted) => {
+    const url = `unixs://${join(directory.path, file)}`;
     const etcd = await startTls([
-      ...pairFlags(server),
-      `--listen-client-urls=unixs://${path}`,
-      `--advertise-client-urls=unixs://${path}`,
+      ...pairFlags(authority.issue(`for-${name}`, { names: [name] })),
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
     ]);
     try {
-      const { ok, stderr } = await visitByOurs(`unixs://${path}`, { trusts: authority }, true);
-      expect(ok, stderr).toBe(true);
+      const { ok, stderr } = await visitByOurs(url, { trusts: authority }, isAccepted);
+      expect(ok, stderr).toBe(isAccepted);
+      if (!isAccepted) expect(stderr).toContain('certificate is valid for other, not store');
     } finally {
       await etcd.stop();
     }
