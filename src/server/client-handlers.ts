@@ -88,7 +88,7 @@ export function createClientHandlers(options: ClientHandlersOptions): ClientHand
   });
   addClientMetrics(metrics.registry, clients);
   const trustsCertificates = config.clientTls.clientCertAuth;
-  const callers = newCallers({ member, tokens: options.tokens, clock, trustsCertificates });
+  const callers = newCallers({ member, tokens: options.tokens, trustsCertificates });
   const parts = { member, clients, callers, registry: metrics.registry };
   const limits = options.enforceLimits?.(parts);
   const services = clientServices({

@@ -224,7 +224,7 @@ async function start(setup: Setup): Promise<EtcdServer> {
   // Serve peers before clients, because the member needs its peers to elect a leader and to commit
   // entries.
   const callersOf = (trustsCertificates: boolean) =>
-    newCallers({ member, tokens, clock, trustsCertificates });
+    newCallers({ member, tokens, trustsCertificates });
   peerSide.serve({
     member,
     membership,

@@ -271,9 +271,7 @@ export class SimulatedMember {
       auth: member.auth,
       authorizer: member.authorizer,
       tokens: noTokens,
-      clock: member.clock,
-      appliedIndex: () => member.appliedIndex,
-      timeoutMillis: member.requestTimeoutMillis,
+      catchUp: () => member.linearizableRead(),
       trustsCertificates: true,
     });
     const { methods = [], follower } = this.#context.extensionOf?.(this, opened, callers) ?? {};

@@ -1,4 +1,3 @@
-import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { AuthStore } from '../../src/member/auth/auth-store.js';
 import { Authorizer } from '../../src/member/auth/authorizer.js';
 import { noTokens } from '../../src/member/auth/no-tokens.js';
@@ -17,9 +16,7 @@ export function openToAll(): { callers: Callers; authorizer: Authorizer } {
     auth,
     authorizer,
     tokens: noTokens,
-    clock: nodeClock,
-    appliedIndex: () => 0,
-    timeoutMillis: 1000,
+    catchUp: async () => {},
     trustsCertificates: false,
   });
   return { callers, authorizer };

@@ -103,6 +103,7 @@ export class Applier {
         auth,
         atRevision: () => this.#atRevision(),
         indexBefore: () => consistentIndex.beforeEntry,
+        indexBeforeElsewhere: () => consistentIndex.beforeEntryElsewhere,
         logger,
       }),
     };

@@ -1,6 +1,7 @@
 import type { LogFields, Logger } from '../../base/logger.js';
 import { type Permission, Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 import type { AuthStore } from '../auth/auth-store.js';
+import type { IndexRange } from '../auth/token-provider.js';
 import type { AuthKind, RequestOf, ResultOf, RevisionResult } from './requests.js';
 
 export interface AuthHandlersOptions {
@@ -9,6 +10,8 @@ export interface AuthHandlersOptions {
   readonly atRevision: () => RevisionResult;
   /** Returns `ConsistentIndex.beforeEntry`, the log index that simple tokens contain. */
   readonly indexBefore: () => number;
+  /** Returns the values that other members may have for that index. Default: the same. */
+  readonly indexBeforeElsewhere?: () => IndexRange;
   /** Receives a log line for each change, with etcd's message and fields. */
   readonly logger: Logger;
 }
@@ -49,7 +52,7 @@ export function authHandlers(options: AuthHandlersOptions): AuthHandlers {
     }),
     authenticate: (request) => ({
       ...atRevision(),
-      token: auth.authenticate(request, indexBefore()),
+      token: auth.authenticate(request, indexBefore(), options.indexBeforeElsewhere?.()),
     }),
     authUserAdd(request) {
       auth.addUser(request);

@@ -1,4 +1,5 @@
 import type { Backend } from '../../storage/backend/backend.js';
+import type { IndexRange } from '../auth/token-provider.js';
 
 const INDEX_KEY = Buffer.from('consistent_index');
 const TERM_KEY = Buffer.from('term');
@@ -18,6 +19,8 @@ export class ConsistentIndex {
   #storedIndex = 0;
   #lastContent = 0;
   #beforeEntry = 0;
+  /** The index that was loaded last. Whether its entry was empty is not stored. */
+  #loadedIndex = 0;
   #failure: Error | undefined;
 
   constructor(backend: Backend) {
@@ -32,6 +35,7 @@ export class ConsistentIndex {
     this.#term = readNumber(this.#backend.get('meta', TERM_KEY));
     this.#storedIndex = this.#index;
     this.#lastContent = this.#index;
+    this.#loadedIndex = this.#index;
   }
 
   /**
@@ -60,6 +64,15 @@ export class ConsistentIndex {
    */
   get beforeEntry(): number {
     return this.#beforeEntry;
+  }
+
+  /**
+   * The values that other members may have for {@link beforeEntry}. A member that has just started
+   * or installed a snapshot takes its last entry for a non-empty one, so its value can be too high.
+   */
+  get beforeEntryElsewhere(): IndexRange {
+    const isCertain = this.#beforeEntry > this.#loadedIndex;
+    return { least: isCertain ? this.#beforeEntry : 0, most: this.#index - 1 };
   }
 
   /** Advances the index and term to the entry that is being applied. They never decrease. */

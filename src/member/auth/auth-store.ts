@@ -15,7 +15,7 @@ import type {
 import type { Backend } from '../../storage/backend/backend.js';
 import { AuthRows } from './auth-rows.js';
 import { ANONYMOUS, type Caller, ROOT } from './caller.js';
-import type { TokenProvider } from './token-provider.js';
+import type { IndexRange, TokenProvider } from './token-provider.js';
 import { isGrantableRange, mergePermissions, type UserPermissions } from './user-permissions.js';
 
 const STANDARD_BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/;
@@ -148,14 +148,19 @@ export class AuthStore {
   /**
    * Returns a token for a user whose password was checked before the request went through the log.
    * @param index the index of the last non-empty log entry before the Authenticate entry
+   * @param elsewhere the values that other members may have for `index`
    * @throws EtcdError AuthNotEnabled, AuthFailed, NoPasswordUser, VerifyOnly
    */
-  authenticate({ name, simpleToken }: InternalAuthenticateRequest, index: number): string {
+  authenticate(
+    { name, simpleToken }: InternalAuthenticateRequest,
+    index: number,
+    elsewhere?: IndexRange,
+  ): string {
     if (!this.#enabled) throw etcdError('AuthNotEnabled');
     const user = this.#users.get(name);
     if (user === undefined) throw etcdError('AuthFailed');
     if (!user.hasPassword) throw etcdError('NoPasswordUser');
-    return this.#options.tokens.assign(name, this.#revision, simpleToken, index);
+    return this.#options.tokens.assign(name, this.#revision, simpleToken, index, elsewhere);
   }
 
   /** @throws EtcdError UserEmpty, UserAlreadyExist, NoPasswordUser (the hash is not base64) */

@@ -78,8 +78,8 @@ export class JwtTokens implements TokenProvider {
     return this.#sign({ exp, revision: authRevision, username });
   }
 
-  neededIndex(): number {
-    return 0;
+  mayBeUnapplied(): boolean {
+    return false;
   }
 
   lookup(token: string): Caller | undefined {

@@ -10,7 +10,7 @@ export const noTokens: TokenProvider = {
   assign() {
     throw etcdError('AuthFailed');
   },
-  neededIndex: () => undefined,
+  mayBeUnapplied: () => false,
   lookup: () => undefined,
   clear() {},
   dropUser() {},

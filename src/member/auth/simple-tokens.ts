@@ -1,7 +1,7 @@
 import type { Random } from '../../base/platform/random/random.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { Caller } from './caller.js';
-import type { TokenProvider } from './token-provider.js';
+import type { IndexRange, TokenProvider } from './token-provider.js';
 
 /** Length of the random prefix in characters. */
 const PREFIX_LENGTH = 16;
@@ -13,11 +13,12 @@ const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 const FAIR_BYTES = 256 - (256 % LETTERS.length);
 /** Maximum number of tokens in memory. The least recently used token is dropped first. */
 export const MAX_SIMPLE_TOKENS = 100_000;
+const TOKEN_FORM = /^[^.]+\.\d{1,20}$/;
 
 interface Session {
   readonly username: string;
-  /** Index of the log entry of the login. */
-  readonly index: number;
+  /** The indexes with which the members may have issued the token. */
+  readonly indexes: IndexRange;
   deadlineMillis: number;
 }
 
@@ -34,7 +35,7 @@ export interface SimpleTokensOptions {
  */
 export class SimpleTokens implements TokenProvider {
   readonly #options: SimpleTokensOptions;
-  /** Sessions by token, least recently used first. This is also the order in which they expire. */
+  /** Sessions by prefix, least recently used first. This is also the order in which they expire. */
   readonly #sessions = new Map<string, Session>();
   /** The session that was added to the map last, and so need not move when it is used. */
   #newest: Session | undefined;
@@ -59,36 +60,42 @@ export class SimpleTokens implements TokenProvider {
     return prefix;
   }
 
-  assign(username: string, _authRevision: number, prefix: string, index: number): string {
-    const token = `${prefix}.${index}`;
+  assign(
+    username: string,
+    _authRevision: number,
+    prefix: string,
+    index: number,
+    indexes: IndexRange = { least: index, most: index },
+  ): string {
     this.#forgetEnded();
     const { clock, ttlMillis } = this.#options;
-    this.#moveToEnd(token, {
+    this.#moveToEnd(prefix, {
       username,
-      index,
+      indexes,
       deadlineMillis: clock.monotonicMillis() + ttlMillis,
     });
-    return token;
+    return `${prefix}.${index}`;
   }
 
-  neededIndex(token: string): number | undefined {
-    const session = this.#sessions.get(token);
-    if (session !== undefined) return session.index;
-    const match = /^[^.]*\.(\d{1,20})$/.exec(token);
-    return match === null ? undefined : Number(match[1]);
+  mayBeUnapplied(token: string): boolean {
+    return TOKEN_FORM.test(token);
   }
 
   lookup(token: string, authRevision: number): Caller | undefined {
-    const session = this.#sessions.get(token);
+    if (!TOKEN_FORM.test(token)) return undefined;
+    const [prefix = '', indexText] = token.split('.');
+    const session = this.#sessions.get(prefix);
     if (session === undefined) return undefined;
+    const index = Number(indexText);
+    if (index < session.indexes.least || index > session.indexes.most) return undefined;
     const { clock, ttlMillis } = this.#options;
     const now = clock.monotonicMillis();
     if (session.deadlineMillis <= now) {
-      this.#sessions.delete(token);
+      this.#sessions.delete(prefix);
       return undefined;
     }
     session.deadlineMillis = now + ttlMillis;
-    if (session !== this.#newest) this.#moveToEnd(token, session);
+    if (session !== this.#newest) this.#moveToEnd(prefix, session);
     return { username: session.username, authRevision };
   }
 
@@ -97,22 +104,22 @@ export class SimpleTokens implements TokenProvider {
   }
 
   dropUser(username: string): void {
-    for (const [token, session] of this.#sessions) {
-      if (session.username === username) this.#sessions.delete(token);
+    for (const [prefix, session] of this.#sessions) {
+      if (session.username === username) this.#sessions.delete(prefix);
     }
   }
 
-  #moveToEnd(token: string, session: Session): void {
-    this.#sessions.delete(token);
-    this.#sessions.set(token, session);
+  #moveToEnd(prefix: string, session: Session): void {
+    this.#sessions.delete(prefix);
+    this.#sessions.set(prefix, session);
     this.#newest = session;
   }
 
   #forgetEnded(): void {
     const now = this.#options.clock.monotonicMillis();
-    for (const [token, { deadlineMillis }] of this.#sessions) {
+    for (const [prefix, { deadlineMillis }] of this.#sessions) {
       if (deadlineMillis > now && this.#sessions.size < MAX_SIMPLE_TOKENS) return;
-      this.#sessions.delete(token);
+      this.#sessions.delete(prefix);
     }
   }
 }

@@ -1,5 +1,11 @@
 import type { Caller } from './caller.js';
 
+/** A range of log indexes, both ends included. */
+export interface IndexRange {
+  readonly least: number;
+  readonly most: number;
+}
+
 /** Creates tokens at login and looks up the user that a token belongs to. */
 export interface TokenProvider {
   /**
@@ -11,14 +17,21 @@ export interface TokenProvider {
    * Returns the token of an applied login.
    * @param prefix the result of {@link newPrefix} on the member that received the login
    * @param index the index of the last non-empty log entry before the login's entry
+   * @param elsewhere the values that other members may have for `index`; default: the same
    * @throws EtcdError AuthFailed, VerifyOnly
    */
-  assign(username: string, authRevision: number, prefix: string, index: number): string;
+  assign(
+    username: string,
+    authRevision: number,
+    prefix: string,
+    index: number,
+    elsewhere?: IndexRange,
+  ): string;
   /**
-   * Returns the log index that this member must have applied to recognize the token. Returns 0 if
-   * members do not store tokens, and undefined if the string cannot be a token.
+   * Whether a token that {@link lookup} does not know may come from a login that this member has
+   * not applied yet.
    */
-  neededIndex(token: string): number | undefined;
+  mayBeUnapplied(token: string): boolean;
   /**
    * Returns the user of a token, or undefined if the token is unknown, invalid or expired.
    * @param authRevision current revision of the auth store

@@ -1,26 +1,25 @@
-import type { Clock } from '../../base/platform/time/clock.js';
 import type { AuthStore } from '../../member/auth/auth-store.js';
 import type { Authorizer } from '../../member/auth/authorizer.js';
 import { ANONYMOUS, type Caller } from '../../member/auth/caller.js';
 import type { TokenProvider } from '../../member/auth/token-provider.js';
 import type { CallContext } from '../../protocol/grpc/transport.js';
-import { etcdError } from '../../protocol/proto/errors.js';
+import { EtcdError, etcdError } from '../../protocol/proto/errors.js';
 
-/** Interval between lookups of a token that is not known yet, in ms. */
-const RETRY_MILLIS = 20;
 /** Maximum number of calls that wait for their token to become known. Further calls are refused. */
 export const MAX_TOKEN_WAITS = 1000;
+/** How often such a call tries to catch up, if changes of the leader interrupt it. */
+const MAX_CATCH_UP_ATTEMPTS = 3;
 const BEARER = 'Bearer ';
 
 export interface CallersOptions {
   readonly auth: AuthStore;
   readonly authorizer: Authorizer;
   readonly tokens: TokenProvider;
-  readonly clock: Pick<Clock, 'setTimer' | 'monotonicMillis'>;
-  /** Index of the last entry applied on this member. */
-  readonly appliedIndex: () => number;
-  /** Maximum time that a call waits for its token to become known, ms. */
-  readonly timeoutMillis: number;
+  /**
+   * Resolves when this member has applied all that the cluster had committed at the call.
+   * @throws EtcdError if it cannot, for example without a leader
+   */
+  readonly catchUp: () => Promise<void>;
   /**
    * Whether the common name of a verified client certificate is the user name
    * (`--client-cert-auth`).
@@ -46,7 +45,7 @@ export class Callers {
   }
 
   /**
-   * Returns the caller. The result is a promise only if the token was created by a log-in that this
+   * Returns the caller. The result is a promise only if the token may come from a log-in that this
    * member has not applied yet. A token takes precedence over a certificate, and an invalid token
    * is an error even if there is a valid certificate.
    * @throws EtcdError InvalidAuthToken
@@ -63,7 +62,14 @@ export class Callers {
     if (!this.#options.auth.enabled) return ANONYMOUS;
     const token = tokenOf(context);
     if (token === undefined) return told(this.#certificateUser(context), context);
-    return this.#isApplied(token) ? told(this.#lookUp(token), context) : undefined;
+    const { tokens, auth } = this.#options;
+    const caller = tokens.lookup(token, auth.revision);
+    if (caller === undefined) {
+      if (tokens.mayBeUnapplied(token)) return undefined;
+      throw etcdError('InvalidAuthToken');
+    }
+    // A JSON web token is valid at once, but this member may still lack its user or their roles.
+    return caller.authRevision > auth.revision ? undefined : told(caller, context);
   }
 
   /**
@@ -79,14 +85,6 @@ export class Callers {
       deadlineMillis: undefined,
       signal,
     });
-  }
-
-  /** Whether this member has applied the log-in that created a token. */
-  #isApplied(token: string): boolean {
-    const { tokens, appliedIndex } = this.#options;
-    const index = tokens.neededIndex(token);
-    if (index === undefined) throw etcdError('InvalidAuthToken');
-    return index <= appliedIndex();
   }
 
   /**
@@ -120,35 +118,34 @@ export class Callers {
     return { username: commonName, authRevision: auth.revision };
   }
 
-  #lookUp(token: string): Caller {
+  /**
+   * Judges a token once this member has caught up. A client gets its token only after the log-in is
+   * committed, so the member then knows every token that is valid.
+   */
+  async #later(context: CallContext): Promise<Caller> {
+    if (this.#waits < MAX_TOKEN_WAITS) {
+      this.#waits++;
+      await this.#tryToCatchUp().finally(() => this.#waits--);
+    }
     const { tokens, auth } = this.#options;
-    const caller = tokens.lookup(token, auth.revision);
+    const caller = tokens.lookup(tokenOf(context) ?? '', auth.revision);
     if (caller === undefined) throw etcdError('InvalidAuthToken');
-    return caller;
+    return told(caller, context);
   }
 
   /**
-   * Waits until the log-in that created the token is applied. The client chooses the index in the
-   * token, so that log entry may never exist. The wait therefore has a timeout.
+   * A member that cannot catch up judges by what it has, as etcd always does. At worst, the client
+   * then logs in again.
    */
-  async #later(context: CallContext): Promise<Caller> {
-    const { clock, timeoutMillis } = this.#options;
-    const { signal } = context;
-    const token = tokenOf(context) ?? '';
-    if (this.#waits >= MAX_TOKEN_WAITS) throw etcdError('InvalidAuthToken');
-    const deadline = clock.monotonicMillis() + timeoutMillis;
-    this.#waits++;
-    try {
-      while (!this.#isApplied(token)) {
-        if (signal.aborted || clock.monotonicMillis() >= deadline) {
-          throw etcdError('InvalidAuthToken');
-        }
-        await new Promise<void>((resolve) => clock.setTimer(RETRY_MILLIS, resolve));
+  async #tryToCatchUp(): Promise<void> {
+    for (let attempt = 0; attempt < MAX_CATCH_UP_ATTEMPTS; attempt++) {
+      try {
+        return await this.#options.catchUp();
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        if (error.reason !== 'LeaderChanged') return;
       }
-    } finally {
-      this.#waits--;
     }
-    return told(this.#lookUp(token), context);
   }
 }
 

@@ -103,16 +103,13 @@ export function clientServices(options: ServicesOptions): RpcMethod[] {
 export function newCallers({
   member,
   tokens,
-  clock,
   trustsCertificates,
-}: Pick<ServicesOptions, 'member' | 'tokens' | 'clock' | 'trustsCertificates'>): Callers {
+}: Pick<ServicesOptions, 'member' | 'tokens' | 'trustsCertificates'>): Callers {
   return new Callers({
     auth: member.auth,
     authorizer: member.authorizer,
     tokens,
-    clock,
-    appliedIndex: () => member.appliedIndex,
-    timeoutMillis: member.requestTimeoutMillis,
+    catchUp: () => member.linearizableRead(),
     trustsCertificates,
   });
 }

@@ -66,6 +66,18 @@ describe('simple tokens', () => {
     expect(tokens.lookup(`${prefix}.43`, 9)).toBeUndefined();
   });
 
+  it('are accepted from a member that has counted another index', () => {
+    const { tokens } = setUp();
+    tokens.assign('u', 5, 'abc', 42, { least: 42, most: 43 });
+    expect(tokens.lookup('abc.43', 9)).toEqual({ username: 'u', authRevision: 9 });
+    expect(tokens.lookup('abc.44', 9)).toBeUndefined();
+  });
+
+  it('cannot be guessed if the login came from a member with JSON web tokens', () => {
+    const { tokens } = setUp();
+    expect(tokens.lookup(tokens.assign('u', 5, '', 42), 9)).toBeUndefined();
+  });
+
   it('stay valid as long as they are used', () => {
     const { tokens, clock } = setUp();
     const token = tokens.assign('u', 1, 'abc', 1);
@@ -89,10 +101,10 @@ describe('simple tokens', () => {
 
   it('are limited in number, and stored only until they expire', () => {
     const { tokens, clock } = setUp();
-    for (let i = 0; i <= MAX_SIMPLE_TOKENS; i++) tokens.assign('u', 1, 'p', i);
+    for (let i = 0; i <= MAX_SIMPLE_TOKENS; i++) tokens.assign('u', 1, `p${i}`, i);
     expect(tokens.size).toBe(MAX_SIMPLE_TOKENS);
-    expect(tokens.lookup('p.0', 1)).toBeUndefined();
-    expect(tokens.lookup(`p.${MAX_SIMPLE_TOKENS}`, 1)).toBeDefined();
+    expect(tokens.lookup('p0.0', 1)).toBeUndefined();
+    expect(tokens.lookup(`p${MAX_SIMPLE_TOKENS}.${MAX_SIMPLE_TOKENS}`, 1)).toBeDefined();
     clock.advance(2000);
     tokens.assign('u', 1, 'q', 1);
     expect(tokens.size).toBe(1);
@@ -101,7 +113,7 @@ describe('simple tokens', () => {
   it.each(['', 'abc', 'abc.', 'abc.x', 'abc.-1', 'a.b.1', 'abc.1 '])(
     'do not have the form %j',
     (token) => {
-      expect(setUp().tokens.neededIndex(token)).toBeUndefined();
+      expect(setUp().tokens.mayBeUnapplied(token)).toBe(false);
     },
   );
 });
@@ -251,7 +263,7 @@ describe('--auth-token', () => {
     expect(await create('simple')).toBeInstanceOf(SimpleTokens);
     const none = await create('');
     expect(() => none.assign('root', 1, '', 1)).toThrow('authentication failed');
-    expect(none.neededIndex('abc.1')).toBeUndefined();
+    expect(none.mayBeUnapplied('abc.1')).toBe(false);
   });
 
   it('ignores unknown JWT options', async () => {

@@ -3,6 +3,7 @@ import { AuthStore } from '../../../src/member/auth/auth-store.js';
 import { Authorizer } from '../../../src/member/auth/authorizer.js';
 import { SimpleTokens } from '../../../src/member/auth/simple-tokens.js';
 import type { CallContext } from '../../../src/protocol/grpc/transport.js';
+import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { AuthUserAddRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { Callers, MAX_TOKEN_WAITS } from '../../../src/server/services/callers.js';
 import { MemoryBackend } from '../../../src/storage/backend/memory.js';
@@ -24,25 +25,15 @@ function setUp({ trustsCertificates = false } = {}) {
   for (const name of ['root', 'limited']) auth.addUser(AuthUserAddRequest.create({ name }));
   auth.grantRole('root', 'root');
   auth.enable();
-  const applied = { index: 10 };
+  const member = { catchUp: async (): Promise<void> => {} };
   const callers = new Callers({
     auth,
     authorizer: new Authorizer(auth, { get: () => undefined, list: () => [] }),
     tokens,
-    clock,
-    appliedIndex: () => applied.index,
-    timeoutMillis: 7000,
+    catchUp: () => member.catchUp(),
     trustsCertificates,
   });
-  /** Advances the clock and runs the work that has become due. */
-  const pass = async (millis: number) => {
-    for (let passed = 0; passed < millis; passed += 20) {
-      clock.advance(20);
-      await Promise.resolve();
-      await Promise.resolve();
-    }
-  };
-  return { auth, tokens, applied, callers, pass };
+  return { auth, tokens, member, callers };
 }
 
 function context(
@@ -67,7 +58,6 @@ describe('Callers', () => {
     const token = tokens.assign('root', 4, 'abc', 9);
     expect(callers.of(context({ token }))).toEqual({ username: 'root', authRevision: 4 });
     expect(callers.of(context({}))).toEqual(ANONYMOUS);
-    expect(() => callers.of(context({ token: 'abc.8' }))).toThrow(INVALID);
     expect(() => callers.of(context({ token: 'abc' }))).toThrow(INVALID);
   });
 
@@ -79,43 +69,58 @@ describe('Callers', () => {
     expect(callers.of(context({ token: 'nonsense' }))).toEqual(ANONYMOUS);
   });
 
-  it('wait until the log-in that created a token is applied', async () => {
-    const { callers, tokens, applied, pass } = setUp();
+  it('wait until the log-in that created a token is applied, also under a new leader', async () => {
+    const { callers, tokens, member } = setUp();
+    member.catchUp = async () => {
+      member.catchUp = async () => void tokens.assign('root', 4, 'abc', 12);
+      throw etcdError('LeaderChanged');
+    };
     const found = callers.of(context({ token: 'abc.12' }));
-    expect(found).toBeInstanceOf(Promise);
-    await pass(100);
-    tokens.assign('root', 4, 'abc', 12);
-    applied.index = 13;
-    await pass(100);
     expect(await found).toEqual({ username: 'root', authRevision: 4 });
   });
 
-  it('limit the waiting time and the number of waiting calls, and stop waiting when a call is cancelled', async () => {
-    const { callers, pass } = setUp();
+  it('wait for the users and roles that the issuer of a JSON web token had', async () => {
+    const { callers, tokens, auth, member } = setUp();
+    const caller = { username: 'new', authRevision: auth.revision + 1 };
+    tokens.lookup = () => caller;
+    member.catchUp = async () => auth.addUser(AuthUserAddRequest.create({ name: 'new' }));
+    const found = callers.of(context({ token: 'jwt' }));
+    expect(found).toBeInstanceOf(Promise);
+    expect(await found).toEqual(caller);
+    expect(auth.user('new')).toBeDefined();
+    expect(callers.of(context({ token: 'jwt' }))).toEqual(caller);
+  });
+
+  it.each([undefined, 'Timeout', 'LeaderChanged'] as const)(
+    'refuse a token that stays unknown (failure to catch up: %s)',
+    async (failure) => {
+      const { callers, member } = setUp();
+      if (failure !== undefined) member.catchUp = () => Promise.reject(etcdError(failure));
+      await expect(callers.of(context({ token: 'abc.999' }))).rejects.toThrow(INVALID);
+    },
+  );
+
+  it('limit the number of waiting calls', async () => {
+    const { callers, member } = setUp();
+    let finish = (): void => {};
+    const caughtUp = new Promise<void>((resolve) => {
+      finish = resolve;
+    });
+    member.catchUp = () => caughtUp;
     const bogus = { token: 'abc.99999999999999999999' };
-    const late = expect(callers.of(context(bogus))).rejects.toThrow(INVALID);
-    await pass(7100);
-    await late;
-    const abort = new AbortController();
-    const gone = expect(callers.of(context(bogus, undefined, abort.signal))).rejects.toThrow(
-      INVALID,
-    );
-    abort.abort();
-    await pass(40);
-    await gone;
     const waits = Array.from({ length: MAX_TOKEN_WAITS }, () => callers.of(context(bogus)));
     const all = Promise.allSettled(waits);
     await expect(callers.of(context(bogus))).rejects.toThrow(INVALID);
-    await pass(7100);
+    finish();
     await all;
   });
 
-  it('use the name in a certificate if that is configured and there is no token', () => {
+  it('use the name in a certificate if that is configured and there is no token', async () => {
     const { callers, tokens } = setUp({ trustsCertificates: true });
     const token = tokens.assign('limited', 4, 'abc', 9);
     expect(callers.of(context({}, 'root'))).toEqual({ username: 'root', authRevision: 4 });
     expect(callers.of(context({ token }, 'root'))).toMatchObject({ username: 'limited' });
-    expect(() => callers.of(context({ token: 'bad.1' }, 'root'))).toThrow(INVALID);
+    await expect(callers.of(context({ token: 'bad.1' }, 'root'))).rejects.toThrow(INVALID);
     // The gateway’s own certificate does not identify the client.
     const gateway = { 'grpcgateway-accept': 'application/json' };
     expect(callers.of(context(gateway, 'root'))).toEqual(ANONYMOUS);
