@@ -217,6 +217,11 @@ export class LocalMember extends MemberState {
     return this.#loop.linearizableRead();
   }
 
+  /** See {@link Leadership.untilNewLeader}. */
+  untilNewLeader<Answer>(call: (signal: AbortSignal) => Promise<Answer>): Promise<Answer> {
+    return this.#leadership.untilNewLeader(call);
+  }
+
   /**
    * Resolves when all entries committed so far are applied here.
    * @throws EtcdError TimeoutWaitAppliedIndex, Stopped

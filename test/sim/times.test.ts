@@ -77,6 +77,21 @@ describe('a lease', () => {
       expect(remainingMillis(await nextLeader(scene, leader), 1n)).toBeCloseTo(4000);
     }));
 
+  it('is renewed and asked for at the next leader, as soon as that replaces a frozen one', () =>
+    onCluster(async (scene, [leader, ...followers]) => {
+      await scene.grant(leader, 1n, 6);
+      await scene.sleep(100);
+      leader.process?.pause(20_000);
+      const answers: unknown[] = [];
+      for (const { leases } of followers.map(running)) {
+        void leases.renew(1n, NEVER_ABORTED).then((ttl) => answers.push(ttl));
+        void leases.timeToLive(1n, false).then((time) => answers.push(time?.grantedTtlSeconds));
+      }
+      await nextLeader(scene, leader);
+      await scene.until('the calls are answered', () => answers.length === 4, 100);
+      expect(answers).toEqual([6, 6, 6, 6]);
+    }));
+
   it('loses at most 750 ms while the process is paused', () =>
     onCluster(async (scene, [member]) => {
       await scene.grant(member, 1n, 3);

@@ -55,6 +55,8 @@ export interface AdministeredMember {
   readonly leaderId: bigint;
   readonly requestTimeoutMillis: number;
   raftStatus(): RaftStatus;
+  /** Makes a call to the leader, and rejects with LeaderChanged as soon as there is a new one. */
+  untilNewLeader<Answer>(call: (signal: AbortSignal) => Promise<Answer>): Promise<Answer>;
   /**
    * Resolves when all entries committed so far are applied; rejects with TimeoutWaitAppliedIndex if
    * that takes too long.
@@ -154,17 +156,21 @@ export class MembershipAdmin {
   ): Promise<readonly Member[]> {
     const { clock, cluster, requestTimeoutMillis } = this.#member;
     const deadline = clock.monotonicMillis() + requestTimeoutMillis;
-    for (;;) {
-      const promoted = await this.#promoteAsLeader(id);
-      if (promoted !== undefined) return promoted;
-      if (signal.aborted) throw etcdError('Canceled');
-      const { leaderId } = this.#member;
-      const leader = leaderId === cluster.localMemberId ? undefined : cluster.member(leaderId);
-      const remaining = deadline - clock.monotonicMillis();
-      if (remaining <= 0) throw etcdError(leader === undefined ? 'NoLeader' : 'Timeout');
-      const answer =
-        leader && (await this.#askLeader(leader.peerUrls, id, authorization, remaining));
-      if (answer !== undefined) return answer;
+    const wasLearner = cluster.member(id)?.isLearner === true;
+    for (let isRepeated = false; ; isRepeated = true) {
+      try {
+        const members =
+          (await this.#promoteAsLeader(id)) ??
+          (await this.#promoteAtLeader(id, authorization, signal, deadline));
+        if (members !== undefined) return members;
+      } catch (error) {
+        if (!(isRepeated && wasLearner && isEtcdError(error, 'MemberNotLearner'))) throw error;
+        // A leader has carried out an earlier attempt without answering it. This member may not
+        // have applied the promotion yet.
+        return cluster
+          .members()
+          .map((each) => (each.id === id ? { ...each, isLearner: false } : each));
+      }
       // Pause even if no leader could be asked. During a leadership change, `leaderId` may name
       // this member although it doesn't lead. Without a pause, the loop would then block the event
       // loop.
@@ -217,14 +223,22 @@ export class MembershipAdmin {
    * Returns undefined if the leader can't be reached or has lost its leadership; the caller tries
    * again.
    */
-  async #askLeader(
-    peerUrls: readonly string[],
+  async #promoteAtLeader(
     id: bigint,
     authorization: string | undefined,
-    timeoutMillis: number,
+    signal: AbortSignal,
+    deadlineMillis: number,
   ): Promise<readonly Member[] | undefined> {
+    if (signal.aborted) throw etcdError('Canceled');
+    const { clock, cluster, calls, leaderId } = this.#member;
+    const leader = leaderId === cluster.localMemberId ? undefined : cluster.member(leaderId);
+    const remaining = deadlineMillis - clock.monotonicMillis();
+    if (remaining <= 0) throw etcdError(leader === undefined ? 'NoLeader' : 'Timeout');
+    if (leader === undefined) return undefined;
     try {
-      return await this.#member.calls.promote(peerUrls, id, authorization, timeoutMillis);
+      return await this.#member.untilNewLeader((givenUp) =>
+        calls.promote(leader.peerUrls, id, authorization, remaining, givenUp),
+      );
     } catch (error) {
       if (error instanceof EtcdError && FINAL_REFUSALS.includes(error.reason)) throw error;
       return undefined;

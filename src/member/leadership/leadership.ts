@@ -33,6 +33,8 @@ export class Leadership {
   /** The last term in which this member's leadership was confirmed, or 0 if it never was. */
   #confirmedTerm = 0;
   readonly #confirmedListeners = new Set<() => void>();
+  /** The calls to the current leader that wait for its answer. */
+  readonly #calls = new Set<AbortController>();
   #closed: { readonly error: unknown } | undefined;
 
   constructor(options: LeadershipOptions) {
@@ -76,6 +78,7 @@ export class Leadership {
     }
     this.#electedMillis = clock.monotonicMillis();
     this.#options.onNewLeader();
+    for (const call of this.#calls) call.abort(etcdError('LeaderChanged'));
     this.#wake();
   }
 
@@ -126,6 +129,22 @@ export class Leadership {
       timeoutMillis,
       () => etcdError('TimeoutLeaderTransfer'),
     );
+  }
+
+  /**
+   * Makes a call to the current leader, and gives it up when a new leader is known. A leader whose
+   * machine has frozen keeps its connections open, so the call would wait for its whole timeout.
+   * @param call gets a signal that is aborted when the call is given up
+   * @throws EtcdError LeaderChanged, after which the call may or may not have had its effect
+   */
+  untilNewLeader<Answer>(call: (signal: AbortSignal) => Promise<Answer>): Promise<Answer> {
+    const controller = new AbortController();
+    const { signal } = controller;
+    this.#calls.add(controller);
+    return new Promise<Answer>((resolve, reject) => {
+      signal.addEventListener('abort', () => reject(signal.reason));
+      call(signal).then(resolve, reject);
+    }).finally(() => this.#calls.delete(controller));
   }
 
   /** Rejects all current and future waits. */

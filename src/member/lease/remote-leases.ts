@@ -15,7 +15,7 @@ export interface LeaseTime {
 
 export interface RemoteLeasesOptions {
   readonly cluster: Cluster;
-  readonly leadership: Pick<Leadership, 'leader' | 'whenAny'>;
+  readonly leadership: Pick<Leadership, 'leader' | 'whenAny' | 'untilNewLeader'>;
   readonly calls: Pick<PeerCalls, 'renewLease' | 'leaseTimeToLive'>;
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
   readonly electionMillis: number;
@@ -23,7 +23,10 @@ export interface RemoteLeasesOptions {
   readonly timeoutMillis: number;
 }
 
-/** Asks the leader about leases. Only the leader knows how much time they have left. */
+/**
+ * Asks the leader about leases. Only the leader knows how much time they have left. Both calls may
+ * be repeated without harm, so they are sent again to each new leader.
+ */
 export class RemoteLeases {
   readonly #options: RemoteLeasesOptions;
 
@@ -37,7 +40,9 @@ export class RemoteLeases {
    */
   renew(id: bigint, signal: AbortSignal): Promise<number> {
     const { calls } = this.#options;
-    return this.#ask(signal, (urls, timeout) => calls.renewLease(urls, id, timeout));
+    return this.#ask(signal, (urls, timeout, givenUp) =>
+      calls.renewLease(urls, id, timeout, givenUp),
+    );
   }
 
   /**
@@ -48,8 +53,8 @@ export class RemoteLeases {
     const { calls } = this.#options;
     const never = new AbortController().signal;
     try {
-      return await this.#ask(never, (urls, timeout) =>
-        calls.leaseTimeToLive(urls, id, wantsKeys, timeout),
+      return await this.#ask(never, (urls, timeout, givenUp) =>
+        calls.leaseTimeToLive(urls, id, wantsKeys, timeout, givenUp),
       );
     } catch (error) {
       if (isEtcdError(error, 'LeaseNotFound')) return undefined;
@@ -59,14 +64,15 @@ export class RemoteLeases {
 
   async #ask<T>(
     signal: AbortSignal,
-    call: (peerUrls: readonly string[], timeoutMillis: number) => Promise<T>,
+    call: (peerUrls: readonly string[], timeoutMillis: number, givenUp: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const { clock, timeoutMillis } = this.#options;
+    const { clock, leadership, timeoutMillis } = this.#options;
     const deadline = clock.monotonicMillis() + timeoutMillis;
     for (;;) {
       const urls = await this.#leaderUrls();
       try {
-        return await call(urls, deadline - clock.monotonicMillis());
+        const remaining = deadline - clock.monotonicMillis();
+        return await leadership.untilNewLeader((givenUp) => call(urls, remaining, givenUp));
       } catch (error) {
         if (isEtcdError(error, 'LeaseNotFound')) throw error;
       }

@@ -36,7 +36,8 @@ export interface LeaseTimeToLive {
 
 /**
  * HTTP requests from one member to another. A request tries the URLs in order until one of them
- * answers or refuses the request. The timeout applies to each URL separately.
+ * answers or refuses the request. The timeout applies to each URL separately. A call to the leader
+ * takes a signal, which ends the request when nobody waits for its answer any more.
  */
 export interface PeerCalls {
   /** @throws Error if no URL answers */
@@ -60,7 +61,12 @@ export interface PeerCalls {
    * @throws EtcdError LeaseNotFound, TimeoutWaitAppliedIndex, NotPrimaryLessor; Error if no URL
    *   answers
    */
-  renewLease(peerUrls: readonly string[], id: bigint, timeoutMillis: number): Promise<number>;
+  renewLease(
+    peerUrls: readonly string[],
+    id: bigint,
+    timeoutMillis: number,
+    signal?: AbortSignal,
+  ): Promise<number>;
   /**
    * Asks the leader for the remaining time to live of a lease.
    * @param wantsKeys whether to return the attached keys too
@@ -72,6 +78,7 @@ export interface PeerCalls {
     id: bigint,
     wantsKeys: boolean,
     timeoutMillis: number,
+    signal?: AbortSignal,
   ): Promise<LeaseTimeToLive>;
   /**
    * Asks the leader to promote a learner.
@@ -84,6 +91,7 @@ export interface PeerCalls {
     id: bigint,
     authorization: string | undefined,
     timeoutMillis: number,
+    signal?: AbortSignal,
   ): Promise<readonly Member[]>;
   /**
    * Returns a page of the peer's record of times, or undefined if it keeps none, like etcd.

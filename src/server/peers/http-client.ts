@@ -17,6 +17,8 @@ export interface PeerRequest {
   readonly timeoutMillis: number;
   /** Maximum size of the response, in bytes. A larger response makes the request fail. */
   readonly maxResponseBytes: number;
+  /** Ends the request and closes its connection. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface PeerResponse {
@@ -65,11 +67,12 @@ export class PeerHttpClient {
   async #ask(peerUrl: string, asked: PeerRequest): Promise<PeerResponse> {
     if (this.#closed) throw new Error('the member is stopping');
     if (this.#open.size >= MAX_OPEN_REQUESTS) throw new Error('too many open requests to peers');
-    const { method, path, headers, body, timeoutMillis } = asked;
+    const { method, path, headers, body, timeoutMillis, signal } = asked;
+    signal?.throwIfAborted();
     const options = this.#optionsFor(peerUrl);
     const send = options.protocol === 'https:' ? https.request : http.request;
     const length = body === undefined ? {} : { 'Content-Length': body.length };
-    const request = send({ ...options, method, path, headers: { ...headers, ...length } });
+    const request = send({ ...options, method, path, signal, headers: { ...headers, ...length } });
     this.#open.add(request);
     const timer = this.#clock.setTimer(timeoutMillis, () => {
       request.destroy(new Error(`no answer within ${timeoutMillis}ms`));

@@ -133,13 +133,19 @@ export class HttpPeerCalls implements PeerCalls {
     });
   }
 
-  renewLease(peerUrls: readonly string[], id: bigint, timeoutMillis: number): Promise<number> {
+  renewLease(
+    peerUrls: readonly string[],
+    id: bigint,
+    timeoutMillis: number,
+    signal?: AbortSignal,
+  ): Promise<number> {
     const question: Question = {
       method: 'POST',
       path: PEER_PATHS.leases,
       headers: PROTOBUF,
       body: LeaseKeepAliveRequest.encode({ ID: id }).finish(),
       timeoutMillis,
+      signal,
     };
     return this.#first(peerUrls, question, (response) => {
       refuseForLease(response);
@@ -154,6 +160,7 @@ export class HttpPeerCalls implements PeerCalls {
     id: bigint,
     wantsKeys: boolean,
     timeoutMillis: number,
+    signal?: AbortSignal,
   ): Promise<LeaseTimeToLive> {
     const question: Question = {
       method: 'POST',
@@ -164,6 +171,7 @@ export class HttpPeerCalls implements PeerCalls {
       }).finish(),
       timeoutMillis,
       maxResponseBytes: MAX_LEASE_ANSWER_BYTES,
+      signal,
     };
     return this.#first(peerUrls, question, (response) => {
       refuseForLease(response);
@@ -183,12 +191,14 @@ export class HttpPeerCalls implements PeerCalls {
     id: bigint,
     authorization: string | undefined,
     timeoutMillis: number,
+    signal?: AbortSignal,
   ): Promise<readonly Member[]> {
     const question: Question = {
       method: 'POST',
       path: `${PEER_PATHS.promote}${id}`,
       headers: authorization === undefined ? {} : { Authorization: authorization },
       timeoutMillis,
+      signal,
     };
     return this.#first(peerUrls, question, (response) => {
       if (response.status === 408) throw etcdError('Timeout');

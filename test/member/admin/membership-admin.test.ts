@@ -60,6 +60,7 @@ describe('MembershipAdmin', () => {
       isLeader: leader === 1n,
       whenApplied: (_timeoutMillis: number): Promise<void> => Promise.resolve(),
       requestTimeoutMillis: 7000,
+      untilNewLeader: <Answer>(call: (signal: AbortSignal) => Promise<Answer>) => call(NEVER),
       raftStatus: () => ({ id: 1n, progress }) as unknown as RaftStatus,
       changeMembership: async (change: ProposedChange) => {
         changes.push(change);
@@ -207,6 +208,17 @@ describe('MembershipAdmin', () => {
       expect(asked).toEqual(Array.from({ length: 3 }, () => [['http://2'], 9n, 'a token']));
       expect(changes).toEqual([]);
       expect(counted).toEqual([]);
+    });
+
+    it('succeeds if a leader has promoted the learner without answering', async () => {
+      const failures = [etcdError('LeaderChanged'), etcdError('MemberNotLearner')];
+      const { admin, clock } = setUp({
+        leader: 2n,
+        promoteAtLeader: () => Promise.reject(failures.shift()),
+      });
+      const answer = admin.promote(9n, undefined, NEVER);
+      await pass(clock, 200);
+      expect(await answer).toContainEqual(member(9n));
     });
 
     it.each(['MemberNotFound', 'MemberNotLearner', 'LearnerNotReady'] as const)(
