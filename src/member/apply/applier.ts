@@ -47,7 +47,7 @@ export interface ReplicatedState {
   readonly auth: AuthStore;
   readonly authorizer: Authorizer;
   readonly following: FollowStore;
-  readonly consistentIndex: Pick<ConsistentIndex, 'beforeEntry' | 'index'>;
+  readonly consistentIndex: Pick<ConsistentIndex, 'beforeEntry' | 'beforeEntryElsewhere' | 'index'>;
 }
 
 type Handlers<Kinds extends AppliedKind> = {
