@@ -17,6 +17,7 @@ import { sourceNames } from '../cli/sources/state-request.js';
 import type { App } from '../cli/top/app.js';
 import type { ListingContext } from '../cli/top/listing-page.js';
 import type { Navigation, Page } from '../cli/top/page.js';
+import { type ClusterChoice, chooseCluster } from '../client/one-cluster.js';
 import { readMetrics } from '../client/server-metrics.js';
 import type { WatchClient } from '../client/watch-client.js';
 import type { MemberConnection } from '../tools/diagnose/top/member-probe.js';
@@ -127,7 +128,8 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   async #showCluster(name: string | undefined, flags: Values, startsWithKeys: boolean) {
     await this.withSession(async (own) => {
       const session = await own.at(name ?? '');
-      const { endpoints } = session;
+      const { endpoints, strayWarning } = await clusterOf(session);
+      if (strayWarning !== undefined) this.terminal.error(`Warning: ${strayWarning}\n`);
       const client = await session.client(endpoints);
       // If no server answers, this call fails and the command exits with the reason.
       await client.maintenance.status(session.deadline());
@@ -143,6 +145,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       const monitor = new ClusterMonitor({
         client,
         endpoints,
+        strayWarning,
         connect: (endpoint) => this.#connect(session, endpoint),
         callOptions,
         clock: nodeClock,
@@ -261,6 +264,17 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       throw error;
     }
   }
+}
+
+/** @throws ToolError if equally many endpoints serve different clusters */
+async function clusterOf(session: Session): Promise<ClusterChoice> {
+  const own = session.another();
+  return chooseCluster({
+    endpoints: session.endpoints,
+    connect: (endpoint) => own.client([endpoint]),
+    callOptions: () => own.deadline(),
+    clock: nodeClock,
+  }).finally(() => own.close());
 }
 
 function latin1(text: string): string {

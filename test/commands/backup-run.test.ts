@@ -108,9 +108,10 @@ describe('backup run', () => {
     const directory = await tempDir();
     const endpoints = `--endpoints=${refusing.text},${etcd.endpoint}`;
     const argv = [endpoints, '--command-timeout=1s', `--to=${directory}`];
-    const { exitCode } = await runCommand(BackupRun, argv);
+    const { stderr, exitCode } = await runCommand(BackupRun, argv);
     refusing.release();
     expect(exitCode).toBe(0);
+    expect(stderr).toMatch(new RegExp(`^Warning: no answer from ${refusing.text}.*\n$`));
     expect(await readdir(directory)).toHaveLength(2);
   });
 });

@@ -1,4 +1,5 @@
 import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { RpcError } from '../../protocol/proto/errors.js';
 import type { SnapshotPart, SnapshotSource } from '../../tools/backup/snapshot-source.js';
 import { withSnapshotHint } from '../cluster/snapshot-refusal.js';
@@ -9,35 +10,30 @@ import { callFailure, type Session } from '../frame/connection/session.js';
 const METRICS_MILLIS = 2000;
 
 /**
- * Chooses the source of a backup: the first up-to-date endpoint in the list. All endpoints are
- * queried concurrently.
+ * Chooses the source of a backup: the first up-to-date endpoint of the cluster that most serve.
  * @throws CommandFailure that says why each endpoint cannot be used. The source's snapshot throws
  *   such a failure too if the member sends none of it.
  */
 export async function chooseSource(session: Session): Promise<SnapshotSource> {
-  const { memberSource } = await import('../../tools/backup/snapshot-source.js');
-  const candidates = session.endpoints.map((endpoint) => {
-    const answer = session
-      .client([endpoint])
-      .then((client) => memberSource(client, () => session.deadline()));
-    answer.catch(() => {});
-    return { endpoint, answer };
+  const { chooseMember } = await import('../../tools/backup/snapshot-source.js');
+  const choice = await chooseMember({
+    endpoints: session.endpoints,
+    connect: (endpoint) => session.client([endpoint]),
+    callOptions: () => session.deadline(),
+    clock: nodeClock,
   });
-  const failures: CommandFailure[] = [];
-  for (const { endpoint, answer } of candidates) {
+  if ('source' in choice) {
+    const { endpoint, source } = choice;
     const refusal = (error: unknown) => unusable(session, endpoint, error);
-    try {
-      const source = await answer;
-      const quotaBytes = source.quotaBytes ?? (await quotaOf(session, endpoint));
-      return {
-        ...source,
-        quotaBytes,
-        snapshot: (signal) => begun(source.snapshot(signal), refusal),
-      };
-    } catch (error) {
-      failures.push(await refusal(error));
-    }
+    return {
+      ...source,
+      quotaBytes: source.quotaBytes ?? (await quotaOf(session, endpoint)),
+      snapshot: (signal) => begun(source.snapshot(signal), refusal),
+    };
   }
+  const failures = await Promise.all(
+    choice.failures.map(({ endpoint, error }) => unusable(session, endpoint, error)),
+  );
   const hint = [...new Set(failures.flatMap((failure) => failure.hint ?? []))].join('\n');
   const [first] = failures;
   throw new CommandFailure(

@@ -63,7 +63,7 @@ interface Plan {
 export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override summary = 'Makes a compressed backup of a cluster, once or on a schedule';
   static override description =
-    'Fetches a snapshot of a member, checks it completely, and stores it compressed, with a manifest beside it. Of several endpoints, uses the first one that is up to date. A failure leaves nothing behind, and earlier backups stay as they are. With --schedule, runs until it is stopped, makes up for a backup that was missed, and repeats one that failed. With --to=- the compressed snapshot goes to standard output, without a manifest.';
+    'Fetches a snapshot of a member, checks it completely, and stores it compressed, with a manifest beside it. Of several endpoints, uses the first one that is up to date; if they serve different clusters, takes the one that most of them serve, and fails if there is a tie. A failure leaves nothing behind, and earlier backups stay as they are. With --schedule, runs until it is stopped, makes up for a backup that was missed, and repeats one that failed. With --to=- the compressed snapshot goes to standard output, without a manifest.';
   static override usage = 'backup run --to <directory or bucket URL>';
   static override examples = [
     '<%= config.bin %> backup run --to backups --keep 1h:24,1d:14,1M:12',
@@ -73,6 +73,9 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override section: Section = 'Cluster maintenance commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
+
+  /** An endpoint that fails gets a plain warning or error instead. */
+  protected override readonly loggerName = undefined;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
@@ -220,6 +223,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const { packedSnapshot } = await import('../../tools/backup/snapshot-stream.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const source = await chooseSource(session);
+    if (source.warning !== undefined) this.terminal.error(`Warning: ${source.warning}\n`);
     const format = this.requireFormat('simple', 'json');
     await withProgress(this.terminal, format, 'fetching snapshot', async (onProgress) => {
       const chunks = packedSnapshot(source, keys, compressionOf(flags.compression), onProgress);

@@ -1,6 +1,8 @@
+import { ToolError } from '../../base/tool-error.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { errorText } from '../../client/errors.js';
+import { type ClusterChoiceOptions, chooseCluster } from '../../client/one-cluster.js';
 import { isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 
 /** A part of a snapshot. */
@@ -32,6 +34,56 @@ const MAX_HASHED_BYTES = 64 * 1024 * 1024;
 
 /** An arbitrary key. Only the member's response matters, not whether the key exists. */
 const PROBE_KEY = Buffer.from('health');
+
+export interface SourceChoiceOptions extends ClusterChoiceOptions {
+  readonly connect: (endpoint: string) => Promise<Client>;
+}
+
+/** The member to back up, or why each endpoint cannot be used. */
+export type SourceChoice =
+  | { readonly endpoint: string; readonly source: SnapshotSource }
+  | { readonly failures: readonly { readonly endpoint: string; readonly error: unknown }[] };
+
+/**
+ * Chooses the first member that is up to date, in the cluster that most endpoints serve. All
+ * endpoints are asked at once.
+ * @throws ToolError if equally many endpoints serve different clusters
+ */
+export async function chooseMember(options: SourceChoiceOptions): Promise<SourceChoice> {
+  // The failure of an endpoint becomes a warning or the error, so the client need not log it.
+  const callOptions = (): CallOptions => ({ ...options.callOptions(), expected: 'any' });
+  const clients = new Map<string, Promise<Client>>();
+  const connect = (endpoint: string): Promise<Client> => {
+    const client = clients.get(endpoint) ?? options.connect(endpoint);
+    clients.set(endpoint, client);
+    return client;
+  };
+  const candidates = options.endpoints.map((endpoint) => {
+    const answer = connect(endpoint).then((client) => memberSource(client, callOptions));
+    answer.catch(() => {});
+    return { endpoint, answer };
+  });
+  const cluster = await chooseCluster({ ...options, connect });
+  const rank = (endpoint: string): number => (cluster.unanswered.includes(endpoint) ? 1 : 0);
+  const answeringFirst = candidates
+    .filter(({ endpoint }) => cluster.endpoints.includes(endpoint))
+    .sort((a, b) => rank(a.endpoint) - rank(b.endpoint));
+  const failures = [];
+  for (const { endpoint, answer } of answeringFirst) {
+    try {
+      const source = await answer;
+      if (source.clusterId !== (cluster.clusterId ?? source.clusterId)) {
+        throw new ToolError('failed', 'it serves another cluster than the other endpoints');
+      }
+      const warnings = [cluster.strayWarning, cluster.silenceWarning, source.warning];
+      const warning = warnings.filter((text) => text !== undefined).join('; ') || undefined;
+      return { endpoint, source: { ...source, warning } };
+    } catch (error) {
+      failures.push({ endpoint, error });
+    }
+  }
+  return { failures };
+}
 
 /**
  * Checks that a member is up to date, and returns it as a source.

@@ -1,6 +1,7 @@
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeEnvironment } from '../../base/platform/process/node-environment.js';
+import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import { COMPRESSIONS } from '../backup/compression-kind.js';
@@ -8,7 +9,7 @@ import { encryptionKeys } from '../backup/encryption-keys.js';
 import * as backups from '../backup/make-backup.js';
 import { openStore } from '../backup/open-store.js';
 import { checkBackups } from '../backup/restore/check-backups.js';
-import { memberSource, type SnapshotSource } from '../backup/snapshot-source.js';
+import { chooseMember, type SnapshotSource } from '../backup/snapshot-source.js';
 import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
 
 export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onNotice'> {
@@ -29,7 +30,8 @@ export interface Backup {
 }
 
 /**
- * Backs up the first endpoint that is up to date. A failure leaves nothing behind.
+ * Backs up the first endpoint that is up to date, of the cluster that most endpoints serve. A
+ * failure leaves nothing behind.
  * @param to a directory, or an `s3://`, `az://` or `gs://` URL
  * @throws ToolError, RpcError
  */
@@ -57,17 +59,18 @@ export async function makeBackup(
   const clients: Client[] = [];
   const source = async (): Promise<SnapshotSource> => {
     const { endpoints } = cluster;
-    const failures: unknown[] = [];
-    for (const endpoint of typeof endpoints === 'string' ? endpoints.split(',') : endpoints) {
-      const client = new Client({ ...cluster, endpoints: [endpoint] });
-      clients.push(client);
-      try {
-        return await memberSource(client, deadlines(cluster, signal));
-      } catch (error) {
-        failures.push(error);
-      }
-    }
-    throw failures[0] ?? new ToolError('invalid-argument', 'there are no endpoints');
+    const choice = await chooseMember({
+      endpoints: typeof endpoints === 'string' ? endpoints.split(',') : endpoints,
+      async connect(endpoint) {
+        const client = new Client({ ...cluster, endpoints: [endpoint] });
+        clients.push(client);
+        return client;
+      },
+      callOptions: deadlines(cluster, signal),
+      clock: nodeClock,
+    });
+    if ('source' in choice) return choice.source;
+    throw choice.failures[0]?.error ?? new ToolError('invalid-argument', 'there are no endpoints');
   };
   try {
     const files = { recipientsFile: '', passphraseFile: '' };

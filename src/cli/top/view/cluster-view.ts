@@ -111,13 +111,14 @@ function memberTable(members: readonly MemberState[], columns: number): Line[] {
   ];
 }
 
-function problemLines({ members, failure }: ClusterState): Line[] {
+function problemLines({ members, failure, strayWarning }: ClusterState): Line[] {
   const problems = members.flatMap((member) =>
     [member.failure, ...member.problems]
       .filter((problem) => problem !== undefined)
       .map((problem) => `${memberName(member)}: ${shownText(problem)}`),
   );
   if (failure !== undefined) problems.push(shownText(failure));
+  if (strayWarning !== undefined) problems.push(shownText(strayWarning));
   return problems.map((text): Line => [{ text, style: 'bad' }]);
 }
 

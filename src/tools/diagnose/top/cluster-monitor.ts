@@ -2,6 +2,7 @@ import { FROM_KEY_END } from '../../../base/key-range.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
+import { groupByCluster } from '../../../client/one-cluster.js';
 import type { Member } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { prefixOf } from '../../files/keys/disk-usage.js';
 import type { ClusterState, MemberState } from './cluster-state.js';
@@ -17,6 +18,8 @@ export interface ClusterMonitorOptions {
   readonly client: Client;
   /** The endpoints that the user named. */
   readonly endpoints: readonly string[];
+  /** Names further endpoints of the user, which serve another cluster. */
+  readonly strayWarning?: string | undefined;
   readonly connect: ConnectMember;
   /** Returns the options of a call that starts now. */
   readonly callOptions: () => CallOptions;
@@ -116,13 +119,23 @@ export class ClusterMonitor {
     if (this.#members.length === 0) {
       return this.#named.map((probe) => probe.state(probe.memberId ?? 0n, probe.endpoint));
     }
+    const strays = this.#strayEndpoints();
     return this.#members.map((member) => {
       const { ID: id, name } = member;
-      const state = this.#probeOf(member)?.state(id, name);
-      if (state !== undefined) return state;
-      const failure = 'it has not been started yet';
-      return { id, name, endpoint: '', role: 'unknown', failure, problems: [], figures: {} };
+      const probe = this.#probeOf(member);
+      if (probe !== undefined && !strays.includes(probe.endpoint)) return probe.state(id, name);
+      const endpoint = probe?.endpoint ?? '';
+      const failure =
+        probe === undefined ? 'it has not been started yet' : 'its address serves another cluster';
+      return { id, name, endpoint, role: 'unknown', failure, problems: [], figures: {} };
     });
+  }
+
+  /** Returns the endpoints that now serve another cluster than most of the others do. */
+  #strayEndpoints(): string[] {
+    const views = [...this.#named, ...this.#others.values()].flatMap(({ view }) => view ?? []);
+    const [_largest, ...others] = groupByCluster(views);
+    return others.flat().map(({ endpoint }) => endpoint);
   }
 
   state(): ClusterState {
@@ -133,6 +146,7 @@ export class ClusterMonitor {
       time: this.#options.clock.wallMillis(),
       members: this.#states(),
       failure: this.#failure,
+      strayWarning: this.#options.strayWarning,
       revisionsPerSecond: millis > 0 ? (growth * 1000) / millis : undefined,
       prefixes: this.#activity.rates(),
       prefixesFailure: this.#activity.failure,

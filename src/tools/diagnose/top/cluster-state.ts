@@ -58,6 +58,8 @@ export interface ClusterState {
   readonly members: readonly MemberState[];
   /** Why the list of members may be outdated; undefined if the list is up to date. */
   readonly failure: string | undefined;
+  /** Names the endpoints that were left out because they serve another cluster. */
+  readonly strayWarning?: string | undefined;
   readonly revisionsPerSecond: number | undefined;
   /** The activity of each prefix, busiest first. */
   readonly prefixes: readonly Activity[];

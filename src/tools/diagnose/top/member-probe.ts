@@ -3,6 +3,7 @@ import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import { addressOf } from '../../../client/endpoint.js';
 import { diagnosesOf, errorText } from '../../../client/errors.js';
+import { type EndpointView, endpointView } from '../../../client/one-cluster.js';
 import { MetricsTimeoutError } from '../../../client/server-metrics.js';
 import { isUnanswered } from '../../../client/unanswered.js';
 import { RpcError } from '../../../protocol/proto/errors.js';
@@ -22,7 +23,7 @@ const WRITES = ['Put', 'DeleteRange', 'Txn'];
 
 /** A connection to one member. */
 export interface MemberConnection {
-  readonly client: Pick<Client, 'maintenance' | 'call'>;
+  readonly client: Pick<Client, 'maintenance' | 'cluster' | 'call'>;
   /** Returns the text of `/metrics`. */
   readMetrics(timeoutMillis: number): Promise<string>;
   close(): void;
@@ -39,6 +40,7 @@ export class MemberProbe {
   #connection: MemberConnection | undefined;
   #isAsking = false;
   #status: StatusResponse | undefined;
+  #view: EndpointView | undefined;
   #failure: string | undefined;
   #metricsFailure: string | undefined;
   /** The last error of a request for metrics, and whether any such request was answered. */
@@ -84,6 +86,11 @@ export class MemberProbe {
     return this.#status?.header?.memberId;
   }
 
+  /** What the member says about its cluster; undefined if it does not answer. */
+  get view(): EndpointView | undefined {
+    return this.isAnswering ? this.#view : undefined;
+  }
+
   /**
    * Resolves when the member has answered or failed. Does nothing if a request is already in
    * progress.
@@ -95,9 +102,13 @@ export class MemberProbe {
       this.#connection ??= await this.#connect(this.endpoint);
       const started = this.#clock.monotonicMillis();
       const options = { deadlineMillis: started + this.#answerMillis() };
-      this.#status = await this.#connection.client.maintenance.status(options);
+      const { maintenance, cluster } = this.#connection.client;
+      // Without the list, the ids of the clusters are still compared.
+      const list = cluster.memberList(false, options).catch(() => undefined);
+      this.#status = await maintenance.status(options);
       const answerMillis = this.#clock.monotonicMillis() - started;
       this.#failure = undefined;
+      this.#view = endpointView(this.endpoint, this.#status, (await list)?.members);
       await this.#askForMetrics(this.#connection);
       const [older, newer] = [this.#samples[0], this.#samples.at(-1)];
       const known = older === undefined || newer === undefined ? {} : metricFigures(older, newer);
