@@ -43,6 +43,9 @@ export const RESTORE_FLAGS = {
   'mark-compacted': boolFlag(
     'count all revisions before the raised one as compacted, so that watchers start afresh; only with --bump-revision, which needs it',
   ),
+  'disable-auth': boolFlag(
+    'turn authentication off in the new directory, for a lost root password; users and roles stay. Give it for all members',
+  ),
   format: valueFlag(
     'string',
     'etcd',

@@ -110,6 +110,7 @@ export default class BackupRestore extends RestoreCommand {
           ),
         )
       : [await this.restore(snapshot.path, flags, isDisposable)];
+    if (flags['all-members']) this.tellDisabledAuth(flags);
     const { reportJson, reportText } = await import('../../cli/backup/restore-report.js');
     const report = {
       revision: snapshot.revision,

@@ -69,7 +69,15 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     await undoneBySignals((signal) =>
       restoreMember(target, { ...this.directoryOptions(path, flags, signal), isDisposable }),
     );
+    this.tellDisabledAuth(flags);
     return member;
+  }
+
+  protected tellDisabledAuth(flags: RestoreFlags): void {
+    if (!flags['disable-auth']) return;
+    this.terminal.error(
+      'Warning: authentication is off in the restored data, so every client that can connect may read and write all keys. Once it is served, run "etcdkit user passwd root" and "etcdkit auth enable".\n',
+    );
   }
 
   protected directoryOptions(
@@ -85,6 +93,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
       format: this.checkFlags(flags),
       skipsHashCheck: flags['skip-hash-check'],
       bumpRevision: flags['bump-revision'],
+      disablesAuth: flags['disable-auth'],
       initialMemoryMapBytes: flags['initial-memory-map-size'],
       verifies: DIRECTORY_CHECKS.includes(
         this.terminal.environment.ETCD_VERIFY?.toLowerCase() ?? '',

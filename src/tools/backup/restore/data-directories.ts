@@ -33,6 +33,7 @@ export interface DirectoryOptions
       | 'format'
       | 'skipsHashCheck'
       | 'bumpRevision'
+      | 'disablesAuth'
       | 'initialMemoryMapBytes'
     > {
   /** Sets the new cluster apart from others. */

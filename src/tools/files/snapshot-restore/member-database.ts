@@ -12,17 +12,17 @@ import {
 import { pageProgress } from '../database/file-hash.js';
 import { openKeyspace, type UserKeyOf } from '../database/keyspace.js';
 import { DatabaseRowError } from '../database/row-error.js';
-import { databaseMetaRows } from './restore-source.js';
+import { bucketRows } from './restore-source.js';
 import { RestoreError } from './restore-target.js';
-import type { RowChanges } from './restored-rows.js';
+import type { RowChanges, SettingRows } from './restored-rows.js';
 
 export interface MemberDatabaseOptions {
   /** The LMDB file of a member, or a copy of it. */
   readonly from: string;
   readonly to: string;
   readonly format: 'etcdkit' | 'etcd';
-  /** Returns the changes, given the rows of `meta` and the latest revision. */
-  readonly plan: (meta: readonly Row[], latestRevision: number) => RowChanges;
+  /** Returns the changes, given the present rows and the latest revision. */
+  readonly plan: (rows: SettingRows, latestRevision: number) => RowChanges;
   readonly onProgress: (read: number, total: number) => void;
 }
 
@@ -37,7 +37,8 @@ export async function restoreMemberDatabase(fs: Fs, options: MemberDatabaseOptio
   try {
     await readDatabase(fs, from, async (database) => {
       const { userKeyOf, currentRevision } = await openKeyspace(database);
-      const changes = plan(await databaseMetaRows(database), currentRevision);
+      const meta = await bucketRows(database, 'meta');
+      const changes = plan({ meta, auth: await bucketRows(database, 'auth') }, currentRevision);
       const source = new ChangedDatabase(database, changes, userKeyOf, options.onProgress);
       if (format === 'etcd') await streamBboltFile(fs, to, source.buckets());
       else await createLmdbDatabase(fs, to, source.batches());

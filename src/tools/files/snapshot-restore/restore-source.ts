@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import type { Row } from '../../../storage/backend/backend.js';
+import type { Bucket, Row } from '../../../storage/backend/backend.js';
 import { appliedIndexOf } from '../database/applied-index.js';
 import { type Database, databasePath, findBucket, isLmdbFile } from '../database/database.js';
 import { refuseUnusedDatabase } from '../database/unused-database.js';
@@ -45,12 +45,12 @@ async function requireCurrent(fs: Fs, path: string): Promise<void> {
 }
 
 /**
- * Returns the rows of the bucket `meta`.
+ * Returns all rows of a small bucket.
  * @throws DatabaseDamage
  */
-export async function databaseMetaRows(database: Database): Promise<Row[]> {
+export async function bucketRows(database: Database, name: Bucket): Promise<Row[]> {
   const rows: Row[] = [];
-  const bucket = await findBucket(database, 'meta');
+  const bucket = await findBucket(database, name);
   if (bucket !== undefined) for await (const batch of bucket.rows()) rows.push(...batch);
   return rows;
 }

@@ -33,6 +33,9 @@ export function isReplacedBucket(name: string): boolean {
   return REPLACED_BUCKETS.some((replaced) => replaced === name);
 }
 
+/** The rows of the small buckets that a restore changes in part. */
+export type SettingRows = Readonly<Record<'meta' | 'auth', readonly Row[]>>;
+
 /** The changes that a restore makes to the rows of a snapshot. */
 export interface RowChanges {
   /** New contents of whole buckets, sorted by key. */
@@ -87,6 +90,22 @@ export function planChanges(
   const lastKeyRow: Row | undefined =
     revision === undefined ? undefined : [revision, Buffer.alloc(0)];
   return { replaced, lastKeyRow };
+}
+
+/**
+ * Adds what `auth disable` writes: the switch, and the next revision of the permissions, which
+ * outdates the tokens that were issued before.
+ * @param auth rows of the bucket `auth`
+ */
+export function withAuthDisabled(changes: RowChanges, auth: readonly Row[]): RowChanges {
+  const isEnabled = auth.some(([key, value]) => String(key) === 'authEnabled' && value[0] === 1);
+  if (!isEnabled) return changes;
+  const rows = auth.map(([key, value]): Row => {
+    if (String(key) === 'authEnabled') return [key, Buffer.of(0)];
+    if (String(key) === 'authRevision') return [key, u64(Number(value.readBigUInt64BE()) + 1)];
+    return [key, value];
+  });
+  return { ...changes, replaced: new Map([...changes.replaced, ['auth', rows]]) };
 }
 
 /**

@@ -39,7 +39,9 @@ import {
   type RestoredCluster,
   type RowChanges,
   restoredRows,
+  type SettingRows,
   withAllBuckets,
+  withAuthDisabled,
 } from './restored-rows.js';
 
 export { BboltError } from '../../../storage/bbolt/bbolt-error.js';
@@ -78,6 +80,8 @@ export interface SnapshotRestoreOptions {
    * changes nothing.
    */
   readonly bumpRevision: bigint;
+  /** Whether to turn authentication off. Users, roles and passwords stay. */
+  readonly disablesAuth?: boolean | undefined;
   /** This value is only logged; it has no effect. */
   readonly initialMemoryMapBytes: bigint;
   /** Locks the directory, so that two restores cannot write to the same place. */
@@ -197,7 +201,7 @@ async function restoreOwn(path: string, options: SnapshotRestoreOptions): Promis
     from: options.path,
     to: path,
     format,
-    plan: (meta, latest) => plan(meta, latest, options),
+    plan: (rows, latest) => plan(rows, latest, options),
     onProgress: (read, total) => report(options, Math.min(read, total), total),
   });
   if (format === 'etcd') await checkBbolt(fs, path, () => true, signal);
@@ -295,11 +299,21 @@ async function restoreLmdb(
 
 async function planOf(file: BboltFile, options: SnapshotRestoreOptions): Promise<RowChanges> {
   const latest = options.bumpRevision === 0n ? 0 : await latestRevision(file);
-  return plan(await file.allRows('meta'), latest, options);
+  const rows = { meta: await file.allRows('meta'), auth: await file.allRows('auth') };
+  return plan(rows, latest, options);
 }
 
 /** @param stored the latest revision of the keys; only used if revisions are bumped */
-function plan(meta: readonly Row[], stored: number, options: SnapshotRestoreOptions): RowChanges {
+function plan(rows: SettingRows, stored: number, options: SnapshotRestoreOptions): RowChanges {
+  const changes = planNewCluster(rows.meta, stored, options);
+  return options.disablesAuth ? withAuthDisabled(changes, rows.auth) : changes;
+}
+
+function planNewCluster(
+  meta: readonly Row[],
+  stored: number,
+  options: SnapshotRestoreOptions,
+): RowChanges {
   const { logger, bumpRevision, cluster } = options;
   logger.info('Trimming membership information from the backend...');
   if (bumpRevision === 0n) return planChanges(meta, cluster, undefined);
