@@ -33,6 +33,8 @@ import { basename, dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build as esbuild, transform } from 'esbuild';
 import { buildPage } from './build-page.js';
+import { LIBRARY, WORKERS } from './entry-points.js';
+import { createManifest, startConstants } from './oclif-manifest.js';
 import { removeUnusedDeclarations } from './packing/declarations.js';
 import { licenceNotices } from './packing/licences.js';
 
@@ -48,17 +50,8 @@ const EXTERNAL = ['lmdb', '@oclif/core'];
 /** A large package that is installed anyway. Only the files for bundlers get a copy. */
 const GRPC = '@grpc/grpc-js';
 
-/** Programs that run in worker threads, started through `worker-program.ts`. */
-const WORKERS = [
-  'src/server/audit/audit-worker.ts',
-  'src/server/backup/backup-worker.ts',
-  'src/storage/snap/sha256-worker.ts',
-  'src/server/threads/connection-worker.ts',
-];
 /** The modules that every server needs. */
 const SERVER = ['src/server/serve.ts', 'src/storage/backend/lmdb.ts'];
-/** The modules in src/ that make up the library. */
-const LIBRARY = ['index', 'testing', 'tools'];
 
 const OUTPUT = {
   platform: 'node',
@@ -124,6 +117,8 @@ await Promise.all([
   }),
 ]);
 writeOutput('dist/LICENSES.txt', licenceNotices(metafiles));
+// What quick-build.js has left.
+rmSync('dist/dev', { recursive: true, force: true });
 removeOthers();
 if (!process.argv.includes('--no-types')) writeTypes();
 
@@ -166,18 +161,13 @@ async function buildProgram() {
   writeImportable('dist/plugin', outputs['dist/plugin.cjs'].exports);
   // oclif would take the files of deleted commands for commands.
   removeOthers('dist/commands');
-  const commands = await writeManifest();
-  const idsOf = (test) => commands.filter(test).map(({ id }) => id);
-  const shortcutIds = idsOf((command) => command.hasShortcut);
-  const programs = [...new Set(commands.flatMap((command) => command.programs))];
-  const commandIds = programs.map((name) => [name, idsOf((each) => each.programs.includes(name))]);
+  const { text, commands } = await createManifest(root);
+  writeOutput('oclif.manifest.json', text);
+  const shortcutIds = commands.filter((command) => command.hasShortcut).map(({ id }) => id);
   await buildCommonJs('start', [], {
     entryPoints: { 'cli/start': 'src/cli/frame/program/start.ts' },
     minifyIdentifiers: true,
-    define: {
-      COMMAND_IDS: JSON.stringify(Object.fromEntries(commandIds)),
-      SHORTCUT_IDS: JSON.stringify(shortcutIds),
-    },
+    define: startConstants(commands, shortcutIds),
   });
   await buildShortcut(shortcutIds);
 }
@@ -198,32 +188,6 @@ function buildShortcut(ids) {
     banner: { js: 'const $millis=()=>process.uptime()*1000;' },
     alias: { '@oclif/core/command': './src/cli/frame/program/shortcut-base.ts' },
   });
-}
-
-/**
- * Writes oclif's manifest, created by its plugin loader from the commands just built.
- * @returns the commands, sorted by id
- */
-async function writeManifest() {
-  const { Plugin } = await import('@oclif/core/config');
-  const plugin = new Plugin({ root, ignoreManifest: true, errorOnManifestCreate: true });
-  await plugin.load();
-  await addBooleanDefaults(plugin);
-  const { commands, version } = plugin.manifest;
-  writeOutput('oclif.manifest.json', JSON.stringify({ commands, version }));
-  return Object.values(commands).sort((left, right) => (left.id < right.id ? -1 : 1));
-}
-
-/** Adds the defaults of flags that are on by default, for help pages. oclif omits them. */
-async function addBooleanDefaults(plugin) {
-  for (const [id, command] of Object.entries(plugin.manifest.commands)) {
-    const { flags = {} } = await plugin.findCommand(id, { must: true });
-    for (const [name, flag] of Object.entries(flags)) {
-      if (flag.type === 'boolean' && flag.defaultText === 'true') {
-        command.flags[name].default = flag.defaultText;
-      }
-    }
-  }
 }
 
 /** Node.js gets the CommonJS files for `import` too, so that there is one copy of every class. */

@@ -26,7 +26,8 @@ export default async function setup(project: TestProject): Promise<void> {
 
 /** Runs the build. Returns the reason if it fails, and an empty string otherwise. */
 function build(): Promise<string> {
-  const script = fileURLToPath(new URL('../../scripts/build.js', import.meta.url));
+  const name = process.env.ETCDKIT_QUICK_BUILD ? 'quick-build.js' : 'build.js';
+  const script = fileURLToPath(new URL(`../../scripts/${name}`, import.meta.url));
   return promisify(execFile)(process.execPath, [script, '--no-types']).then(
     () => '',
     (error: Error) => error.message,
