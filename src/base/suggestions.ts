@@ -15,7 +15,7 @@ export function suggestionsFor(word: string, names: readonly string[]): string[]
 }
 
 /** Computes the Levenshtein distance. */
-function editDistance(from: string, to: string): number {
+export function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, column) => column);
   for (let line = 1; line <= from.length; line++) {
     const next = [line];

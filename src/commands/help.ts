@@ -3,6 +3,8 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { quoteWords } from '../cli/frame/args/quote-words.js';
 import { BaseCommand } from '../cli/frame/bases/base-command.js';
 import { helpPage, usagePage } from '../cli/frame/catalog/help.js';
+import { ownHelpPage } from '../cli/frame/catalog/own-help.js';
+import { textWidth } from '../cli/frame/catalog/wrap.js';
 import { programTree } from '../cli/frame/catalog/program-tree.js';
 import type { ProgramName } from '../cli/frame/catalog/programs.js';
 
@@ -23,15 +25,22 @@ export default class Help extends BaseCommand {
   protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const { program, commands } = this.invocation;
     const root = programTree(program, commands);
+    const width = textWidth(this.terminal);
     try {
       const found = findCommand(root, positionals);
-      this.terminal.out(helpPage(program, found, commands));
-      if (found.node.id === 'serve') {
-        const { flagHelp } = await import('../server/config/usage.js');
-        this.terminal.out(`\n${flagHelp()}`);
-      }
+      this.terminal.out(
+        program === 'etcdkit'
+          ? await ownHelpPage(found, commands, width)
+          : helpPage(program, found, commands),
+      );
     } catch (error) {
       if (!(error instanceof UnknownCommandError)) throw error;
+      if (program === 'etcdkit') {
+        const { wrongLineReport } = await import('../cli/frame/guess/advice.js');
+        const failed = { argv: [...positionals, '--help'], found: undefined, commands, width };
+        this.terminal.error(await wrongLineReport(error, failed));
+        return;
+      }
       // cobra does not treat this as a failure and exits with 0.
       const usage = usagePage(program, { path: [root], node: root, argv: [] }, commands);
       this.terminal.error(`Unknown help topic ${quoteWords(positionals, '`')}\n${usage}`);

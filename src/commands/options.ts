@@ -1,6 +1,8 @@
 import { BaseCommand } from '../cli/frame/bases/base-command.js';
 import { flagUsages } from '../cli/frame/catalog/help.js';
 import { helpFlag } from '../cli/frame/catalog/manifest.js';
+import { optionsPage } from '../cli/frame/catalog/own-help.js';
+import { textWidth } from '../cli/frame/catalog/wrap.js';
 import { PROGRAMS, type ProgramName } from '../cli/frame/catalog/programs.js';
 
 /**
@@ -14,6 +16,10 @@ export default class Options extends BaseCommand {
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];
 
   protected override async execute(): Promise<void> {
+    if (this.invocation.program === 'etcdkit') {
+      this.terminal.out(optionsPage(textWidth(this.terminal)));
+      return;
+    }
     const flags = Object.entries(PROGRAMS[this.invocation.program].globalFlags);
     const usages = flagUsages(flags.map(([name, flag]) => helpFlag(name, flag)));
     this.terminal.out(`The following options can be passed to any command:\n\n${usages}`);

@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module';
+import { HelpRequested } from '../cli/exit.js';
 import { BaseCommand } from '../cli/frame/bases/base-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import type * as start from '../cli/frame/program/start.js';
@@ -19,6 +20,7 @@ export default class Serve extends BaseCommand {
 
   /** The server parses the whole command line itself. */
   override async run(): Promise<void> {
+    if (this.argv.length === 1 && /^--?h(elp)?$/.test(this.argv[0] ?? '')) throw new HelpRequested();
     const isReadOnly = this.argv.some((word) => /^--?read-only(=|$)/.test(word));
     await (isReadOnly ? this.#serveReadOnly() : this.#serve());
   }

@@ -10,6 +10,9 @@ export const OUTPUT_FORMATS = [...ETCD_FORMATS, ...MORE_FORMATS].sort();
 
 export type OutputFormat = (typeof ETCD_FORMATS)[number] | (typeof MORE_FORMATS)[number];
 
+/** The formats in which the commands of etcdctl can print the response of a server. */
+export const RESPONSE_FORMATS = ['simple', 'json', 'jsonl', 'yaml', 'fields', 'protobuf'] as const;
+
 /** Whether etcdctl has the format too. */
 export function isEtcdFormat(format: OutputFormat): boolean {
   return ETCD_FORMATS.some((each) => each === format);

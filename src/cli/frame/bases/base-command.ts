@@ -73,6 +73,14 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   /** Whether a missing file or answer is a verdict with the exit code 1, and not 6 or 2. */
   static givesVerdict: boolean | undefined;
 
+  /**
+   * What git, kubectl, restic, redis-cli, Consul and etcd v2 call the command, as phrases (see
+   * `guess/phrase.ts`). A phrase never runs the command: it leads to an error with the right line.
+   */
+  static knownAs: readonly string[] | undefined;
+  /** The values of `-w` that help shows and {@link requireFormat} accepts. */
+  static formats: readonly OutputFormat[] | undefined;
+
   /** Whether an argument of one of etcdkit's own commands may be empty, as a key may. */
   static argumentMayBeEmpty(_index: number, _input: ParsedArguments<Flags>): boolean {
     return false;
@@ -184,11 +192,13 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   }
 
   /**
-   * Returns {@link format}, as one of the formats that the command supports; by default all.
+   * Returns {@link format}, as one of the supported formats: by default those that the command
+   * declares, or else all.
    * @throws CommandFailure if the format is unknown or not supported
    */
   protected requireFormat(...supported: OutputFormat[]): OutputFormat {
-    return supportedFormat(this.#formatName(), supported.length > 0 ? supported : OUTPUT_FORMATS);
+    const { formats = OUTPUT_FORMATS } = this.constructor as typeof BaseCommand;
+    return supportedFormat(this.#formatName(), supported.length > 0 ? supported : formats);
   }
 
   #formatName(): unknown {

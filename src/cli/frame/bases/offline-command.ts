@@ -3,6 +3,7 @@ import type { Flags } from '../../../base/flags/declaration.js';
 import { loadNativeCrc32c } from '../../../base/platform/process/native-crc32c.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { createPrinter } from '../../output/create-printer.js';
+import { OUTPUT_FORMATS } from '../../output/output-format.js';
 import { type Printer, UnsupportedFormatError } from '../../output/printer.js';
 import type { ProgramName } from '../catalog/programs.js';
 import { BaseCommand } from './base-command.js';
@@ -24,7 +25,7 @@ export abstract class OfflineCommand<Declared extends Flags> extends BaseCommand
    */
   protected async print(work: (printer: Printer) => Promise<Uint8Array>): Promise<void> {
     const { hex } = this.parsedArguments.flags;
-    const format = this.requireFormat();
+    const format = this.requireFormat(...OUTPUT_FORMATS);
     try {
       this.terminal.out(await work(await createPrinter(format, hex === true)));
     } catch (error) {

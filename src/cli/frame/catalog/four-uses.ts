@@ -1,19 +1,35 @@
-/** The beginning of `etcdkit --help`. */
-export const FOUR_USES = `etcd, etcdctl and etcdutl in one program.
+/** A heading of `etcdkit --help`, with the commands and groups of commands below it. */
+export interface Use {
+  readonly heading: string;
+  readonly examples: readonly string[];
+  readonly commands: readonly string[];
+}
 
-Back up from a script
-  etcdkit backup run --to /backups         make a checked backup
-  etcdkit backup verify /backups           check that it is still sound
-
-Debug a cluster
-  etcdkit doctor                           why it is slow, full or down
-  etcdkit history --since 10m              what changed; "revert" takes it back
-  etcdkit ls /app/                         what is there; "grep" searches it
-  etcdkit batch                            a prompt that completes commands and keys
-
-Inspect a write-ahead log
-  etcdkit wal grep KEY --from DATA_DIR     who wrote a key
-  etcdkit verify --data-dir DATA_DIR       whether the files of a member are damaged
-
-Test in CI
-  etcdkit exec -- ./run-tests.sh           run a program with a temporary server`;
+export const FOUR_USES: readonly Use[] = [
+  {
+    heading: 'Back up from a script',
+    examples: ['backup run --to /backups', 'backup verify /backups'],
+    commands: ['backup', 'snapshot', 'manifests', 'import', 'make-mirror'],
+  },
+  {
+    heading: 'Debug a cluster',
+    examples: ['doctor', 'history --since 10m', 'ls /app/'],
+    commands: [
+      ...['doctor', 'history', 'diff', 'revert', 'undelete', 'ls', 'grep', 'get', 'put', 'del'],
+      ...['edit', 'cp', 'mv', 'watch', 'txn', 'holders', 'top', 'ui', 'data', 'batch', 'context'],
+    ],
+  },
+  {
+    heading: 'Inspect a write-ahead log, and the other files of a member',
+    examples: ['wal grep KEY --from DATA_DIR', 'verify --data-dir DATA_DIR'],
+    commands: [
+      ...['wal', 'dump-logs', 'verify', 'salvage', 'pick-survivor', 'db', 'dump-db', 'hashkv'],
+      'bbolt',
+    ],
+  },
+  {
+    heading: 'Test in CI',
+    examples: ['exec -- ./run-tests.sh', 'serve'],
+    commands: ['exec', 'serve', 'fault', 'wait', 'conformance', 'check'],
+  },
+];

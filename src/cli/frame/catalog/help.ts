@@ -190,7 +190,7 @@ function childList(
   if (found.path.length > 1 || PROGRAMS[program].listsGlobalFlags)
     return `\nAvailable Commands:\n${children.map(line).join('')}`;
   return SECTIONS.map((section) => {
-    const members = children.filter((child) => childInfo(child, commands).section === section);
+    const members = children.filter((child) => sectionOf(child, commands) === section);
     return members.length === 0 ? '' : `\n${section}\n${members.map(line).join('')}`;
   }).join('');
 }
@@ -202,6 +202,10 @@ export function commandSummary(
   commands: ManifestCommands,
 ): string {
   return named(childInfo(child, commands).summary, program) + hint(program, child);
+}
+
+export function sectionOf(child: CommandNode, commands: ManifestCommands): Section {
+  return childInfo(child, commands).section;
 }
 
 /** Returns the examples of a command, with the program's name filled in. */

@@ -23,6 +23,8 @@ export interface ManifestCommand {
   readonly examples?: readonly string[];
   readonly hidden?: boolean;
   readonly hasShortcut?: boolean;
+  readonly knownAs?: readonly string[];
+  readonly formats?: readonly string[];
   readonly section: Section;
   readonly programs: readonly ProgramName[];
   readonly etcdkitFlags?: readonly string[];

@@ -1,5 +1,4 @@
 import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
-import { FOUR_USES } from './four-uses.js';
 import {
   CONTEXT_FLAGS,
   DUMP_DB_GLOBAL_FLAGS,
@@ -60,7 +59,7 @@ export interface ProgramDescription {
 
 export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
   etcdkit: {
-    summary: FOUR_USES,
+    summary: 'etcd, etcdctl and etcdutl in one program.',
     globalFlags: { ...GLOBAL_FLAGS, ...CONTEXT_FLAGS },
   },
   // This entry is used only for etcd's subcommands. The server parses its own command line.

@@ -53,7 +53,7 @@ export async function runCommandLine(
       await runFound(found, invocationOf(dispatcher, terminal, batch), dispatcher);
     return ExitCode.Success;
   } catch (error) {
-    return await report(error, { known: dispatcher, found, terminal, debug: wantsDebug(argv) });
+    return await report(error, { known: dispatcher, argv, found, terminal });
   }
 }
 
@@ -127,15 +127,19 @@ async function runFound(
 /** What {@link report} needs to know about the command that failed. */
 interface FailedCommand {
   readonly known: Dispatcher;
+  readonly argv: readonly string[];
   /** Undefined if the command line names no command. */
   readonly found: FoundCommand | undefined;
   readonly terminal: Terminal;
-  readonly debug: boolean;
 }
 
 async function report(error: unknown, failed: FailedCommand): Promise<number> {
   const { known, found, terminal } = failed;
   const { program } = known;
+  if (program === 'etcdkit') {
+    const { reportOwn } = await import('./own-report.js');
+    return reportOwn(error, failed.argv, found, known, terminal);
+  }
   if (error instanceof UnknownCommandError) {
     terminal.error(`Error: ${error.message}\nRun '${program} --help' for usage.\n`);
     if (PROGRAMS[program].repeatsErrors) terminal.out(`${error.message}\n`);
@@ -159,5 +163,5 @@ async function report(error: unknown, failed: FailedCommand): Promise<number> {
   }
   const { reportFailure } = await import('./failure-report.js');
   const { failurePrefix } = await import('../catalog/go-log.js');
-  return reportFailure(error, terminal, failed.debug, failurePrefix(program));
+  return reportFailure(error, terminal, wantsDebug(failed.argv), failurePrefix(program));
 }

@@ -1,0 +1,128 @@
+import { existsSync } from 'node:fs';
+import { errorMessage } from '../../../base/errors.js';
+import { shellWord } from '../../../base/shell-word.js';
+import { CommandFailure, ExitCode } from '../../exit.js';
+import { type FoundCommand, UnknownCommandError } from '../args/command-tree.js';
+import { ParseError } from '../args/flag-set.js';
+import { declaredFlags, type ManifestCommands } from '../catalog/manifest.js';
+import { GROUPS, PROGRAMS } from '../catalog/programs.js';
+import { wrap } from '../catalog/wrap.js';
+import { type Correction, correctionsOf } from './corrections.js';
+import { readTypedLine } from './typed-line.js';
+
+/** A command line of `etcdkit` that has failed. */
+export interface FailedLine {
+  readonly argv: readonly string[];
+  /** Undefined if the line names no command or group. */
+  readonly found: FoundCommand | undefined;
+  readonly commands: ManifestCommands;
+  readonly width: number;
+}
+
+/** How many other commands are named for a flag that the typed command lacks. */
+const MAX_OWNERS = 6;
+
+/** Returns the whole report of a line with an unknown command, or with flags that cannot be parsed. */
+export async function wrongLineReport(
+  error: UnknownCommandError | ParseError,
+  failed: FailedLine,
+): Promise<string> {
+  const [headline] = error.message.split('\n');
+  const corrections = await correctionsFor(failed);
+  const isRepetition = corrections.some(({ line }) => isTyped(line, failed.argv));
+  const advice =
+    corrections.length > 0 && !isRepetition
+      ? correctionsText(corrections, failed)
+      : helpAdvice(error, failed);
+  return `Error: ${headline}\n${advice}`;
+}
+
+/**
+ * Returns what to add to the error of a command that was found and has run, if the line may have
+ * meant something else. The text is empty otherwise.
+ */
+export async function adviceAfterFailure(error: unknown, failed: FailedLine): Promise<string> {
+  const asKey = await keyTakenAsFile(error, failed);
+  if (asKey !== '') return asKey;
+  const code = error instanceof CommandFailure ? error.exitCode : undefined;
+  const words = failed.found?.path.slice(1).map(({ name }) => name) ?? [];
+  const isAbbreviated = words.some((word) => !failed.argv.includes(word));
+  if (!isAbbreviated && code !== ExitCode.BadArguments && code !== ExitCode.Io) return '';
+  const corrections = (await correctionsFor(failed)).filter(
+    ({ isKnownPhrase, command, line }) =>
+      (isKnownPhrase || (isAbbreviated && command.id !== failed.found?.node.id)) &&
+      !isTyped(line, failed.argv),
+  );
+  if (corrections.length === 0) return '';
+  const abbreviation = isAbbreviated ? `The word was taken as short for "${words.join(' ')}".\n` : '';
+  return abbreviation + correctionsText(corrections, failed);
+}
+
+function correctionsFor({ argv, found, commands }: FailedLine): Promise<Correction[]> {
+  return correctionsOf(argv, commands, found?.node.id === undefined ? 0 : found.path.length - 1);
+}
+
+export function correctionsText(corrections: readonly Correction[], failed: FailedLine): string {
+  return corrections
+    .map((correction) => `${wrap(`${leadOf(correction, failed)}:`, failed.width)}  ${correction.line}\n`)
+    .join('');
+}
+
+function leadOf(correction: Correction, { found, commands }: FailedLine): string {
+  const { command, explanation, unknownFlags } = correction;
+  if (explanation !== undefined) return explanation;
+  const name = `"${command.id.replaceAll(':', ' ')}"`;
+  const isTypedCommand = command.id === found?.node.id;
+  const summary = (command.summary ?? '').replace('<%= config.bin %>', 'etcdkit');
+  const purpose = `${name} ${summary.charAt(0).toLowerCase()}${summary.slice(1)}`;
+  const [flag] = unknownFlags;
+  if (flag === undefined) return isTypedCommand ? 'Did you mean' : purpose;
+  if (!isTypedCommand) return `${purpose}, but has no flag ${flag}. To see its flags`;
+  const owners = Object.values(commands)
+    .filter(({ flags }) => flag.startsWith('--') && Object.hasOwn(flags, flag.slice(2)))
+    .map(({ id }) => id.replaceAll(':', ' '));
+  const isTelling = owners.length > 0 && owners.length <= MAX_OWNERS;
+  const others = isTelling ? `${flag} belongs to ${owners.join(', ')}. ` : '';
+  return `${others}To see the flags of ${name}`;
+}
+
+function helpAdvice(error: UnknownCommandError | ParseError, { found }: FailedLine): string {
+  const words =
+    error instanceof ParseError
+      ? (found?.path.slice(1).map(({ name }) => name) ?? [])
+      : error.id.split(':').slice(0, -1).filter((word) => Object.hasOwn(GROUPS, word));
+  const listed = error instanceof UnknownCommandError || !found?.node.id ? 'commands' : 'flags';
+  return `To see the ${listed}:\n  ${['etcdkit', ...words, '--help'].join(' ')}\n`;
+}
+
+/**
+ * `diff`, `grep` and others take an argument as a source, unless --prefix is set. A missing file
+ * stays an error, because a script may have mistyped its name.
+ */
+async function keyTakenAsFile(error: unknown, failed: FailedLine): Promise<string> {
+  const { argv, found, commands } = failed;
+  const command = commands[found?.node.id ?? ''];
+  if (found === undefined || command === undefined || !command.usage.endsWith('[key]')) return '';
+  const flags = { ...PROGRAMS.etcdkit.globalFlags, ...declaredFlags(command.flags) };
+  const typed = readTypedLine(found.argv, flags, []);
+  const argument = typed.words.at(-1);
+  const isSource = !typed.flags.some(({ name }) => name === 'prefix' || name === 'from');
+  if (!flags.prefix?.mayBeSwitch || !isSource || argument === undefined) return '';
+  if (existsSync(argument) || !isAboutFile(errorMessage(error), argument)) return '';
+  const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
+  const withPrefix = end < argv.length ? argv.toSpliced(end, 0, '--prefix') : [...argv, '--prefix'];
+  const [correction] = await correctionsFor({ ...failed, argv: withPrefix });
+  if (correction === undefined) return '';
+  const explanation = `${shellWord(argument)} was taken as a file. If it is a key`;
+  return correctionsText([{ ...correction, explanation }], failed);
+}
+
+function isAboutFile(message: string, argument: string): boolean {
+  return message.includes(argument) && /no such file|does not exist|not found/i.test(message);
+}
+
+/** Whether a suggested line has the same words as the typed one, so that it would fail again. */
+function isTyped(line: string, argv: readonly string[]): boolean {
+  const sorted = (text: string): string => text.split(/[ =]/).map((word) => word.replaceAll("'", '')).sort().join(' ');
+  return sorted(line) === sorted(['etcdkit', ...argv.map(shellWord)].join(' '));
+}

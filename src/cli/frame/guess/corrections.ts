@@ -1,0 +1,129 @@
+import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
+import { declaredFlags, type ManifestCommand, type ManifestCommands } from '../catalog/manifest.js';
+import { PROGRAMS } from '../catalog/programs.js';
+import { serverFlags } from '../completion/server-flags.js';
+import { matchPhrase } from './match-phrase.js';
+import { helpLine, maxArguments, meantLine } from './meant-line.js';
+import { type Phrase, parsePhrase } from './phrase.js';
+import { readTypedLine } from './typed-line.js';
+
+/** What the user may have meant. It is only shown, never run. */
+export interface Correction {
+  readonly command: ManifestCommand;
+  /** Ready to paste. It asks for help if a part of the typed line has no counterpart. */
+  readonly line: string;
+  readonly explanation: string | undefined;
+  /** Whether the line was recognized by a phrase of `knownAs`, and all of it was understood. */
+  readonly isKnownPhrase: boolean;
+  readonly unknownFlags: readonly string[];
+}
+
+interface Candidate extends Correction {
+  readonly points: number;
+}
+
+/** One way to name a command. */
+interface Name {
+  readonly command: ManifestCommand;
+  readonly phrase: Phrase;
+  readonly isOwnName: boolean;
+  /** Added to the points of a match. */
+  readonly bias: number;
+}
+
+const MAX_CORRECTIONS = 3;
+/** Points that a reading loses if it leaves flags or arguments unexplained. */
+const UNEXPLAINED = 8;
+/** Words that may precede a command out of habit. */
+const OTHER_PROGRAMS = /^(git|kubectl|restic|redis-cli|consul|kv|etcdctl|etcdutl|etcdkit|key)$/;
+const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
+
+/**
+ * Returns the likeliest meanings of a command line of `etcdkit`: usually one, several if they are
+ * equally likely, or none.
+ * @param commandWords how many words of the line are known to name a command
+ */
+export async function correctionsOf(
+  argv: readonly string[],
+  commands: ManifestCommands,
+  commandWords = 0,
+): Promise<Correction[]> {
+  const offered = Object.values(commands).filter(
+    ({ programs, hidden }) => programs.includes('etcdkit') && !hidden,
+  );
+  const names = offered.flatMap(namesOf);
+  const vocabulary = new Set(
+    names.flatMap(({ phrase }) => phrase.words.flatMap((part) => part.spellings)),
+  );
+  const ofServer = await serverFlags();
+  const flagsOf = new Map(offered.map((command) => [command, allFlags(command, ofServer)]));
+  const candidates = variantsOf(argv, vocabulary).flatMap((words) =>
+    names.flatMap(
+      (name) =>
+        candidateOf(name, words, flagsOf.get(name.command) ?? {}, vocabulary, commandWords) ?? [],
+    ),
+  );
+  const most = Math.max(...candidates.map(({ points }) => points));
+  const best = candidates.filter(({ points }) => points === most);
+  return best
+    .filter(({ command }, at) => best.findIndex((other) => other.command === command) === at)
+    .slice(0, MAX_CORRECTIONS);
+}
+
+function allFlags(command: ManifestCommand, ofServer: Flags): Flags {
+  if (command.id === 'serve') return { ...ofServer, ...HELP_FLAG };
+  return { ...PROGRAMS.etcdkit.globalFlags, ...declaredFlags(command.flags), ...HELP_FLAG };
+}
+
+function namesOf(command: ManifestCommand): Name[] {
+  const words = command.id.split(':');
+  const name = (text: string, bias: number, isOwnName = false): Name => {
+    const phrase = parsePhrase(text);
+    // A phrase that says what the arguments mean knows more than one that passes them on.
+    return { command, phrase, isOwnName, bias: bias + (phrase.meant === undefined ? 0 : 0.5) };
+  };
+  const declared = (command.knownAs ?? []).map((text) => name(text, 0));
+  // `list members` and `health`, for `member list` and `endpoint health`. The tools for single
+  // pages and buckets are nobody's first guess.
+  const isPlain = words.length === 2 && !['bbolt', 'dump-db'].includes(words[0] ?? '');
+  const derived = isPlain ? [name(words.toReversed().join(' '), -1), name(`${words[1]}`, -2)] : [];
+  return [name(words.join(' '), 0.25, true), ...declared, ...derived];
+}
+
+/** Returns the line without the name of another program, and `member-list` as two words too. */
+function variantsOf(argv: readonly string[], vocabulary: ReadonlySet<string>): string[][] {
+  const start = argv.findIndex((word) => !OTHER_PROGRAMS.test(word));
+  const [first = '', ...rest] = argv.slice(Math.max(start, 0));
+  const [, group, verb] = /^([a-z]+)[-:_](.+)$/.exec(first) ?? [];
+  const isJoined = group !== undefined && verb !== undefined && !vocabulary.has(first);
+  return [[first, ...rest], ...(isJoined ? [[group, verb, ...rest]] : [])];
+}
+
+function candidateOf(
+  { command, phrase, isOwnName, bias }: Name,
+  argv: readonly string[],
+  flags: Flags,
+  vocabulary: ReadonlySet<string>,
+  commandWords: number,
+): Candidate | undefined {
+  const typed = readTypedLine(argv, flags, phrase.flags);
+  const match = matchPhrase(phrase, typed, { isOwnName, vocabulary });
+  if (match === undefined || match.commandWords < commandWords) return undefined;
+  const { unknownFlags } = typed;
+  const wantsHelp =
+    phrase.meant?.includes('--help') || typed.flags.some(({ name }) => name === 'help');
+  // Leaving a flag or an argument out could turn a cautious line into a harmful one.
+  const allowed = phrase.meant === undefined ? maxArguments(command) : 0;
+  const hasSurplus = match.rest.length > allowed && !(isOwnName && commandWords > 0);
+  const isUnderstood = wantsHelp || (unknownFlags.length === 0 && !hasSurplus);
+  if (!isUnderstood && match.commandWords === 0) return undefined;
+  const isComplete = isUnderstood && !wantsHelp;
+  return {
+    command,
+    line: isComplete ? meantLine(command, phrase, typed, match) : helpLine(command),
+    explanation: isComplete ? phrase.explanation : undefined,
+    isKnownPhrase: isComplete && phrase.meant !== undefined,
+    unknownFlags: wantsHelp ? [] : unknownFlags,
+    points: match.points + bias - (isUnderstood ? 0 : UNEXPLAINED),
+  };
+}

@@ -1,0 +1,92 @@
+import type { Part, Phrase } from './phrase.js';
+import { placeholderOf, splitObject } from './placeholders.js';
+import { differsInNumber, synonymsOf, typingErrors } from './similar-words.js';
+import type { TypedLine } from './typed-line.js';
+
+/** What speaks for a phrase. The phrase with the most points is the one that was meant. */
+const POINTS = {
+  word: 10,
+  /** The singular for the plural, or `create` for `add`. */
+  relatedWord: 9,
+  abbreviation: 7,
+  /** One less for each typing error. */
+  misspeltWord: 7,
+  flag: 4,
+  distinctArgument: 4,
+  argument: 1,
+} as const;
+
+export interface Match {
+  readonly points: number;
+  /** How many typed words name the command. */
+  readonly commandWords: number;
+  readonly values: ReadonlyMap<string, string>;
+  /** The arguments that the phrase does not name. */
+  readonly rest: readonly string[];
+}
+
+export interface MatchRules {
+  /** Whether the words are those of the command itself, which may be abbreviated. */
+  readonly isOwnName: boolean;
+  /** The words of all commands and phrases. One of them is never a misspelling of another. */
+  readonly vocabulary: ReadonlySet<string>;
+}
+
+/** Returns undefined if the line is not what the phrase describes. */
+export function matchPhrase(phrase: Phrase, line: TypedLine, rules: MatchRules): Match | undefined {
+  const namesObject = phrase.words.some(({ placeholder }) => placeholder === 'KIND');
+  const rest = namesObject ? line.words.flatMap(splitObject) : [...line.words];
+  const values = new Map<string, string>();
+  let points = 0;
+  let commandWords = 0;
+
+  /** Returns whether the word is what the placeholder stands for. */
+  const bind = ({ placeholder = '', isOptional, fallback }: Part, word: string | undefined) => {
+    const { read, isDistinct } = placeholderOf(placeholder);
+    const value = word === undefined ? fallback : read(word);
+    if (value === undefined) return word === undefined && (isOptional || !isDistinct);
+    values.set(placeholder, value);
+    if (word !== undefined) points += isDistinct ? POINTS.distinctArgument : POINTS.argument;
+    return true;
+  };
+
+  for (const [at, part] of phrase.words.entries()) {
+    if (part.placeholder !== undefined) {
+      if (!bind(part, rest.shift())) return undefined;
+      continue;
+    }
+    const isVerb = at > 0 || phrase.words[1]?.spellings.length;
+    const gained = wordPoints(rest[0] ?? '', part.spellings, Boolean(isVerb), rules);
+    if (gained === 0 && part.isOptional) continue;
+    if (gained === 0) return undefined;
+    rest.shift();
+    points += gained;
+    commandWords += 1;
+  }
+  for (const part of phrase.flags) {
+    const isGiven = line.phraseFlags.has(part);
+    if (!isGiven && !part.isOptional) return undefined;
+    if (isGiven) points += POINTS.flag;
+    if (part.placeholder !== undefined && !bind(part, line.phraseFlags.get(part))) return undefined;
+  }
+  return { points, commandWords, values, rest };
+}
+
+/** @param mayBeVerb whether the word may be the verb of a subcommand, which has synonyms */
+function wordPoints(
+  typedWord: string,
+  spellings: readonly string[],
+  mayBeVerb: boolean,
+  { isOwnName, vocabulary }: MatchRules,
+): number {
+  const typed = typedWord.toLowerCase();
+  if (spellings.includes(typed)) return POINTS.word;
+  const synonyms = mayBeVerb ? spellings.flatMap(synonymsOf) : [];
+  if (synonyms.includes(typed) || spellings.some((word) => differsInNumber(typed, word)))
+    return POINTS.relatedWord;
+  if (isOwnName && typed !== '' && spellings.some((word) => word.startsWith(typed)))
+    return POINTS.abbreviation;
+  if (vocabulary.has(typed)) return 0;
+  const errors = [...spellings, ...synonyms].flatMap((word) => typingErrors(typed, word) ?? []);
+  return errors.length === 0 ? 0 : POINTS.misspeltWord - Math.min(...errors);
+}

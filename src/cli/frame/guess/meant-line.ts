@@ -1,0 +1,101 @@
+import { shellWord } from '../../../base/shell-word.js';
+import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../catalog/global-flags.js';
+import type { ManifestCommand } from '../catalog/manifest.js';
+import type { Match } from './match-phrase.js';
+import { isPlaceholder, type Phrase } from './phrase.js';
+import type { MeantFlag, TypedLine } from './typed-line.js';
+
+/** Their values are replaced by a placeholder, because errors end up in logs. */
+const SECRET_FLAGS = /password$|^auth-jwt-token$/;
+const LOGIN_FLAGS = /^(dest-)?user$/;
+const CLUSTER_FLAGS: readonly string[] = [...CONNECTION_FLAGS, ...Object.keys(CONTEXT_FLAGS)];
+
+export function helpLine(command: ManifestCommand): string {
+  return `etcdkit ${command.id.replaceAll(':', ' ')} --help`;
+}
+
+/** Returns the corrected line, quoted for a shell. Capitals stand for what the user has not said. */
+export function meantLine(
+  command: ManifestCommand,
+  phrase: Phrase,
+  line: TypedLine,
+  match: Match,
+): string {
+  const flags = line.flags.flatMap((flag) => supported(flag, command));
+  const own =
+    phrase.meant === undefined
+      ? withMissingArguments(command, match.rest, line)
+      : fill(withoutOverridden(phrase.meant, flags), match, flags);
+  const words = command.id === 'user:add' ? own.map(withoutPassword) : own;
+  const tail = line.tail.map(shellWord);
+  return ['etcdkit', ...command.id.split(':'), ...words, ...flags.map(flagText), ...tail].join(' ');
+}
+
+/** Replaces an output format of another tool by the nearest one of the command. */
+function supported(flag: MeantFlag, { formats = [], flags }: ManifestCommand): MeantFlag[] {
+  if (flag.name !== 'write-out' || formats.includes(flag.value ?? '')) return [flag];
+  if (flag.value === 'name' && flags['keys-only'] !== undefined)
+    return [{ name: 'keys-only', spelling: '--keys-only', value: undefined }];
+  const value = /json|yaml|fields|extended/.test(flag.value ?? '') ? 'json' : 'table';
+  return formats.includes(value) ? [{ ...flag, value }] : [];
+}
+
+/** A flag of the phrase is a default, which the same flag of the user replaces. */
+function withoutOverridden(meant: readonly string[], flags: readonly MeantFlag[]): string[] {
+  const isGiven = (word: string | undefined): boolean =>
+    flags.some(({ name, spelling }) => word === `--${name}` || word === spelling);
+  const isItsValue = (word: string, at: number): boolean =>
+    isGiven(meant[at - 1]) && !word.startsWith('-');
+  return meant.filter((word, at) => !isGiven(word) && !isItsValue(word, at));
+}
+
+function fill(meant: readonly string[], { values }: Match, flags: readonly MeantFlag[]): string[] {
+  return meant.map((word) => {
+    if (word === 'NEW_LEASE') {
+      const cluster = flags.filter(({ name }) => CLUSTER_FLAGS.includes(name)).map(flagText);
+      const grant = ['etcdkit lease grant', values.get('SECONDS'), ...cluster].join(' ');
+      return `"$(${grant} | cut -d' ' -f2)"`;
+    }
+    return isPlaceholder(word) ? shellWord(values.get(word) ?? word) : word;
+  });
+}
+
+/** Adds a placeholder for each argument and flag that the usage line requires and the line lacks. */
+function withMissingArguments(
+  command: ManifestCommand,
+  given: readonly string[],
+  { flags, tail }: TypedLine,
+): string[] {
+  const words = given.map(shellWord);
+  if (tail.length > 0) return words;
+  const required = command.usage.replace(/\[[^\]]*\]|\(.*\)/g, '').matchAll(/(--\S+ )?<([^>]*)>/g);
+  let position = 0;
+  for (const [, flag, text = ''] of required) {
+    const name = (text.split(/,| or /)[0] ?? '').toUpperCase().replace(/\W/g, '_');
+    if (flag === undefined) {
+      if (position++ >= given.length) words.push(name);
+    } else if (!flags.some((each) => `--${each.name} ` === flag)) words.push(`${flag}${name}`);
+  }
+  return words;
+}
+
+/** Returns how many arguments the usage line of a command allows. */
+export function maxArguments({ usage }: ManifestCommand): number {
+  if (/\.\.|\[arguments\]/.test(usage)) return Infinity;
+  const positional = usage.replace(/\[(options|flags[^\]]*)\]|\(.*\)|--\S+ <[^>]*>/g, '');
+  return positional.match(/<[^>]*>|\[[^\]]*\]|\b(PATH|KEY|pageid|itemid)\b/g)?.length ?? 0;
+}
+
+function flagText({ name, spelling, value }: MeantFlag): string {
+  if (value === undefined) return spelling;
+  if (SECRET_FLAGS.test(name)) return `${spelling} ${name.toUpperCase().replace(/.*-/, '')}`;
+  const shown = shellWord(LOGIN_FLAGS.test(name) ? withoutPassword(value) : value);
+  // A switch takes a value only after `=`.
+  const needsEquals = /^(-|(true|false|[01tf])$)/i.test(value) || name === 'prefix';
+  return `${spelling}${needsEquals && spelling.startsWith('--') ? '=' : ' '}${shown}`;
+}
+
+/** The command asks for the password instead. */
+function withoutPassword(login: string): string {
+  return login.replace(/:.*?('?)$/s, '$1');
+}

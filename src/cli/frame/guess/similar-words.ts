@@ -1,0 +1,38 @@
+import { editDistance } from '../../../base/suggestions.js';
+
+/** The verbs of subcommands, with the words that other tools use for them. */
+const VERBS: Readonly<Record<string, readonly string[]>> = {
+  add: ['create', 'new', 'make'],
+  delete: ['rm', 'remove', 'del', 'drop', 'destroy'],
+  get: ['show', 'describe', 'info', 'read', 'inspect', 'view'],
+  grant: ['create', 'new', 'add'],
+  list: ['ls', 'all'],
+  remove: ['rm', 'delete', 'del', 'drop'],
+  restore: ['recover', 'load'],
+  start: ['run', 'serve', 'up'],
+  verify: ['check', 'fsck', 'validate', 'test'],
+};
+
+/** A word of up to this length is misspelt by at most one letter, and a longer one by two. */
+const SHORT_WORD = 5;
+
+export function synonymsOf(verb: string): readonly string[] {
+  return Object.hasOwn(VERBS, verb) ? (VERBS[verb] ?? []) : [];
+}
+
+export function differsInNumber(typed: string, word: string): boolean {
+  return typed === `${word}s` || word === `${typed}s`;
+}
+
+/** Returns the number of typing errors that turn a word into the typed one, if they are few. */
+export function typingErrors(typed: string, word: string): number | undefined {
+  if (typed.length < 3) return undefined;
+  const distance = editDistance(typed, word);
+  // Two letters that have changed places are one error.
+  const errors = distance === 2 && sortedLetters(typed) === sortedLetters(word) ? 1 : distance;
+  return errors <= (typed.length <= SHORT_WORD ? 1 : 2) ? errors : undefined;
+}
+
+function sortedLetters(word: string): string {
+  return [...word].sort().join('');
+}

@@ -1,0 +1,168 @@
+import { declaredName, type Flag, type Flags } from '../../../base/flags/declaration.js';
+import { FLAGS_KNOWN_AS, NEEDLESS_FLAGS } from './foreign-flags.js';
+import type { Part } from './phrase.js';
+import { typingErrors } from './similar-words.js';
+
+/** A flag of the corrected line. */
+export interface MeantFlag {
+  readonly name: string;
+  /** With its dashes. */
+  readonly spelling: string;
+  readonly value: string | undefined;
+}
+
+/** A mistyped command line, as one command and one of its phrases would understand it. */
+export interface TypedLine {
+  readonly words: string[];
+  readonly flags: MeantFlag[];
+  /** The flags that the phrase names, with their values. */
+  readonly phraseFlags: Map<Part, string | undefined>;
+  /** Flags for which the command has no counterpart. */
+  readonly unknownFlags: string[];
+  /** `--` and all that follows it. */
+  readonly tail: string[];
+}
+
+/** How one typed flag is understood. */
+interface Reading {
+  readonly takesValue: boolean;
+  readonly note: (value: string | undefined) => void;
+}
+
+/** The shortest beginning of a flag's name that stands for the flag. */
+const MIN_ABBREVIATION = 3;
+
+/**
+ * Separates the words of a line from its flags, and corrects the flags. Which flags take a value
+ * depends on the command that is assumed.
+ */
+export function readTypedLine(
+  argv: readonly string[],
+  flags: Flags,
+  phraseFlags: readonly Part[],
+): TypedLine {
+  return new LineReader(flags, phraseFlags).read(argv);
+}
+
+class LineReader {
+  readonly #flags: Flags;
+  readonly #phraseFlags: readonly Part[];
+  readonly #line: TypedLine = {
+    words: [],
+    flags: [],
+    phraseFlags: new Map(),
+    unknownFlags: [],
+    tail: [],
+  };
+
+  constructor(flags: Flags, phraseFlags: readonly Part[]) {
+    this.#flags = flags;
+    this.#phraseFlags = phraseFlags;
+  }
+
+  read(argv: readonly string[]): TypedLine {
+    const rest = [...argv];
+    for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
+      if (word === '--') {
+        this.#ofPhrase(word)?.note(undefined);
+        this.#line.tail.push(word, ...rest.splice(0));
+      } else if (word.startsWith('-') && word !== '-') this.#readFlag(word, rest);
+      else this.#line.words.push(word);
+    }
+    return this.#line;
+  }
+
+  #readFlag(word: string, rest: string[]): void {
+    const [, spelling = word, attached] = /^([^=]+)=(.*)$/s.exec(word) ?? [];
+    const isShortGroup = /^-[^-]./.test(spelling);
+    // Consul and Go's flag package write long names with one dash.
+    const reading = isShortGroup
+      ? this.#known(`-${spelling}`)
+      : (this.#known(spelling) ?? this.#misspelt(spelling));
+    if (reading !== undefined) {
+      const hasValue = reading.takesValue && attached === undefined;
+      reading.note(hasValue ? rest.shift() : attached);
+    } else if (/^-\d+$/.test(word) && this.#flags.limit !== undefined) {
+      rest.unshift('--max-count', word.slice(1));
+    } else if (isShortGroup) this.#readShortGroup(word, rest);
+    else this.#line.unknownFlags.push(spelling);
+  }
+
+  /** Reads `-ojson` or `-rf`. */
+  #readShortGroup(word: string, rest: string[]): void {
+    const first = this.#known(word.slice(0, 2));
+    const letters = [...word.slice(1)].map((letter) => `-${letter}`);
+    if (first?.takesValue) first.note(word.slice(2));
+    else if (letters.every((letter) => this.#known(letter))) rest.unshift(...letters);
+    else this.#line.unknownFlags.push(word.replace(/=.*/s, ''));
+  }
+
+  #known(spelling: string): Reading | undefined {
+    return (
+      this.#ofPhrase(spelling) ??
+      this.#ofCommand(spelling) ??
+      this.#ofOtherTool(spelling) ??
+      (NEEDLESS_FLAGS.includes(spelling) ? { takesValue: false, note: () => {} } : undefined)
+    );
+  }
+
+  #ofPhrase(spelling: string): Reading | undefined {
+    const part = this.#phraseFlags.find(({ spellings }) => spellings.includes(spelling));
+    if (part === undefined) return undefined;
+    const note = (value: string | undefined) => this.#line.phraseFlags.set(part, value);
+    return { takesValue: part.placeholder !== undefined, note };
+  }
+
+  #ofCommand(spelling: string): Reading | undefined {
+    const name = spelling.startsWith('--')
+      ? declaredName(this.#flags, spelling.slice(2))
+      : Object.keys(this.#flags).findLast((each) => `-${this.#flags[each]?.char}` === spelling);
+    return name === undefined ? undefined : this.#reading(name, spelling);
+  }
+
+  #ofOtherTool(spelling: string): Reading | undefined {
+    for (const [name, entries] of Object.entries(FLAGS_KNOWN_AS)) {
+      const flag = this.#flags[name];
+      if (flag === undefined) continue;
+      for (const entry of entries) {
+        const [spellings = '', value] = entry.split(' => ');
+        if (!spellings.split('|').includes(spelling)) continue;
+        const reading = this.#reading(name, name === 'write-out' ? '-w' : `--${name}`);
+        if (value === undefined) return reading;
+        return {
+          takesValue: value.includes('VALUE'),
+          note: (typed = 'VALUE') => reading.note(value.replace('VALUE', () => typed)),
+        };
+      }
+    }
+    return undefined;
+  }
+
+  #misspelt(spelling: string): Reading | undefined {
+    const typed = spelling.replace(/^-+/, '').toLowerCase().replaceAll('_', '-');
+    const distanceTo = (name: string): number =>
+      typingErrors(typed, name) ??
+      (typed.length >= MIN_ABBREVIATION && name.startsWith(typed) ? name.length : Infinity);
+    // The command's own flags are declared after the global ones, and win among equals.
+    const names = Object.keys(this.#flags).filter((name) => distanceTo(name) < Infinity);
+    const [name] = names.reverse().sort((left, right) => distanceTo(left) - distanceTo(right));
+    return name === undefined ? undefined : this.#reading(name, `--${name}`);
+  }
+
+  #reading(name: string, spelling: string): Reading {
+    const flag = this.#flags[name] as Flag;
+    const takesValue = flag.kind !== 'bool' && !flag.mayBeSwitch;
+    const note = (typed: string | undefined) => {
+      const value = typed === undefined && takesValue ? 'VALUE' : correctedValue(flag, typed);
+      this.#line.flags.push({ name, spelling, value });
+    };
+    return { takesValue, note };
+  }
+}
+
+function correctedValue(flag: Flag, value: string | undefined): string | undefined {
+  // kubectl's --dry-run=client
+  if (flag.kind === 'bool' && (value === 'client' || value === 'server')) return undefined;
+  if (flag.kind === 'duration' && /^[1-9]\d*$/.test(value ?? '')) return `${value}s`;
+  return value;
+}
