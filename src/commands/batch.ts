@@ -38,6 +38,11 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
   static override summary = 'Runs many commands, one a line, over one connection';
   static override description =
     'Reads commands from a file, or from standard input, and runs them in this order. Lines are quoted as for a shell; "#" starts a comment. Other shell syntax, such as redirections and variables, is refused before any command runs. So are unknown commands and flags, unless --keep-going is set. Global flags apply to all commands. Stops at the first command that fails and exits with its exit code. On a terminal, etcdkit shows a prompt instead, with line editing, completion of commands and keys, and a history in ~/.local/state/etcdkit. Lines that may have a password, or that begin with a space, stay out of the history.';
+  static override knownAs = [
+    'shell|repl|cli|console|interactive|prompt|connect',
+    'context|config use|use-context|switch NAME => --context NAME # There is no current context: add --context to each command, or open a prompt with it',
+    'use|use-context|switch NAME => --context NAME # There is no current context: add --context to each command, or open a prompt with it',
+  ];
   static override usage = 'batch [options] [file]';
   static override examples = [
     '<%= config.bin %> batch commands.txt',

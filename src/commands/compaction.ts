@@ -12,6 +12,7 @@ const FLAGS = {
 /** `compaction` (etcd: etcdctl/ctlv3/command/compaction_command.go). */
 export default class Compaction extends ClientCommand<typeof FLAGS> {
   static override summary = 'Discards the history before a revision';
+  static override knownAs = ['gc REV'];
   static override usage = 'compaction [options] <revision>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> compaction 1000 --physical'];

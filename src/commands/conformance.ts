@@ -40,6 +40,7 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
   static override summary = "Checks which parts of etcd's API a server has";
   static override description =
     "Uses any server that speaks etcd's API, such as kine or a proxy, and lists what a client would miss. Each check writes only below a prefix of its own. Features that are newer than the version of the server do not count. Exits with 0 if every check got its answers and nothing is missing. --command-timeout limits the wait for each answer.";
+  static override formats = ['simple', 'table', 'json', 'junit'] as const;
   static override usage = 'conformance';
   static override givesVerdict = true;
   static override changesCluster = true;
@@ -64,7 +65,7 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     noArguments(positionals, 'conformance takes no arguments: give the server with --endpoints');
-    const format = this.requireFormat('simple', 'table', 'json', 'junit');
+    const format = this.requireFormat();
     await this.withSession((session) =>
       undoneBySignals((signal) => this.#check(session, flags, format, signal)),
     );

@@ -22,6 +22,11 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
   static override summary = 'Copies a key, or all keys with a prefix';
   static override description =
     'The copies get the values and leases of the originals. A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a new name is taken by another value, nothing is written. It can be repeated after an interruption. The exit code is 7 if another client changed a copy meanwhile, or the target lacks a lease.';
+  static override knownAs = [
+    'copy|duplicate',
+    'cp|copy FOLDER NEW_FOLDER -r|-R|--recursive => FOLDER NEW_FOLDER --prefix',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'cp [options] <key> [new key]';
   static override changesCluster = true;
   static override examples = [
@@ -37,7 +42,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
     const { flags, given } = input;
     const { terminal } = this;
     const names = copyNames(input, terminal);
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const { request, wanted } = await stateRequest(flags.from, { terminal, flags, format });
     const isLocal = !names.place && !['from', 'rev', 'time'].some((name) => given.has(name));
     const scope = keyRange(input.positionals[0] ?? '', undefined, { ...flags, 'from-key': false });

@@ -6,6 +6,7 @@ import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
 import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { writeOutput } from '../cli/output/output.js';
+import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -26,6 +27,14 @@ const FLAGS = {
 /** `del` (etcd: etcdctl/ctlv3/command/del_command.go). */
 export default class Del extends ClientCommand<typeof FLAGS> {
   static override summary = 'Deletes a key, or the keys from key up to but not including range_end';
+  static override knownAs = [
+    'rm|remove|delete|unlink|unset|erase|drop|hdel|del KEY [-f|--force] => KEY # To delete a key',
+    'rm|remove|delete|del FOLDER -r|-R|--recursive|--recurse [-f|--force] => FOLDER --prefix # To delete all keys below a path',
+    'rmdir|deltree FOLDER => FOLDER --prefix # To delete all keys below a path',
+    'rm|remove|delete GLOB => GLOB --prefix # To delete all keys with a prefix',
+    "flushall|flushdb|flush|clear|truncate => '' --prefix --dry-run # To see what a deletion of all keys would take",
+  ];
+  static override formats = RESPONSE_FORMATS;
   static override usage = DEL_USAGE;
   static override changesCluster = true;
   static override examples = [

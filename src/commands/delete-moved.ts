@@ -14,6 +14,7 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
     'Deletes, at its former source, the keys that a promoted cluster took over';
   static override description =
     'Give it the endpoints of the promoted cluster, whose members must still run with --follow. It counts the keys and, with --yes or after a question on a terminal, deletes them in slices. It refuses if one of them was written at the source after the promotion, or if the source may have been restored. It can be repeated after an interruption.';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'delete-moved';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> delete-moved --endpoints new:2379 --yes'];
@@ -23,7 +24,7 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof CONFIRM_FLAGS>): Promise<void> {
     noArguments(input.positionals, 'delete-moved takes no arguments');
-    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const asJson = this.requireFormat() === 'json';
     const { terminal } = this;
     await this.withSession(async (session) => {
       const { call, status } = await followingClient(session);

@@ -32,6 +32,11 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
   static override summary = 'Says why a cluster is slow, full or down, and what to do';
   static override description =
     'Examines the servers at some endpoints, with the other members of their cluster, and the data directories of members that do not run. Prints the causes of trouble, the most important one first, each with its evidence and the next command. Without arguments it examines the cluster of --endpoints. Changes nothing. The exit code is 0 if no problem was found.';
+  static override knownAs = [
+    'diagnose|debug|troubleshoot|why|repair|fix|checkup',
+    'cluster-info dump => --bundle bundle.tar.gz',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'doctor [endpoint or data dir]...';
   static override examples = [
     '<%= config.bin %> doctor',
@@ -46,7 +51,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { positionals, flags, given } = input;
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const { diagnose } = await import('../tools/diagnose/doctor/rules/diagnose.js');
     const { bundleJson, reportJson, reportText } = await import(
       '../tools/diagnose/doctor/report.js'
@@ -92,7 +97,7 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
         throw badArguments(message);
       }
     }
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     return withProgress(this.terminal, format, `reading ${paths.join(', ')}`, (onProgress) =>
       examineDirectories(nodeFs, places, onProgress),
     );

@@ -52,6 +52,12 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Prints the entries of a write-ahead log';
   static override description =
     'Prints the entries of the write-ahead log of a running or stopped member, like etcd-dump-logs 3.6. It also takes a WAL directory or one file of a log, and goes on behind damage; the exit code is then 7. With `-w json` every line is an object: a `log`, then one `entry` for each entry, then an `end`. With --raw there is one object for each record. Bytes are in base64; if a key is text, `key_text` has it. With `-w yaml` every entry is a document with readable keys and values, and with `-w k8s` only the Kubernetes objects are printed.';
+  static override knownAs = [
+    'wal dump|cat|print|list|get|log|logs DATA_DIR',
+    'waldump|dump-wal DATA_DIR',
+    'wal DATA_DIR',
+  ];
+  static override formats = ['simple', 'json', 'yaml', 'k8s'] as const;
   static override usage = 'dump-logs [data dir]';
   static override examples = [
     '<%= config.bin %> dump-logs --start-index 5 default.etcd',

@@ -42,6 +42,8 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
   static override summary = 'Changes the value of a key in your editor';
   static override description =
     'Opens the value in $VISUAL or $EDITOR, shows the difference, and writes it only if nobody has changed the key meanwhile. The key keeps its lease. JSON must stay JSON. If nothing is written, the typed text stays in a private file. A Kubernetes object is edited as YAML, checked against its type, and encrypted again if it was encrypted; one with unknown fields is refused. Without a kubeconfig, the API server and its validation are bypassed, so prefer kubectl while that works.';
+  static override knownAs = ['patch|modify|vi|vim|nano KEY'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'edit [options] <key>';
   static override changesCluster = true;
   static override examples = [
@@ -55,7 +57,7 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
     const key = argumentBytes(singleArgument(positionals, 'edit needs one key'));
-    this.requireFormat('simple', 'json');
+    this.requireFormat();
     if (this.invocation.batch !== undefined && this.terminal.keyboard === undefined) {
       throw badArguments('edit cannot be part of a batch, except at its prompt');
     }

@@ -6,6 +6,7 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { abortedBySignals, ETCD_SIGNALS } from '../cli/frame/terminal/interruption.js';
+import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 import {
   CANDIDACY_LOST,
   Election,
@@ -28,6 +29,8 @@ const EXPIRED = 'elect: session expired';
  */
 export default class Elect extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stands for leader in an election, or follows who leads it';
+  static override knownAs = ['election|campaign'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'elect <election-name> [proposal]';
   static override changesCluster = true;
   static override examples = [

@@ -76,6 +76,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Runs a program, such as a test suite, with an etcd of its own';
   static override description =
     'Starts an etcd, empty or with the data of a file, on free ports of this machine, runs a program, and stops the etcd. The program finds it through the variable ETCDCTL_ENDPOINTS, which etcdctl also reads, and can disturb it with "fault". Exits with the exit code of the program.';
+  static override knownAs = ['run|test|with --'];
   static override usage = 'exec [options] -- <program> [arguments]';
   static override examples = [
     '<%= config.bin %> exec -- npm test',

@@ -22,6 +22,7 @@ ${faultRows()
 
 MEMBER is m1, m2 and so on, or "leader" or "follower", whose name is then printed.
 Without it, the fault hits all members.`;
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'fault <name> [arguments]';
   static override examples = [
     '# In a script that "exec" runs\n<%= config.bin %> fault compact',
@@ -43,7 +44,7 @@ Without it, the fault hits all members.`;
       throw badArguments(`fault acts only on the etcd of "etcdkit exec", so it takes no --${flag}`);
     }
     requireFault(name, args);
-    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const isJson = this.requireFormat() === 'json';
     const { requestFault } = await import('../testing/fault-client.js');
     const result = await requestFault(this.terminal.environment, positionals);
     if (result.warning !== undefined) this.terminal.error(`Warning: ${result.warning}\n`);

@@ -7,7 +7,7 @@ import type { Section } from '../cli/frame/catalog/programs.js';
 import type { Session } from '../cli/frame/connection/session.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 import { writeOutput } from '../cli/output/output.js';
-import type { OutputFormat } from '../cli/output/output-format.js';
+import { type OutputFormat, RESPONSE_FORMATS } from '../cli/output/output-format.js';
 import type { Printer } from '../cli/output/printer.js';
 import { OWN_GET_FLAGS } from '../cli/read/get-flags.js';
 import type { RangeResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -17,6 +17,24 @@ const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS, ...OWN_GET_FLAGS };
 /** `get` (etcd: etcdctl/ctlv3/command/get_command.go). */
 export default class Get extends ClientCommand<typeof FLAGS> {
   static override summary = 'Prints keys and their values';
+  static override knownAs = [
+    'cat|read|show|fetch|print|view|mget|hget KEY',
+    'describe|inspect|stat|ttl|pttl|type KEY => KEY -w yaml # To see a key with its revisions and its lease',
+    'exists KEY => KEY --keys-only # To see whether a key exists',
+
+    'keys|scan GLOB => GLOB --prefix --keys-only # To list all keys with a prefix',
+    "keys|scan|tree|ls-files|ls-tree [KEY=''] => KEY --prefix --keys-only # To list all keys with a prefix",
+    'scan NUMBER match GLOB => GLOB --prefix --keys-only # To list all keys with a prefix',
+    "scan NUMBER => '' --prefix --keys-only # To list all keys",
+    "ls|list [KEY=''] -R|-r|--recursive|--recurse => KEY --prefix --keys-only # To list the keys of all levels",
+    "dbsize|count [KEY=''] => KEY --prefix --count-only -w fields # To count keys",
+    'export|dump [KEY=\'\'] => KEY --prefix -w jsonl # To export keys in a form that "import" reads',
+    'get KEY --keys => KEY --prefix --keys-only',
+    'hgetall FOLDER => FOLDER --prefix',
+    'get|describe|show KIND => --kind KIND -w k8s # To show Kubernetes objects',
+    'get|describe|show KIND NAME => --kind KIND --name NAME -w k8s # To show a Kubernetes object',
+  ];
+  static override formats = [...RESPONSE_FORMATS, 'csv', 'k8s', 'raw'] as const;
   static override usage = GET_USAGE;
   static override examples = [
     '<%= config.bin %> get greeting',

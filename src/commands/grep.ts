@@ -65,6 +65,13 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
   static override summary = 'Searches keys and values for a pattern';
   static override description =
     'Prints each key that matches a regular expression of JavaScript, and each matching line of a value as "KEY: LINE", at most 20 for a value. A Kubernetes object is searched as one line for each field, such as "spec.replicas: 3". Reads the cluster, or the sources of --from. With --history, a version is printed as KEY@REVISION, and all backups of a directory or bucket are read. Exits like grep: 0 if something matches, 1 if nothing does, 2 after an error.';
+  static override knownAs = [
+    'find|search|rg|locate',
+    'grep TEXT -r|-R|--recursive [-n] => TEXT',
+    'grep TEXT KEY -r|-R|--recursive [-n] => TEXT KEY --prefix',
+    'keys|scan|find PATTERN => PATTERN --keys-only # To search the names of keys',
+  ];
+  static override formats = ['simple', ...RECORD_FORMATS] as const;
   static override usage = 'grep [options] <pattern> [key]';
   static override examples = [
     "<%= config.bin %> grep 'image: nginx' /registry/deployments/ --prefix",
@@ -99,7 +106,7 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
     flags: Values,
   ): Promise<number> {
     const { terminal } = this;
-    const format = this.requireFormat('simple', ...RECORD_FORMATS);
+    const format = this.requireFormat();
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
     const unsearched = { secret: 0, encrypted: 0 };
     const selection = selectionOf(flags);

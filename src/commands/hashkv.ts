@@ -19,6 +19,7 @@ export default class HashKv extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Shows a hash of the keys and history in a file';
   static override description =
     'Hashes the keys and history in a database file, a snapshot or a data directory. A member with this database returns the same hash. The file is only read, so a server may be using it.';
+  static override formats = ['simple', 'table', 'json', 'fields'] as const;
   static override usage = 'hashkv <filename>';
   static override examples = ['<%= config.bin %> hashkv backup.db'];
   static override section: Section = 'Cluster maintenance commands';

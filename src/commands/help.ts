@@ -4,15 +4,16 @@ import { quoteWords } from '../cli/frame/args/quote-words.js';
 import { BaseCommand } from '../cli/frame/bases/base-command.js';
 import { helpPage, usagePage } from '../cli/frame/catalog/help.js';
 import { ownHelpPage } from '../cli/frame/catalog/own-help.js';
-import { textWidth } from '../cli/frame/catalog/wrap.js';
 import { programTree } from '../cli/frame/catalog/program-tree.js';
 import type { ProgramName } from '../cli/frame/catalog/programs.js';
+import { textWidth } from '../cli/frame/catalog/wrap.js';
 
 /** `help [command]`: prints the same as `<command> --help`. */
 export default class Help extends BaseCommand {
   static override summary = 'Explains a command';
   static override description =
     'Shows what a command does, with its flags and examples. Name a subcommand after its group.';
+  static override knownAs = ['man|usage|commands|command'];
   static override usage = 'help [command]';
   static override examples = ['<%= config.bin %> help'];
   static override programs: readonly ProgramName[] = [

@@ -59,6 +59,18 @@ export default class History extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the changes of a key: revisions, leases, sizes and values';
   static override description =
     'Shows each change of a key with the difference to the value before, and says from which revision on changes are known. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it names the gap and shows the net difference across it. With --since, --until or --fields it shows times, and without a key it shows all keys. An etcdkit member, its log and stored changes know the times; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key. For a deleted namespace, the command that brings it back is printed.';
+  static override knownAs = [
+    'log|logs|reflog|whatchanged|changes|events|audit|versions KEY',
+    'log|logs|reflog|whatchanged|changes|events|audit => --since 1h # To see what has changed',
+    'log|logs|history KEY -n|--max-count=NUMBER => KEY --limit NUMBER',
+    'log|logs|history -n|--max-count=NUMBER => --since 1h --limit NUMBER',
+    'blame|annotate KEY => KEY # To see when a key was changed, and how',
+    'show REV => --start-rev REV --end-rev REV # To see what a revision changed',
+    'rollout history => --since 1h',
+    'rollout history KIND NAME => --kind KIND --name NAME',
+    'log|logs|events|blame|history KIND NAME => --kind KIND --name NAME',
+  ];
+  static override formats = ['simple', ...RECORD_FORMATS] as const;
   static override usage = 'history [options] [key]';
   static override examples = [
     '# What has just happened\n<%= config.bin %> history --since 10m',
@@ -103,7 +115,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
         },
       );
     }
-    const format = this.requireFormat('simple', ...RECORD_FORMATS);
+    const format = this.requireFormat();
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
     const isMany = flags.prefix || !hasKey;
     const range = keyRange(key, undefined, { prefix: isMany, 'from-key': false });

@@ -50,6 +50,8 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows who holds a lock or leads an election, and who waits';
   static override description =
     'Finds the keys of locks and elections, which are named NAME/LEASE, and lists each holder, followed by the waiters in their order. The oldest key below NAME/ holds the name, even if it is no lock; such a key is named. Services that register under their lease look the same. Also listed are keys with a lease whose names end with leader, lock, master or primary, and the Lease objects of Kubernetes, except those of nodes. "lease revoke" takes a lock from a holder that hangs.';
+  static override knownAs = ['locks|lockers|who|leaders', 'list locks'];
+  static override formats = ['simple', 'json', 'jsonl'] as const;
   static override usage = 'holders [options] [prefix]';
   static override examples = ['<%= config.bin %> holders', '<%= config.bin %> holders deployment'];
   static override section: Section = 'Concurrency commands';
@@ -62,7 +64,7 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
     const [typed = '', name, surplus] = positionals;
     if (surplus !== undefined) throw badArguments('holders takes a prefix and an optional source');
     const { terminal } = this;
-    const format = this.requireFormat('simple', 'json', 'jsonl');
+    const format = this.requireFormat();
     const { request, wanted } = await stateRequest(sourceNames(flags.from, name), {
       terminal,
       flags,

@@ -36,6 +36,13 @@ export default class Import extends ClientCommand<typeof FLAGS> {
   static override summary = 'Writes keys from a file of JSON, YAML or CSV';
   static override description =
     'Writes the keys of a file that "get" (-w json, jsonl, yaml or csv), "del --save-to", "diff -w jsonl" or "consul kv export" has written, or of a plain map of keys to values in JSON or YAML. Numbers are stored as they are written. A key that exists keeps its value, unless --overwrite or --same-cluster is set. Nothing is written if the file is incomplete or ambiguous. It can be repeated after an interruption. "-" reads from stdin.';
+  static override knownAs = [
+    'load|seed FILE',
+    'apply|replace FILE => FILE --overwrite',
+    'apply|replace -f|--filename=FILE => FILE --overwrite',
+    'create|import|load -f|--filename|--file=FILE => FILE',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'import [options] <file>';
   static override changesCluster = true;
   static override examples = [
@@ -49,7 +56,7 @@ export default class Import extends ClientCommand<typeof FLAGS> {
 
   protected override async execute({ flags, positionals }: Input): Promise<void> {
     const path = singleArgument(positionals, 'import needs one file, or - for stdin');
-    this.requireFormat('simple', 'json');
+    this.requireFormat();
     const { terminal } = this;
     const replaces = flags.overwrite ? 'all' : flags['same-cluster'] ? 'same-cluster' : 'nothing';
     const options = { ...recordOptions(flags), dropsLostLeases: flags['without-leases'] };

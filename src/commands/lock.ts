@@ -11,6 +11,7 @@ import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-com
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { ETCD_SIGNALS, ignoringSignals } from '../cli/frame/terminal/interruption.js';
 import { ToolLogger } from '../cli/frame/terminal/tool-log.js';
+import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 import { heldAt, isLostBefore } from '../client/concurrency/key-loss.js';
 import { Lock, LockError } from '../client/concurrency/lock.js';
 import { DEFAULT_SESSION_TTL_SECONDS, Session } from '../client/concurrency/session.js';
@@ -37,6 +38,8 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
   static override summary = 'Waits for a lock and holds it, or runs a program under it';
   static override description =
     'Waits for a lock. Then runs the program and passes on its exit code, or holds the lock until a signal arrives. If the lock was lost while the program ran, the exit code is never 0. Put -- before a program that has flags.';
+  static override knownAs = ['mutex|acquire|flock'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'lock <lockname> [exec-command arg1 arg2 ...]';
   static override changesCluster = true;
   static override examples = [

@@ -47,6 +47,12 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
   static override summary = 'Lists one level of keys, with their numbers and sizes';
   static override description =
     'Lists the keys that begin with a prefix, and adds up those that are equal up to the next separator. Reads the cluster, or the sources of --from. Numbers of keys are exact. A cluster tells sizes only by sending the values, so above 20,000 keys or 32 MB the size of a directory is estimated from its first keys, and marked with "~".';
+  static override knownAs = [
+    'list|dir|ll',
+    'mkdir|setdir|updatedir|cd KEY => KEY # There are no directories: a key may have any name, and "ls" groups keys by "/"',
+    'api-resources => /registry/',
+  ];
+  static override formats = ['simple', ...RECORD_FORMATS] as const;
   static override usage = 'ls [options] [prefix]';
   static override examples = [
     '<%= config.bin %> ls /registry/',
@@ -62,7 +68,7 @@ export default class Ls extends SourceCommand<typeof FLAGS> {
     const [typed = '', name, surplus] = positionals;
     if (surplus !== undefined) throw badArguments('ls takes a prefix and an optional source');
     const { terminal } = this;
-    const format = this.requireFormat('simple', ...RECORD_FORMATS);
+    const format = this.requireFormat();
     const recordFormat = RECORD_FORMATS.find((each) => each === format);
     const since = momentOf(flags.since, '--since');
     const names = sourceNames(flags.from, name);

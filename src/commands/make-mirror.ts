@@ -43,6 +43,11 @@ const COUNT_MILLIS = 30_000;
  */
 export default class MakeMirror extends ClientCommand<typeof FLAGS> {
   static override summary = 'Copies keys to another cluster and keeps them up to date';
+  static override knownAs = [
+    'mirror|replicate|sync|clone|push ENDPOINT',
+    'replicaof|slaveof => --help',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'make-mirror [options] <destination>';
   static override examples = [
     '<%= config.bin %> make-mirror 10.0.0.9:2379 --prefix /app/',
@@ -60,7 +65,7 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
     if (!isTracked(flags)) return this.#connected(endpoint, flags, (run) => this.#copy(run, flags));
     checkTrackingFlags(flags, input);
     const prefixes = prefixesOf(flags);
-    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const isJson = this.requireFormat() === 'json';
     const { runTrackedMirror } = await import('../cli/cluster/tracked-mirror.js');
     const output = { terminal: this.terminal, isJson, write: (text: string) => this.write(text) };
     let isEqual = true;

@@ -6,12 +6,19 @@ import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import type { Session } from '../cli/frame/connection/session.js';
+import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 import type { CallOptions } from '../client/caller.js';
 import type { Client } from '../client/client.js';
 
 /** `move-leader` (etcd: etcdctl/ctlv3/command/move_leader_command.go). */
 export default class MoveLeader extends ClientCommand {
   static override summary = 'Makes another member the leader';
+  static override knownAs = [
+    'failover|step-down|transfer-leader',
+    'operator raft transfer-leader',
+    'leader transfer|move',
+  ];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'move-leader <transferee-member-id>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> move-leader 8e9e05c52164694d'];

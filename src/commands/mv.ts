@@ -21,6 +21,11 @@ export default class Mv extends ClientCommand<typeof FLAGS> {
   static override summary = 'Renames a key, or all keys with a prefix';
   static override description =
     'Copies all keys as "cp" does, and then deletes each old key that still equals its copy. For a moment both names exist; never does neither. It can be repeated after an interruption. The exit code is 7 if another client changed a key meanwhile; that key is named and not deleted.';
+  static override knownAs = [
+    'rename|renamenx|move|ren KEY NEW_KEY',
+    'mv|move|rename FOLDER NEW_FOLDER -r|-R|--recursive => FOLDER NEW_FOLDER --prefix',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'mv [options] <key> [new key]';
   static override changesCluster = true;
   static override examples = [
@@ -35,7 +40,7 @@ export default class Mv extends ClientCommand<typeof FLAGS> {
     const { flags, given } = input;
     const { terminal } = this;
     const names = copyNames(input, terminal);
-    this.requireFormat('simple', 'json');
+    this.requireFormat();
     if (flags.from !== '' && !namesCluster(flags.from)) {
       throw badArguments('mv deletes the old keys, so --from needs an endpoint or context:NAME', {
         hint: '"cp --from" also reads snapshots and backups',

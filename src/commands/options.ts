@@ -2,8 +2,8 @@ import { BaseCommand } from '../cli/frame/bases/base-command.js';
 import { flagUsages } from '../cli/frame/catalog/help.js';
 import { helpFlag } from '../cli/frame/catalog/manifest.js';
 import { optionsPage } from '../cli/frame/catalog/own-help.js';
-import { textWidth } from '../cli/frame/catalog/wrap.js';
 import { PROGRAMS, type ProgramName } from '../cli/frame/catalog/programs.js';
+import { textWidth } from '../cli/frame/catalog/wrap.js';
 
 /**
  * `options`: prints the global flags, which help pages omit (etcd:

@@ -21,6 +21,7 @@ export default class PickSurvivor extends DatabaseCommand<Flags> {
   static override summary = 'Says which of several stopped members has the most data';
   static override description =
     'For a cluster that has lost the majority of its members for good. Compares the logs and the keys of the remaining ones, and prints the command that continues with the one that has the most. Reads only; the members must be stopped.';
+  static override formats = ['simple', 'json', 'table'] as const;
   static override usage = 'pick-survivor <data dir>...';
   static override examples = ['<%= config.bin %> pick-survivor infra1.etcd infra2.etcd'];
   static override section: Section = 'Cluster maintenance commands';
@@ -31,7 +32,7 @@ export default class PickSurvivor extends DatabaseCommand<Flags> {
     if (positionals.length === 0) {
       throw badArguments('pick-survivor requires the data directories of the stopped members');
     }
-    const format = this.requireFormat('simple', 'json', 'table');
+    const format = this.requireFormat();
     const places = await memberPlaces(positionals, flags['wal-dir']);
     const { examineSurvivors } = await import('../tools/replay/examination/survivors.js');
     const label = `reading ${shownKey(argumentBytes(positionals.join(', ')))}`;

@@ -29,6 +29,7 @@ export default class Promote extends ClientCommand<typeof FLAGS> {
   static override summary = 'Makes a cluster that runs with --follow independent of its source';
   static override description =
     'Compares every key with the source, checks that no other client still writes the keys or renews their leases there, holds writes for a moment, and goes on from the revision of the source. Open watches continue. The source gets one key under etcdkit/promoted/, so that no second cluster takes over the same keys. For a learner, see "member promote".';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'promote';
   static override changesCluster = true;
   static override examples = [
@@ -48,7 +49,7 @@ export default class Promote extends ClientCommand<typeof FLAGS> {
     if (quiet < 0 || quiet > MAX_QUIET_MILLIS) {
       throw badArguments(`--quiet-time must be from 0s to ${formatGoMillis(MAX_QUIET_MILLIS)}`);
     }
-    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const asJson = this.requireFormat() === 'json';
     await this.withSession(async (session) => {
       const { call } = await followingClient(session);
       const request = { sourceIsLost, quietMillis: Math.ceil(quiet) };

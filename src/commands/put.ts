@@ -4,6 +4,7 @@ import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { LineReader } from '../cli/frame/terminal/line-reader.js';
+import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 
 const FLAGS = { ...PUT_FLAGS, ...CONFIRM_FLAGS };
 
@@ -20,6 +21,16 @@ $ put <key> < file
 A key or value that starts with '-' would be taken for a flag. Write '--' before it:
 
 $ put <key> -- -1`;
+  static override knownAs = [
+    'set|write|add|insert|update|store|hset KEY VALUE',
+    'mk|create|setnx KEY VALUE => KEY VALUE # "put" also overwrites; "txn" can test first that the key is new',
+    'put|set|mk|update KEY VALUE --ttl|--ex|--expire=SECONDS => KEY VALUE --lease NEW_LEASE # A key expires with its lease',
+    'put|set KEY VALUE ex SECONDS => KEY VALUE --lease NEW_LEASE # A key expires with its lease',
+    'setex KEY SECONDS VALUE => KEY VALUE --lease NEW_LEASE # A key expires with its lease',
+    'expire KEY SECONDS => KEY --ignore-value --lease NEW_LEASE # A key expires with its lease',
+    'persist KEY => KEY --ignore-value # A key that is written without a lease stays',
+  ];
+  static override formats = RESPONSE_FORMATS;
   static override usage = PUT_USAGE;
   static override changesCluster = true;
   static override examples = [

@@ -56,6 +56,15 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
   static override summary = 'Takes back a revision, or all changes of some keys since a time';
   static override description =
     'Gives each changed key the value and lease that it had before, and deletes the keys that were created. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last change of the key. Shows the plan and asks first. A key that was changed again afterwards is a conflict and stays as it is, unless --overwrite is set; so does a key that a live lease holds. With --merge, only a field that was changed again is a conflict. Prints the command that undoes the revert. Kubernetes objects return as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes. With a kubeconfig, existing objects are changed and deleted through the API server; without one, what is not safe is printed as a kubectl or helm command. --release alone takes back the last "helm uninstall" of that release. The exit code is 1 if there is nothing to take back, and 7 if a part was not taken back.';
+  static override knownAs = [
+    'undo|rollback|reset|checkout|restore KEY => KEY # To take back the last change of a key',
+    'undo|rollback|revert|reset REV => --rev REV # To take back a revision',
+    'undo|rollback|reset => --all-keys --since 10m --dry-run # To see how the last ten minutes would be taken back',
+    'undo|rollback --rev=REVISIONS => --rev REVISIONS',
+    'undo|rollback -n|--namespace=NAME => --namespace NAME --since 10m --dry-run',
+    'rollout undo KIND NAME => --kind KIND --name NAME --since 1h --dry-run',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'revert [options] [key]';
   static override changesCluster = true;
   static override examples = [
@@ -103,7 +112,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
       throw badArguments('--all-keys excludes a prefix and a selection');
     if (!isLimited && !flags['all-keys'] && listed.length === 0)
       throw badArguments('revert needs a prefix, Kubernetes objects or --all-keys');
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const range = keyRange(prefix ?? '', undefined, { prefix: !flags.exact, 'from-key': false });
     const decoding = await decodeOptions(flags);
     const { terminal } = this;

@@ -51,6 +51,8 @@ export default class Salvage extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Saves the newest state that the files of a damaged member support';
   static override description =
     "Builds a new data directory or a snapshot from a stopped member's database or its sound pages, from snapshots that it has received or an older backup, and from its log. Given several members of one cluster, it takes the best database, and each entry from whichever has it. Never changes their files. Says what it used, and what is proved, unchecked and lost; exits with 0 only if no loss was found. If other members of the cluster are healthy, replace the member instead.";
+  static override knownAs = ['repair|recover|rescue DATA_DIR => DATA_DIR --to NEW_DIR'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'salvage <data dir>... --to <new data dir or file>';
   static override examples = [
     '<%= config.bin %> salvage default.etcd --to salvaged.etcd',
@@ -69,7 +71,7 @@ export default class Salvage extends OfflineCommand<typeof FLAGS> {
       throw badArguments('salvage requires the data directory of a stopped member, or of several');
     const { to, backup: name } = flags;
     if (to === '') throw badArguments('salvage requires --to, the directory or file to create');
-    const output = this.requireFormat('simple', 'json');
+    const output = this.requireFormat();
     const format = formatOf(flags.format, to);
     const { terminal } = this;
     const options: SalvageOptions = {

@@ -13,6 +13,13 @@ export default class Serve extends BaseCommand {
   static override summary = 'Starts an etcd server';
   static override description =
     'Starts a member with the flags of etcd. With --read-only SOURCE, shows a snapshot, a backup or a data directory to any client of etcd, without changing it: --rev N or --time T shows an earlier state, --identity and --passphrase-file decrypt a backup, and --without-auth needs no login.';
+  static override knownAs = [
+    'start|run|server|agent|daemon|up|etcd|redis-server',
+    'server|agent start|run',
+    '--data-dir=DIR => --data-dir DIR',
+    '--listen-client-urls=URLS => --listen-client-urls URLS',
+    '--config-file=FILE => --config-file FILE',
+  ];
   static override usage = 'serve [flags of etcd]';
   static override examples = ['<%= config.bin %> serve --data-dir default.etcd'];
   static override section: Section = 'Server commands';
@@ -20,7 +27,8 @@ export default class Serve extends BaseCommand {
 
   /** The server parses the whole command line itself. */
   override async run(): Promise<void> {
-    if (this.argv.length === 1 && /^--?h(elp)?$/.test(this.argv[0] ?? '')) throw new HelpRequested();
+    if (this.argv.length === 1 && /^--?h(elp)?$/.test(this.argv[0] ?? ''))
+      throw new HelpRequested();
     const isReadOnly = this.argv.some((word) => /^--?read-only(=|$)/.test(word));
     await (isReadOnly ? this.#serveReadOnly() : this.#serve());
   }

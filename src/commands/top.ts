@@ -46,6 +46,8 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the members of a cluster, their load, and the keys';
   static override description =
     'Shows members, rates, latencies, sizes and the busiest prefixes, and goes from there to the clients, and to the keys with their values and history. With --from a snapshot, a backup, a database file, a data directory or a log it shows the keys in there. If the output is no terminal, prints the state once.';
+  static override knownAs = ['monitor|htop|stats|dashboard|tui|slowlog|latency'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'top [options] [key]';
   static override examples = [
     '<%= config.bin %> top --endpoints 127.0.0.1:2379',
@@ -87,7 +89,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
       const text = `--interval must be at least ${MIN_INTERVAL_MILLIS}ms`;
       throw badArguments(text);
     }
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const state = chosenState(flags);
     if (isFile) {
       await this.#showFile(
@@ -198,7 +200,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   }
 
   #isJson(): boolean {
-    return this.requireFormat('simple', 'json') === 'json';
+    return this.requireFormat() === 'json';
   }
 
   /** Returns undefined if a full-screen view is not possible. The state is then printed once. */

@@ -8,6 +8,7 @@ import type { Section } from '../cli/frame/catalog/programs.js';
 import { LineReader } from '../cli/frame/terminal/line-reader.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 import { writeOutput } from '../cli/output/output.js';
+import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 
 const FLAGS = {
   interactive: boolFlag('prompt for each part of the transaction', { short: 'i' }),
@@ -35,6 +36,8 @@ get job
 
 A condition compares the value, version, create (revision), mod (revision) or lease of a key
 using =, !=, < or >.`;
+  static override knownAs = ['transaction|multi|begin|commit|cas|incr|decr|mset|getset => --help'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'txn [options]';
   static override changesCluster = true;
   static override examples = [

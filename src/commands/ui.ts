@@ -58,6 +58,11 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
   static override summary = 'Serves a read-only page with the changes, keys, space and health';
   static override description =
     'Prints the URL of a page for a browser, and serves it until it is interrupted. The page has a timeline of the changes with their differences and the commands that take them back, the keys at any revision, a treemap of their sizes, and the findings of `doctor`. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from, and changes nothing. It listens only on 127.0.0.1. Whoever has the URL can read the keys. The contents of Kubernetes Secrets are not sent to the browser unless --show-secrets is set.';
+  static override knownAs = [
+    'web|gui|webui|browse|instaweb|dashboard',
+    'mount [-r|--repo=DIR] => --from DIR',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'ui [options] [key]';
   static override examples = [
     '<%= config.bin %> ui',
@@ -79,7 +84,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     if (flags.port > MAX_PORT) throw badArguments(`--port must be at most ${MAX_PORT}`);
     const since = momentOf(flags.since, '--since');
     const view = since ? `#/changes?from=${new Date(since.millis).toISOString()}` : '';
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const { terminal } = this;
     const state = chosenState(flags);
     if (names.length > 1 && !isLatest(state))

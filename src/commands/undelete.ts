@@ -65,6 +65,11 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override summary = 'Brings back deleted keys or Kubernetes objects';
   static override description =
     'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last deletion of the key, or reads the latest state of a single --from. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
+  static override knownAs = [
+    'restore|recover|unrm|undel|resurrect [KEY] => KEY # To bring back a deleted key',
+    'restore|recover|undelete KIND NAME => --kind KIND --name NAME',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'undelete [options] [key] [range_end]';
   static override changesCluster = true;
   static override examples = [
@@ -102,7 +107,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     if (flags.until !== '' && flags.since === '') throw badArguments('--until needs --since');
     const selection = restoredSelection(flags, given, KEY_FLAGS);
     const period = periodOf(flags);
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const reading = { readsChanges: period.since !== undefined };
     const { request, wanted } = await stateRequest(
       flags.from,

@@ -25,6 +25,8 @@ const FLAGS = {
 export default class Verify extends DatabaseCommand<typeof FLAGS> {
   static override summary =
     'Checks that the log and the database of a data directory are consistent';
+  static override knownAs = ['fsck|check DATA_DIR'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'verify <data dir>';
   static override givesVerdict = true;
   static override examples = ['<%= config.bin %> verify default.etcd'];
@@ -39,7 +41,7 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
       named,
       'verify requires exactly one argument: the data directory of a stopped member',
     );
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const place = { dataDirectory: directory, walDirectory: flags['wal-dir'] };
     const { examineMember } = await import('../tools/replay/examination/examine-member.js');
     const examination = await this.reading('verifying', (onProgress) =>

@@ -31,6 +31,7 @@ export default class Wait extends ClientCommand<typeof FLAGS> {
   static override summary = 'Waits for a healthy cluster, or for a key or its value';
   static override description =
     'Waits until a key exists, is gone or has a value, or with --healthy until the cluster is healthy. It keeps trying while the cluster cannot be reached, but ends at once if the login or a permission is refused. It prints nothing if the condition holds, and otherwise the last reason why it did not.';
+  static override knownAs = ['await|wait-for|ready', 'wait|await --for=CONDITION => --healthy'];
   static override usage = 'wait [options] [key]';
   static override examples = [
     '<%= config.bin %> wait --healthy --timeout 30s',

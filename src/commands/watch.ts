@@ -16,6 +16,7 @@ import { momentOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-fla
 import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
+import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
 import type { WatchOptions } from '../client/watcher.js';
 import type { Moment } from '../tools/sources/time/moment.js';
 
@@ -28,6 +29,15 @@ const FLAGS = { ...WATCH_FLAGS, ...ENCODING_FLAGS, ...OWN_FLAGS };
 /** `watch` (etcd: etcdctl/ctlv3/command/watch_command.go). */
 export default class Watch extends ClientCommand<typeof FLAGS> {
   static override summary = 'Prints the changes of keys as they happen';
+  static override knownAs = [
+    'tail|follow|subscribe|listen|exec-watch',
+    "monitor => '' --prefix",
+    'psubscribe|subscribe GLOB => GLOB --prefix',
+    'get KEY --watch|--wait => KEY',
+    'log|logs|history|tail KEY -f|--follow => KEY',
+    "log|logs|history|tail -f|--follow => '' --prefix",
+  ];
+  static override formats = [...RESPONSE_FORMATS, 'csv', 'k8s', 'raw'] as const;
   static override usage =
     'watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]';
   static override examples = [

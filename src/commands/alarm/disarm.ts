@@ -2,10 +2,13 @@ import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `alarm disarm` (etcd: etcdctl/ctlv3/command/alarm_command.go). */
 export default class AlarmDisarm extends ClientCommand {
   static override summary = 'Clears every alarm of the cluster';
+  static override knownAs = ['alarm clear|reset|delete'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'alarm disarm';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> alarm disarm'];

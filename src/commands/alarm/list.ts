@@ -2,10 +2,13 @@ import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `alarm list` (etcd: etcdctl/ctlv3/command/alarm_command.go). */
 export default class AlarmList extends ClientCommand {
   static override summary = 'Shows which alarms are raised, and on which members';
+  static override knownAs = ['alarms|alerts'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'alarm list';
   static override examples = ['<%= config.bin %> alarm list'];
   static override section: Section = 'Cluster maintenance commands';

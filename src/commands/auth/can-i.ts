@@ -30,6 +30,7 @@ const ROOT = 'root';
  */
 export default class AuthCanI extends ClientCommand<typeof FLAGS> {
   static override summary = 'Checks whether a user may read or write a key, and explains why';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'auth can-i [options] <user name> <read or write> <key> [range_end]';
   static override examples = ['<%= config.bin %> auth can-i alice read /app/settings'];
   static override section: Section = 'Authentication commands';

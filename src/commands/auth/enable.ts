@@ -11,6 +11,7 @@ const ROOT = 'root';
 /** `auth enable` (etcd: etcdctl/ctlv3/command/auth_command.go). */
 export default class AuthEnable extends ClientCommand {
   static override summary = 'Makes clients log in, and enforces their permissions';
+  static override knownAs = ['auth on', 'acl bootstrap'];
   static override usage = 'auth enable';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> user add root\n<%= config.bin %> auth enable'];

@@ -49,6 +49,8 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stores all changes of a cluster, to restore it as of any time';
   static override description =
     'Watches the cluster and adds all changes to the last full backup, until it is stopped. backup restore --time and --rev then restore any state. Makes a full backup each day, if there is none or it is lost, when users or roles change, after a compaction or a long pause that left a gap, and when the changes take more space than the last one. Goes on after failures of the cluster and of the store, and exits with an error if they last longer than --give-up-after.';
+  static override knownAs = ['backup watch|stream|continuous [DIR] => --to DIR'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'backup follow --to <directory or bucket URL>';
   static override examples = [
     '<%= config.bin %> backup follow --to backups --keep-within 14d',
@@ -67,7 +69,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     }
     if (flags.interval <= 0) throw badArguments('--interval must be above 0');
     if (flags['give-up-after'] < 0) throw badArguments('--give-up-after must not be negative');
-    this.requireFormat('simple', 'json');
+    this.requireFormat();
     const retention = await retentionOf(flags);
     offerNativeCrc32c(loadNativeCrc32c);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
@@ -126,7 +128,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   #tell(event: FollowerEvent, store: BackupStore): void {
     if (event.kind === 'problem') {
       this.#log(event.problem);
-    } else if (this.requireFormat('simple', 'json') === 'json') {
+    } else if (this.requireFormat() === 'json') {
       this.terminal.out(`${JSON.stringify(event)}\n`);
     } else if (event.kind === 'backup') {
       this.terminal.out(savedText(store, event.manifest));

@@ -30,6 +30,14 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Lists backups with their age, size and last check';
   static override description =
     'Lists the backups in a directory or bucket, oldest first: how old and how large they are, what they contain, and when they last passed a check (backup verify) or a drill (backup verify --drill). If backup follow has stored changes, also shows the spans of revisions and times that can be restored, and the gaps between them. Warns where the cluster has lost its data, was restored or was emptied, and names the last backup before that. Reads only the manifests.';
+  static override knownAs = [
+    'backups|snapshots',
+    'snapshots|backups [-r|--repo=DIR] => DIR',
+    'backup snapshots|status|get',
+    'snapshot list',
+    'backup list -r|--repo|--from|--to=DIR => DIR',
+  ];
+  static override formats = ['simple', 'json', 'table'] as const;
   static override usage = 'backup list <directory or bucket URL>';
   static override examples = ['<%= config.bin %> backup list backups'];
   static override section: Section = 'Cluster maintenance commands';
@@ -41,7 +49,7 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const path = singleArgument(positionals, 'backup list requires exactly one argument');
-    const format = this.requireFormat('simple', 'json', 'table');
+    const format = this.requireFormat();
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { openStore } = await import('../../tools/backup/open-store.js');
     const { clockWarning, readInventory } = await import('../../tools/backup/inventory.js');

@@ -26,6 +26,11 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Removes old backups, and says why each stays or goes';
   static override description =
     'Applies --keep-within and --keep to a directory or bucket, as backup run and backup follow do after a backup, so that the machine which writes needs no right to delete. Needs neither the cluster nor a key. Also removes the small files of changes that larger ones have replaced. A backup under a lock or an immutability policy is reported, and goes in a later run. Damaged backups, and those of another cluster than the latest backup, always stay.';
+  static override knownAs = [
+    'forget|prune [-r|--repo=DIR] => DIR --keep-within 14d --dry-run',
+    'backup forget|delete|expire|rotate|clean|gc [DIR] => DIR --keep-within 14d --dry-run',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'backup prune <directory or bucket URL> [options]';
   static override examples = [
     '<%= config.bin %> backup prune backups --keep-within 14d --keep 1M:12 --dry-run',
@@ -37,7 +42,7 @@ export default class BackupPrune extends OfflineCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
     const location = singleArgument(positionals, 'backup prune requires exactly one argument');
-    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const isJson = this.requireFormat() === 'json';
     const retention = await retentionOf(flags);
     if (retention === undefined)
       throw badArguments('backup prune requires --keep-within or --keep');

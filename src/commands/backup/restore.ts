@@ -33,6 +33,11 @@ export default class BackupRestore extends RestoreCommand {
   static override summary = 'Creates data directories from a backup, or puts keys back';
   static override description =
     'Creates a new data directory with the latest state in a directory or bucket: that of the last full backup, and the changes that backup follow has stored since. --rev and --time choose an earlier state; the name of a file chooses that backup. Everything is compared with the manifests first. A directory is complete or does not exist. If --to names a running cluster, puts the keys with a prefix, or the Kubernetes objects of --namespace, --kind and --name, back into it instead.';
+  static override knownAs = [
+    'restore [latest] [-r|--repo=DIR] [-t|--target|--to=NEW_DIR=restored.etcd] => --from DIR --to NEW_DIR',
+    'restore BACKUPS [-t|--target|--to=NEW_DIR=restored.etcd] => --from BACKUPS --to NEW_DIR',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage =
     'backup restore [options] [key --prefix] --from <backups> --to <data dir or cluster>';
   static override examples = [
@@ -53,7 +58,7 @@ export default class BackupRestore extends RestoreCommand {
     checkRestoreFlags(flags, given);
     const state = chosenState(flags);
     // A restore into a directory prints its text for all formats but JSON.
-    const format = flags.into === '' ? this.format : this.requireFormat('simple', 'json');
+    const format = flags.into === '' ? this.format : this.requireFormat();
     if (flags['if-missing'] && (await this.#keepsMember(flags))) return;
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
     // A wrong file shall not cost a download.

@@ -64,6 +64,14 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override summary = 'Makes a compressed backup of a cluster, once or on a schedule';
   static override description =
     'Fetches a snapshot of a member, checks it completely, and stores it compressed, with a manifest beside it. Of several endpoints, uses the first one that is up to date; if they serve different clusters, takes the one that most of them serve, and fails if there is a tie. A failure leaves nothing behind, and earlier backups stay as they are. With --schedule, runs until it is stopped, makes up for a backup that was missed, and repeats one that failed. With --to=- the compressed snapshot goes to standard output, without a manifest.';
+  static override knownAs = [
+    'backup DIR => --to DIR',
+    'backup add|make|save|take|start|now|init [DIR] => --to DIR',
+    'backup run DIR => --to DIR',
+    'backup [PATH] -r|--repo|--to|--backup-dir=DIR => --to DIR',
+    'init -r|--repo=DIR => --to DIR # The first backup creates the directory',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'backup run --to <directory or bucket URL>';
   static override examples = [
     '<%= config.bin %> backup run --to backups --keep 1h:24,1d:14,1M:12',
@@ -84,7 +92,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
         'backup run requires --to=DIRECTORY (or --to=s3://BUCKET/PREFIX, --to=-) and takes no arguments';
       throw badArguments(message);
     }
-    this.requireFormat('simple', 'json');
+    this.requireFormat();
     const retention = await retentionOf(flags);
     const schedule = await scheduleOf(flags.schedule);
     const needsStore = retention !== undefined || flags.schedule + flags['metrics-file'] !== '';
@@ -184,7 +192,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   ): Promise<readonly unknown[]> {
     const { makeBackup } = await import('../../tools/backup/make-backup.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
-    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const isJson = this.requireFormat() === 'json';
     const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
     const { laterFailures } = await makeBackup({
       store,
@@ -224,7 +232,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
     const source = await chooseSource(session);
     if (source.warning !== undefined) this.terminal.error(`Warning: ${source.warning}\n`);
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     await withProgress(this.terminal, format, 'fetching snapshot', async (onProgress) => {
       const chunks = packedSnapshot(source, keys, compressionOf(flags.compression), onProgress);
       for await (const chunk of chunks) await this.write(chunk);

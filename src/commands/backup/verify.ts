@@ -37,6 +37,12 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Checks whether backups are sound, and whether they can be restored';
   static override description =
     'Checks the SHA-256 of a backup and every page and row of its database, and compares it with its manifest. With --drill, also restores it into a temporary directory, starts a member on it in this process, counts the keys, compares the hash, and tries a read, a watch and a lease. The result is recorded in the manifest. Takes the latest backup of a directory or bucket, the one that has the state of --rev or --time, or a file: that of a backup, or any snapshot of etcd, which may be packed with gzip, zip or zstd and encrypted with age. The changes that are stored after a backup are checked and drilled with it. Exits with 1 if something is damaged or --window or --max-age is not met, with 3 if a backup is encrypted and the key is missing or wrong, and with 6 if the store refuses a file.';
+  static override knownAs = [
+    'check -r|--repo=DIR => DIR',
+    'backup test|drill [DIR] => DIR --drill',
+    'backup verify -r|--repo|--from|--to=DIR => DIR',
+  ];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'backup verify <directory or file>';
   static override examples = [
     '<%= config.bin %> backup verify backups --drill',
@@ -50,7 +56,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
     const path = singleArgument(positionals, 'backup verify requires exactly one argument');
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const metricsFile = flags['metrics-file'];
     const demand = await demandOf(flags.window, flags['max-age']);
     if (metricsFile !== '' && !flags.drill && demand === undefined) {

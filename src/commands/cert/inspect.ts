@@ -13,6 +13,8 @@ export default class CertInspect extends ClientCommand {
   static override description =
     `Prints the subject, issuer, names, validity, days left and key of each certificate in a PEM or DER file, or in
 the chain of the TLS server at an endpoint. If a client would not trust that server, stderr says why.`;
+  static override knownAs = ['certs|x509|tls', 'cert get|verify|check-expiration'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'cert inspect <file or endpoint>';
   static override examples = [
     '<%= config.bin %> cert inspect server.crt',

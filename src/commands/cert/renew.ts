@@ -26,6 +26,8 @@ export default class CertRenew extends BaseCommand<typeof FLAGS> {
   static override description =
     `Signs the certificates in the given files and directories again, with the same names and keys, and replaces each file in one step. Running members, etcd's too, use it from their next connection on. The old file stays beside the new one.
 The authority's certificate and key must be among the files, as in the output of "cluster init", or be named with --authority-cert and --authority-key.`;
+  static override knownAs = ['cert rotate'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'cert renew <file or directory>...';
   static override examples = [
     '<%= config.bin %> cert renew my-cluster',
@@ -40,7 +42,7 @@ The authority's certificate and key must be among the files, as in the output of
     if (positionals.length === 0) {
       throw badArguments('cert renew needs the files of certificates, or their directory');
     }
-    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const isJson = this.requireFormat() === 'json';
     const issuing = issuingOptions(input);
     const [withinDays, authorityDays] = (['within-days', 'authority-days'] as const).map((name) =>
       given.has(name) ? checkedDays(name, flags[name]) : undefined,

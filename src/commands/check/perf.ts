@@ -52,6 +52,7 @@ const MAX_DEVIATION_SECONDS = 0.1;
  */
 export default class CheckPerf extends ClientCommand<typeof FLAGS> {
   static override summary = 'Tests whether a cluster keeps up with a rate of writes';
+  static override knownAs = ['bench|benchmark|redis-benchmark'];
   static override usage = 'check perf [options]';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> check perf --load s'];

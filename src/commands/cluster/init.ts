@@ -50,6 +50,8 @@ export default class ClusterInit extends BaseCommand<typeof FLAGS> {
   static override description =
     `Writes for each member a configuration file, a systemd unit and certificates for mutual TLS with clients and peers, and for the administrator a certificate and a file of ETCDCTL_* variables. The files work with etcdkit and with etcd 3.4 or later. Nothing is started or overwritten.
 The ports are 2379 and 2380 unless given. Without --authority-cert, new authorities are made for clients and for peers.`;
+  static override knownAs = ['init|bootstrap => --help', 'cluster add|bootstrap => --help'];
+  static override formats = ['simple', 'json'] as const;
   static override usage =
     'cluster init <name>=<host>[:<client port>:<peer port>]... --to <directory>';
   static override examples = [
@@ -62,7 +64,7 @@ The ports are 2379 and 2380 unless given. Without --authority-cert, new authorit
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, given } = input;
-    const isJson = this.requireFormat('simple', 'json') === 'json';
+    const isJson = this.requireFormat() === 'json';
     const members = plannedMembers(input.positionals);
     const directory = flags.to;
     if (directory === '') throw badArguments('cluster init needs a directory for the files: --to');

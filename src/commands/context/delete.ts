@@ -8,6 +8,7 @@ import { ContextsFile } from '../../cli/frame/connection/contexts-file.js';
 /** `context delete`, which only etcdkit has. */
 export default class ContextDelete extends BaseCommand<Flags> {
   static override summary = 'Removes a context';
+  static override knownAs = ['config delete-context', 'remote remove'];
   static override usage = 'context delete <name>';
   static override examples = ['<%= config.bin %> context delete prod'];
   static override programs: readonly ProgramName[] = ['etcdkit'];

@@ -16,6 +16,13 @@ import { columns } from '../../cli/output/columns.js';
 /** `context list`, which only etcdkit has. */
 export default class ContextList extends BaseCommand<Flags> {
   static override summary = 'Lists the contexts, without their passwords';
+  static override knownAs = [
+    'contexts|remote|config',
+    'config get-contexts|current-context|get-clusters|view|list',
+    'context current|get',
+    'remote list',
+  ];
+  static override formats = ['simple', 'json', 'jsonl'] as const;
   static override usage = 'context list';
   static override examples = ['<%= config.bin %> context list'];
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -23,7 +30,7 @@ export default class ContextList extends BaseCommand<Flags> {
   protected override async execute(input: ParsedArguments<Flags>): Promise<void> {
     const { flags: values, given, positionals } = input;
     noArguments(positionals, 'context list takes no arguments');
-    const format = this.requireFormat('simple', 'json', 'jsonl');
+    const format = this.requireFormat();
     const file = new ContextsFile({ values, given }, this.terminal.environment);
     const contexts = [...(await file.all())];
     if (format !== 'simple') await this.write(contexts.map(recordOf).join(''));

@@ -46,6 +46,11 @@ export default class ContextSet extends BaseCommand<typeof FLAGS> {
   static override summary = 'Adds a context, or changes its settings';
   static override description =
     'Stores the given flags for endpoints, certificates and user in a file that only you can read. With --backups or --data-dir, commands also see and take back the changes that the cluster has compacted. Other settings of the context stay; an empty value removes one. A password is stored only if it is given. "--context NAME" makes a command use the context, and "context:NAME" stands for it where a command takes a second endpoint. Flags and ETCDCTL_* variables win over "--context". There is no current context, so no script uses one by accident.';
+  static override knownAs = [
+    'config set-context|set-cluster',
+    'context add',
+    'remote add NAME URL => NAME --endpoints URL',
+  ];
   static override usage = 'context set [options] <name>';
   static override examples = [
     '<%= config.bin %> context set prod --endpoints https://10.0.0.1:2379 --cacert ca.crt --user root --read-only',

@@ -48,6 +48,13 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     'Shows the disk usage of keys by prefix, and how much space can be freed';
   static override description =
     'Shows for each prefix how many bytes are used by current values, by superseded values and by deleted keys, and how much space a defragmentation and a compaction would free. Reads a database file, a snapshot, a backup, a data directory, or a snapshot fetched from a running server. With `--by kind` or `--by namespace` it shows which resources or namespaces of Kubernetes fill the database. --namespace, --kind and --name count only some Kubernetes objects.';
+  static override knownAs = [
+    'df|size|usage|stats|bigkeys|count-objects',
+    'memory usage|stats',
+    'db size',
+    '--bigkeys|--memkeys',
+  ];
+  static override formats = ['simple', 'json', 'table'] as const;
   static override usage = 'data du [options] [key]';
   static override examples = [
     '<%= config.bin %> data du --from default.etcd --depth 2',
@@ -64,7 +71,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     const { key, rest } = chosenKeys(input);
     const [name, surplus] = given.has('from') ? [flags.from, ...rest] : rest;
     if (surplus !== undefined) throw badArguments('data du reads one source');
-    const format = this.requireFormat('simple', 'json', 'table');
+    const format = this.requireFormat();
     if (flags.separator === '') throw badArguments('--separator must not be empty');
     const by = GROUPINGS.find((each) => each === flags.by);
     if (by === undefined) throw badArguments(`--by must be ${GROUPINGS.join(' or ')}`);

@@ -16,6 +16,8 @@ export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
     'Checks every page and row of a database file, and reports what is still readable';
   static override description =
     'Checks every page and row of a database file, a snapshot or the database of a data directory, and the hash at the end of a snapshot. If the file is damaged, reports where the damage begins and which rows are still readable, and exits with 1. The database of a data directory must also fit its log. The source may also be a backup: a packed or encrypted snapshot, or a directory or bucket of backups.';
+  static override knownAs = ['fsck|check SNAPSHOT', 'snapshot verify'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'db verify <filename or data dir>';
   static override givesVerdict = true;
   static override examples = ['<%= config.bin %> db verify backup.db'];
@@ -28,7 +30,7 @@ export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
     positionals,
   }: ParsedArguments<typeof SOURCE_FLAGS>): Promise<void> {
     const name = singleArgument(positionals, 'db verify requires exactly one argument');
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const source = namedSource(name, {
       terminal: this.terminal,
       flags,

@@ -1,10 +1,12 @@
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `downgrade cancel` (etcd: etcdctl/ctlv3/command/downgrade_command.go). Arguments are ignored. */
 export default class DowngradeCancel extends ClientCommand {
   static override summary = 'Calls off a downgrade that has begun';
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'downgrade cancel';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> downgrade cancel'];

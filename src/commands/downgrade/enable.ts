@@ -2,11 +2,13 @@ import { downgradeTarget } from '../../cli/cluster/downgrade-target.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `downgrade enable` (etcd: etcdctl/ctlv3/command/downgrade_command.go). */
 export default class DowngradeEnable extends ClientCommand {
   static override summary = 'Prepares the cluster for members of an older version';
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'downgrade enable <TARGET_VERSION>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> downgrade enable 3.6'];

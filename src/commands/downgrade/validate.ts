@@ -2,11 +2,13 @@ import { downgradeTarget } from '../../cli/cluster/downgrade-target.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import { DowngradeRequest_DowngradeAction as DowngradeAction } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `downgrade validate` (etcd: etcdctl/ctlv3/command/downgrade_command.go). */
 export default class DowngradeValidate extends ClientCommand {
   static override summary = 'Says whether the cluster can go back to a version';
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'downgrade validate <TARGET_VERSION>';
   static override examples = ['<%= config.bin %> downgrade validate 3.6'];
   static override section: Section = 'Cluster maintenance commands';

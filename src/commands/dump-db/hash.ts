@@ -9,6 +9,7 @@ import { fileHash } from '../../tools/files/database/file-hash.js';
 /** `dump-db hash` (etcd: tools/etcd-dump-db/main.go). */
 export default class Hash extends DumpCommand {
   static override summary = 'Prints a checksum of the contents of a database';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'dump-db hash [data dir or db file path]';
   static override examples = ['<%= config.bin %> dump-db hash default.etcd'];
   static override section: Section = 'Utility commands';
@@ -16,7 +17,7 @@ export default class Hash extends DumpCommand {
 
   protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [path = ''] = this.requireArguments(positionals, 1, 'at least 1 argument');
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     await this.dumping(path, async () => {
       const file = await databasePath(nodeFs, path);
       const hash = await this.reading('hashing', (onProgress) =>

@@ -21,6 +21,7 @@ const FLAGS = {
 /** `dump-db iterate-bucket` (etcd: tools/etcd-dump-db/main.go). */
 export default class IterateBucket extends DumpCommand<typeof FLAGS> {
   static override summary = 'Prints the rows of a bucket, from the last to the first';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'dump-db iterate-bucket [data dir or db file path] [bucket name]';
   static override examples = [
     '<%= config.bin %> dump-db iterate-bucket default.etcd key --limit 10 --decode',
@@ -33,7 +34,7 @@ export default class IterateBucket extends DumpCommand<typeof FLAGS> {
     const { flags, positionals } = input;
     const text = '2 arguments';
     const [path = '', bucket = ''] = this.requireArguments(positionals, 2, text);
-    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const asJson = this.requireFormat() === 'json';
     const limit = flags.limit === 0n ? Number.POSITIVE_INFINITY : Number(flags.limit);
     await this.dumping(path, () =>
       readDatabase(nodeFs, path, (database) => {

@@ -8,6 +8,7 @@ import { type Database, readDatabase } from '../../tools/files/database/database
 /** `dump-db list-bucket` (etcd: tools/etcd-dump-db/main.go). */
 export default class ListBucket extends DumpCommand {
   static override summary = 'Prints the names of the buckets';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'dump-db list-bucket [data dir or db file path]';
   static override examples = ['<%= config.bin %> dump-db list-bucket default.etcd'];
   static override section: Section = 'Utility commands';
@@ -15,7 +16,7 @@ export default class ListBucket extends DumpCommand {
 
   protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [path = ''] = this.requireArguments(positionals, 1, 'at least 1 argument');
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     await this.dumping(path, () =>
       readDatabase(nodeFs, path, (database) => this.writeLines(names(database, format === 'json'))),
     );

@@ -23,6 +23,7 @@ interface Place {
 /** `dump-db scan-keys` (etcd: tools/etcd-dump-db/scan.go). */
 export default class ScanKeys extends DumpCommand {
   static override summary = 'Searches the pages of a file for the changes from a revision on';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'dump-db scan-keys [data dir or db file path] [start revision]';
   static override examples = ['<%= config.bin %> dump-db scan-keys default.etcd 100'];
   static override section: Section = 'Utility commands';
@@ -30,7 +31,7 @@ export default class ScanKeys extends DumpCommand {
 
   protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const [path = '', start = ''] = this.requireArguments(positionals, 2, '2 arguments');
-    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const asJson = this.requireFormat() === 'json';
     const from = startRevision(start);
     await this.dumping(path, () => this.writeLines(this.#scan(path, from, asJson)));
   }

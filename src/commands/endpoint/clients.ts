@@ -28,6 +28,8 @@ export default class EndpointClients extends ClientCommand<typeof FLAGS> {
   static override summary = 'Lists the clients of each member, the busiest first';
   static override description =
     'Shows each connection with its user, address, rates, bytes, time spent, watchers, memory and refusals, and what the rules of --limits-file have done. Needs the role root if authentication is on. A member that runs etcd has no such list.';
+  static override knownAs = ['clients|connections', 'client list'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'endpoint clients';
   static override examples = [
     '<%= config.bin %> endpoint clients --cluster',
@@ -43,7 +45,7 @@ export default class EndpointClients extends ClientCommand<typeof FLAGS> {
     if (interval < MIN_INTERVAL_MILLIS || interval > MAX_INTERVAL_MILLIS) {
       throw badArguments('--interval must be from 100ms to 1h');
     }
-    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const asJson = this.requireFormat() === 'json';
     await this.withSession(async (session) => {
       const endpoints = await targetEndpoints(session, session.values.cluster === true);
       const results = await Promise.allSettled(

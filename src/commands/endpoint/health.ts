@@ -13,6 +13,20 @@ import { type AlarmMember, AlarmType } from '../../protocol/proto/gen/etcdserver
 /** `endpoint health` (etcd: etcdctl/ctlv3/command/ep_command.go). */
 export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS> {
   static override summary = 'Tests whether each member can serve requests';
+  static override knownAs = [
+    'health|ping|healthz|healthcheck',
+    'cluster-health => --cluster',
+    'cluster|member|check health => --cluster',
+  ];
+  static override formats = [
+    'simple',
+    'table',
+    'json',
+    'jsonl',
+    'yaml',
+    'fields',
+    'junit',
+  ] as const;
   static override usage = 'endpoint health';
   static override examples = ['<%= config.bin %> endpoint health --cluster'];
   static override section: Section = 'Cluster maintenance commands';

@@ -11,6 +11,12 @@ export default class EndpointStatus extends ClientCommand<typeof ENDPOINT_FLAGS>
   static override description =
     `Shows the state of each member in --endpoints. The simple format has one line per member, with
 commas between the values; -w table shows the same values under headings.`;
+  static override knownAs = [
+    'status|info|cluster-info|leader',
+    'cluster|member|server status|info',
+    'operator raft list-peers => --cluster -w table',
+  ];
+  static override formats = ['simple', 'table', 'json', 'jsonl', 'yaml', 'fields'] as const;
   static override usage = 'endpoint status';
   static override examples = ['<%= config.bin %> endpoint status --cluster -w table'];
   static override section: Section = 'Cluster maintenance commands';

@@ -6,10 +6,13 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `lease grant` (etcd: etcdctl/ctlv3/command/lease_command.go). */
 export default class LeaseGrant extends ClientCommand {
   static override summary = 'Makes a lease that lasts a number of seconds';
+  static override knownAs = ['session create'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'lease grant <ttl>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> lease grant 60'];

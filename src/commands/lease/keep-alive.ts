@@ -7,6 +7,7 @@ import { ClientCommand, type ClientContext } from '../../cli/frame/bases/client-
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
 import { leaseId } from '../../cli/output/go-text.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 
 const FLAGS = {
@@ -16,6 +17,8 @@ const FLAGS = {
 /** `lease keep-alive` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
 export default class LeaseKeepAlive extends ClientCommand<typeof FLAGS> {
   static override summary = 'Renews a lease until the command is stopped';
+  static override knownAs = ['lease|session renew|refresh|extend'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'lease keep-alive [options] <leaseID>';
   static override examples = ['<%= config.bin %> lease keep-alive 694d71ddacfda227'];
   static override section: Section = 'Key-value commands';

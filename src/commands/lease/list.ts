@@ -2,10 +2,13 @@ import { ExitCode } from '../../cli/exit.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `lease list` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
 export default class LeaseList extends ClientCommand {
   static override summary = 'Prints the ids of the leases that have not ended';
+  static override knownAs = ['leases', 'session list'];
+  static override formats = [...RESPONSE_FORMATS, 'csv'] as const;
   static override usage = 'lease list';
   static override examples = ['<%= config.bin %> lease list'];
   static override section: Section = 'Key-value commands';

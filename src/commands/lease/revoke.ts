@@ -5,10 +5,13 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `lease revoke` (etcd: etcdctl/ctlv3/command/lease_command.go). */
 export default class LeaseRevoke extends ClientCommand {
   static override summary = 'Ends a lease now and deletes its keys';
+  static override knownAs = ['lease|session delete|destroy|release', 'unlock => --help'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'lease revoke <leaseID>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> lease revoke 694d71ddacfda227'];

@@ -6,12 +6,15 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = { keys: boolFlag('also list the keys that end with the lease') };
 
 /** `lease timetolive` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
 export default class LeaseTimeToLive extends ClientCommand<typeof FLAGS> {
   static override summary = 'Shows how long a lease has left';
+  static override knownAs = ['lease|session ttl|get'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'lease timetolive <leaseID> [options]';
   static override examples = ['<%= config.bin %> lease timetolive 694d71ddacfda227 --keys'];
   static override section: Section = 'Key-value commands';

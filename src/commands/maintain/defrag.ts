@@ -18,6 +18,8 @@ export default class MaintainDefrag extends MaintainCommand<typeof FLAGS> {
   static override summary = 'Defragments all members of a cluster, one after another';
   static override description =
     'Prints a plan and, with --yes or after a question on a terminal, carries it out: the most fragmented member first and the leader last, after another member has taken over. Between two steps all members must have caught up. It stops at the first surprise. One endpoint is enough; the other members are found through it.';
+  static override knownAs = ['defragment|repack|shrink'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'maintain defrag';
   static override changesCluster = true;
   static override examples = [
@@ -30,7 +32,7 @@ export default class MaintainDefrag extends MaintainCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const minFree = fraction(input.flags['min-free']);
-    this.requireFormat('simple', 'json');
+    this.requireFormat();
     await this.withSession(async (session) => {
       const { members, state } = await this.examine(session);
       const steps = defragmentationSteps(state, minFree);

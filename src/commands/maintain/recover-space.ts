@@ -33,6 +33,8 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM
   static override summary = 'Frees the space of old revisions, and ends the alarm NOSPACE';
   static override description =
     'Shows which keys fill the database, and prints a plan: compact the history, defragment the members one after another, the leader last, and disarm the alarm NOSPACE. Carries it out with --yes or after a question on a terminal, and stops at the first surprise. Reads the sizes from a snapshot, which needs space in the temporary directory. After the compaction, earlier values of keys can no longer be read.';
+  static override knownAs = ['gc|vacuum|prune|cleanup|clean|bgrewriteaof => --dry-run'];
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'maintain recover-space';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> maintain recover-space'];
@@ -41,7 +43,7 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM
   static override flags = CONFIRM_FLAGS;
 
   protected override async execute(_: ParsedArguments<typeof CONFIRM_FLAGS>): Promise<void> {
-    this.requireFormat('simple', 'json');
+    this.requireFormat();
     await this.withSession(async (session) => {
       const { members, state } = await this.examine(session, (endpoint) =>
         this.#quotaOf(session, endpoint),

@@ -4,6 +4,7 @@ import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = {
   learner: boolFlag('add a learner, which gets the data but has no vote until it is promoted'),
@@ -17,6 +18,12 @@ const FLAGS = {
 /** `member add` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberAdd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Announces a new member, and prints the settings to start it with';
+  static override knownAs = [
+    'join|meet => --help',
+    'cluster join|meet|add => --help',
+    'node|peer add',
+  ];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'member add <memberName> [options]';
   static override changesCluster = true;
   static override examples = [

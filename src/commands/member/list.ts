@@ -3,6 +3,7 @@ import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = {
   consistency: valueFlag(
@@ -21,6 +22,13 @@ export default class MemberList extends ClientCommand<typeof FLAGS> {
   static override description =
     `Shows who belongs to the cluster. The simple format has one line per member: its id, whether it has
 started, its name, its peer URLs, its client URLs, and whether it is a learner.`;
+  static override knownAs = [
+    'members|nodes|peers',
+    'cluster members|nodes',
+    'node|peer list',
+    'catalog nodes',
+  ];
+  static override formats = [...RESPONSE_FORMATS, 'table', 'csv'] as const;
   static override usage = 'member list';
   static override examples = ['<%= config.bin %> member list -w table'];
   static override section: Section = 'Cluster maintenance commands';

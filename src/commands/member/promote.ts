@@ -2,12 +2,14 @@ import { memberIdArgument } from '../../cli/cluster/member-id.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `member promote` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberPromote extends ClientCommand {
   static override summary = 'Gives a learner the vote';
   static override description =
     'Makes a learner a voting member. The learner must have caught up with the leader.';
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'member promote <memberID>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> member promote 8e9e05c52164694d'];

@@ -2,10 +2,18 @@ import { memberIdArgument } from '../../cli/cluster/member-id.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `member remove` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberRemove extends ClientCommand {
   static override summary = 'Takes a member out of the cluster for good';
+  static override knownAs = [
+    'leave|force-leave|drain',
+    'node|peer remove',
+    'operator raft remove-peer',
+    'cluster forget',
+  ];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'member remove <memberID>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> member remove 8e9e05c52164694d'];

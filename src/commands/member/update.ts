@@ -4,6 +4,7 @@ import { peerUrlsArgument } from '../../cli/cluster/peer-urls.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = {
   'peer-urls': valueFlag(
@@ -16,6 +17,7 @@ const FLAGS = {
 /** `member update` (etcd: etcdctl/ctlv3/command/member_command.go). */
 export default class MemberUpdate extends ClientCommand<typeof FLAGS> {
   static override summary = 'Changes the peer URLs of a member';
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'member update <memberID> [options]';
   static override changesCluster = true;
   static override examples = [

@@ -2,10 +2,13 @@ import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `role add` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleAdd extends ClientCommand {
   static override summary = 'Creates a role without permissions';
+  static override knownAs = ['policy add', 'acl policy|role add'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'role add <role name>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> role add app'];

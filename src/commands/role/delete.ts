@@ -2,10 +2,12 @@ import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `role delete` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleDelete extends ClientCommand {
   static override summary = 'Removes a role, also from the users who have it';
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'role delete <role name>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> role delete app'];

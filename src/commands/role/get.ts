@@ -2,10 +2,12 @@ import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `role get` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleGet extends ClientCommand {
   static override summary = 'Shows which keys a role may read and write';
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'role get <role name>';
   static override examples = ['<%= config.bin %> role get app'];
   static override section: Section = 'Authentication commands';

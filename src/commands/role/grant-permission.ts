@@ -5,6 +5,7 @@ import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = {
   prefix: boolFlag('cover every key that starts with the given one'),
@@ -14,6 +15,7 @@ const FLAGS = {
 /** `role grant-permission` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleGrantPermission extends ClientCommand<typeof FLAGS> {
   static override summary = 'Lets a role read or write keys';
+  static override formats = RESPONSE_FORMATS;
   static override usage =
     'role grant-permission [options] <role name> <permission type> <key> [endkey]';
   static override changesCluster = true;

@@ -2,10 +2,13 @@ import { noArguments } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `role list` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleList extends ClientCommand {
   static override summary = 'Prints the names of the roles';
+  static override knownAs = ['roles', 'acl policy|role list'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'role list';
   static override examples = ['<%= config.bin %> role list'];
   static override section: Section = 'Authentication commands';

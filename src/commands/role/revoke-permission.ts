@@ -5,6 +5,7 @@ import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = {
   prefix: boolFlag('the permission was granted with --prefix'),
@@ -14,6 +15,7 @@ const FLAGS = {
 /** `role revoke-permission` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
 export default class RoleRevokePermission extends ClientCommand<typeof FLAGS> {
   static override summary = 'Takes a permission away from a role';
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'role revoke-permission <role name> <key> [endkey]';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> role revoke-permission app /app/ --prefix'];

@@ -28,6 +28,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
     'Shows which keys differ between two snapshots, data directories or servers';
   static override description =
     'Shows which keys were added (+), removed (-) or changed (~) between two snapshots, backups, database files, data directories or running servers (of which a snapshot is fetched). A key counts as changed if its value or lease differs. Exits like diff: 0 if nothing differs, 1 if something differs, 2 after an error.';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'snapshot diff <before> <after>';
   static override examples = [
     '<%= config.bin %> snapshot diff before.db after.db',
@@ -40,7 +41,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals } = input;
     const names = twoArguments(positionals, 'snapshot diff requires exactly two arguments');
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const asJson = format === 'json';
     const options = sourceOptions({ terminal: this.terminal, flags, format });
     const counts = await this.withAnySource({ ...options, location: names[0] }, (before) =>

@@ -13,6 +13,7 @@ const FLAGS = { ...RESTORE_FLAGS, ...SOURCE_FLAGS };
 export default class SnapshotRestore extends RestoreCommand {
   static override summary = 'Makes a new data directory from a snapshot';
   static override description = 'Makes a new data directory from a snapshot.';
+  static override knownAs = ['restore SNAPSHOT => SNAPSHOT --data-dir restored.etcd'];
   static override usage = 'snapshot restore <filename> --data-dir {output dir} [options]';
   static override examples = [
     '<%= config.bin %> snapshot restore backup.db --data-dir restored.etcd',

@@ -33,6 +33,12 @@ export default class SnapshotSave extends ClientCommand {
   static override summary = "Downloads a member's database into a file";
   static override description =
     "Downloads a member's database into a file, a pipe, or standard output if the file name is -.\nA file is replaced only by a complete snapshot, and keeps its owner and mode.";
+  static override knownAs = [
+    'save|bgsave [FILE=snapshot.db] => FILE',
+    'snapshot add|take|backup',
+    'snapshot|backup|dump SNAPSHOT => SNAPSHOT',
+    '--rdb=FILE => FILE',
+  ];
   static override usage = 'snapshot save <filename>';
   static override examples = ['<%= config.bin %> snapshot save backup.db'];
   static override section: Section = 'Cluster maintenance commands';

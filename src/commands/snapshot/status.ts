@@ -31,6 +31,8 @@ export default class SnapshotStatusCommand extends OfflineCommand<typeof SOURCE_
   static override description =
     `Shows what a snapshot holds. The simple format is one line: its hash, its revision, the number of
 keys, its size, and its storage version.`;
+  static override knownAs = ['snapshot get'];
+  static override formats = ['simple', 'table', 'json', 'fields'] as const;
   static override usage = 'snapshot status <filename>';
   static override examples = ['<%= config.bin %> snapshot status backup.db -w table'];
   static override section: Section = 'Cluster maintenance commands';

@@ -5,6 +5,7 @@ import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import type { AuthUserAddRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 const FLAGS = {
@@ -20,6 +21,8 @@ type NewUser = Pick<AuthUserAddRequest, 'name' | 'password' | 'options'>;
 /** `user add` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserAdd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Creates a user without roles';
+  static override knownAs = ['useradd|adduser', 'acl setuser'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'user add <user name or user:password> [options]';
   static override changesCluster = true;
   static override examples = [

@@ -2,10 +2,13 @@ import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `user delete` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserDelete extends ClientCommand {
   static override summary = 'Removes a user, who can then no longer log in';
+  static override knownAs = ['userdel', 'acl deluser'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'user delete <user name>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> user delete alice'];

@@ -3,6 +3,7 @@ import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 import type { Printer } from '../../cli/output/printer.js';
 import type { AuthClient } from '../../client/auth-client.js';
 
@@ -11,6 +12,8 @@ const FLAGS = { detail: boolFlag('also show which keys each role may read and wr
 /** `user get` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserGet extends ClientCommand<typeof FLAGS> {
   static override summary = 'Shows the roles of a user';
+  static override knownAs = ['acl getuser'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'user get <user name> [options]';
   static override examples = ['<%= config.bin %> user get alice --detail'];
   static override section: Section = 'Authentication commands';

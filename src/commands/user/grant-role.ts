@@ -2,10 +2,12 @@ import { twoArguments } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `user grant-role` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserGrantRole extends ClientCommand {
   static override summary = 'Gives a user the permissions of a role';
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'user grant-role <user name> <role name>';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> user grant-role alice app'];

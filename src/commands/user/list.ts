@@ -2,10 +2,13 @@ import { noArguments } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 /** `user list` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserList extends ClientCommand {
   static override summary = 'Prints the names of the users';
+  static override knownAs = ['users', 'acl list|users'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'user list';
   static override examples = ['<%= config.bin %> user list'];
   static override section: Section = 'Authentication commands';

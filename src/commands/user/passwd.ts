@@ -4,6 +4,7 @@ import { singleArgument } from '../../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
+import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = {
   // This is etcd's help text, and it is inverted: the password is read from stdin if the flag is
@@ -16,6 +17,8 @@ const FLAGS = {
 /** `user passwd` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
 export default class UserPasswd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Sets a new password for a user';
+  static override knownAs = ['user password|set-password'];
+  static override formats = RESPONSE_FORMATS;
   static override usage = 'user passwd <user name> [options]';
   static override changesCluster = true;
   static override examples = ['<%= config.bin %> user passwd alice'];

@@ -32,6 +32,8 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Prints the entries of a write-ahead log as they are written';
   static override description =
     'Prints each new entry of the write-ahead log of a running member, of etcdkit or etcd, as a line of JSON, and waits for more until it is interrupted. The entries are printed as the member writes them, before they are committed: one that was never committed is followed by another with the same index.';
+  static override knownAs = ['wal tail|watch'];
+  static override formats = ['simple', 'json', 'jsonl'] as const;
   static override usage = 'wal follow <data dir or WAL dir> [key --prefix] [options]';
   static override examples = ['<%= config.bin %> wal follow default.etcd /app/ --prefix'];
   static override section: Section = 'Utility commands';
@@ -42,7 +44,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     const { flags, given } = input;
     const keys = keysAfterSource(input, '');
     const path = singleArgument(keys.rest, 'wal follow requires exactly one argument');
-    this.requireFormat('simple', 'json', 'jsonl');
+    this.requireFormat();
     /** False as long as the printed entries may have been written before the command started. */
     let isNew = !given.has('start-index');
     let isDamaged = false;

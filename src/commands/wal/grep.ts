@@ -82,6 +82,8 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Finds the entries of a write-ahead log that changed a key';
   static override description =
     'Prints the entries of a write-ahead log that write some keys or values, are of some kind, were sent by a user (if authentication was enabled), made some revisions, or were sent in some period (in a log of etcdkit, or under Kubernetes). Each has its outcome, for which the database beside the log is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Several files are given as arguments, in place of --from. Also reads the log of a running member, and goes on behind damage. Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the log cannot be read.';
+  static override knownAs = ['wal find|search|blame'];
+  static override formats = ['simple', 'json', 'k8s', 'yaml'] as const;
   static override usage = 'wal grep [options] [key] --from <data dir, WAL dir or file>';
   static override examples = [
     '<%= config.bin %> wal grep /app/config --from default.etcd',
@@ -100,7 +102,7 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     const { flags, given } = input;
     const keys = keysAfterSource(input, flags.from);
     const paths = logPaths(keys.rest, 'wal grep');
-    const format = this.requireFormat('simple', 'json', 'k8s', 'yaml');
+    const format = this.requireFormat();
     // A word that names kinds of entries, such as `lease`, does not name Kubernetes objects.
     const isOfEntries = (word: string) => entryKindsOf(word).length > 0;
     const search = searchOf({ ...flags, kind: flags.kind.filter(isOfEntries).join() }, keys);

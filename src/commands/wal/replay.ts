@@ -39,6 +39,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
   static override summary = 'Sends the writes of a write-ahead log to another cluster';
   static override description =
     'Sends the puts, deletions, transactions and leases of a log to another cluster, in their order and with the recorded pauses, and sums up what that cluster did differently. Requests that were refused or not committed are left out, and a transaction whose comparison failed fails again. Logs of etcd contain no times; then the writes are sent at an even rate. Login and TLS flags are those of the other cluster.';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'wal replay <data dir, WAL dir or files> --to <endpoint>';
   static override examples = [
     '<%= config.bin %> wal replay default.etcd --to 127.0.0.1:12379 --speed 10x',
@@ -55,7 +56,7 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     if (input.given.has('speed') && flags.rate > 0n) {
       throw badArguments('--speed and --rate cannot be used together');
     }
-    const asJson = this.requireFormat('simple', 'json') === 'json';
+    const asJson = this.requireFormat() === 'json';
     const write = (content: string | Uint8Array) => this.write(content);
     await withLog(this.terminal, write, paths, flags, async (log, display) => {
       const from = Number(flags['start-index']);

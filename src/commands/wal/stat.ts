@@ -24,6 +24,8 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Shows which keys were written most, from a write-ahead log';
   static override description =
     'Adds up the writes in the write-ahead log of a running or stopped member, by prefix of the keys. Requests that are known to have changed nothing are only counted. The log has the most recent writes; older ones were removed after snapshots.';
+  static override knownAs = ['wal stats|status|top'];
+  static override formats = ['simple', 'json', 'table'] as const;
   static override usage = 'wal stat <data dir, WAL dir or files>';
   static override examples = ['<%= config.bin %> wal stat default.etcd --depth 2'];
   static override section: Section = 'Utility commands';
@@ -35,7 +37,7 @@ export default class WalStat extends DatabaseCommand<typeof FLAGS> {
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
     const paths = logPaths(positionals, 'wal stat');
-    const format = this.requireFormat('simple', 'json', 'table');
+    const format = this.requireFormat();
     if (flags.separator === '') throw badArguments('--separator must not be empty');
     const { logStatistics } = await import('../../tools/replay/outcomes/log-statistics.js');
     const separator = Buffer.from(flags.separator).toString('latin1');

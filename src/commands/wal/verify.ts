@@ -13,6 +13,7 @@ export default class WalVerify extends DatabaseCommand {
     'Checks every record of a write-ahead log, and reports what is still readable';
   static override description =
     'Checks every record of the write-ahead log in a data directory, a WAL directory or a single file: checksums, the order of files, entries, terms and commits, and the .snap files. In a data directory it also finds entries that the database has and the log has lost. If the log is damaged, reports the file, offset and record where the damage begins and which entries are still readable, and exits with 1. An incomplete last record, as a crash leaves it, is reported but is not damage: the next start removes it.';
+  static override formats = ['simple', 'json'] as const;
   static override usage = 'wal verify <data dir, WAL dir or file>';
   static override givesVerdict = true;
   static override examples = ['<%= config.bin %> wal verify default.etcd'];
@@ -21,7 +22,7 @@ export default class WalVerify extends DatabaseCommand {
 
   protected override async execute({ positionals }: ParsedArguments): Promise<void> {
     const path = singleArgument(positionals, 'wal verify requires exactly one argument');
-    const format = this.requireFormat('simple', 'json');
+    const format = this.requireFormat();
     const { examineLog } = await import('../../tools/replay/examination/parts.js');
     const { verdict, others } = await this.reading('verifying', (onProgress) =>
       examineLog(nodeFs, path, onProgress),

@@ -4,16 +4,23 @@ import type { CommandNode, FoundCommand } from '../args/command-tree.js';
 import { flagGroups } from './flag-groups.js';
 import { FOUR_USES } from './four-uses.js';
 import { commandExamples, commandSummary, sectionOf } from './help.js';
-import { type HelpFlag, helpFlag, type ManifestCommand, type ManifestCommands } from './manifest.js';
+import {
+  type HelpFlag,
+  helpFlag,
+  type ManifestCommand,
+  type ManifestCommands,
+} from './manifest.js';
 import { PROGRAMS } from './programs.js';
 import { fillLines, wrap } from './wrap.js';
 
 /** A longer name of a flag gets a line of its own, so that the descriptions keep their room. */
 const MAX_HEAD = 28;
+/** A description that is one long paragraph is split into paragraphs of about this length. */
+const PARAGRAPH_LENGTH = 320;
 /** How many examples the page of a group shows. */
 const GROUP_EXAMPLES = 6;
 const GLOBAL_FLAGS_NOTE =
-  'Flags for the connection, such as --endpoints, --context and --kubeadm: etcdkit options';
+  'For --endpoints, --context, --kubeadm and other global flags: etcdkit options';
 
 /** Returns the page of the program, of a group or of a command. */
 export async function ownHelpPage(
@@ -24,7 +31,8 @@ export async function ownHelpPage(
   const command = commands[node.id ?? ''];
   if (command !== undefined) return (await commandPage(command, node, commands, width)).join('\n');
   const words = path.map(({ name }) => name).join(' ');
-  const parts = path.length === 1 ? topPage(node, commands, width) : groupPage(node, commands, width);
+  const parts =
+    path.length === 1 ? topPage(node, commands, width) : groupPage(node, commands, width);
   return [...parts, wrap(`More about a command: ${words} COMMAND --help`, width)].join('\n');
 }
 
@@ -33,8 +41,14 @@ export function optionsPage(width: number): string {
   const flags = Object.entries(PROGRAMS.etcdkit.globalFlags);
   return [
     wrap('The following options can be passed to any command:', width),
-    exampleList(['etcdkit get greeting --endpoints 10.0.0.1:2379', 'etcdkit doctor --kubeadm'], width),
-    `Flags:\n${flagList(flags.map(([name, flag]) => helpFlag(name, flag)), width)}`,
+    exampleList(
+      ['etcdkit get greeting --endpoints 10.0.0.1:2379', 'etcdkit doctor --kubeadm'],
+      width,
+    ),
+    `Flags:\n${flagList(
+      flags.map(([name, flag]) => helpFlag(name, flag)),
+      width,
+    )}`,
   ].join('\n');
 }
 
@@ -82,13 +96,16 @@ async function commandPage(
   const summary = commandSummary('etcdkit', node, commands);
   const examples = commandExamples('etcdkit', command);
   const description = command.description?.trim() ?? '';
+  const usage = /\[(options|flags)/.test(command.usage)
+    ? command.usage
+    : `${command.usage} [flags]`;
   const isServer = command.id === 'serve';
   const children = visibleChildren(node, commands);
   const nameWidth = Math.max(0, ...children.map(({ name }) => name.length));
   return [
     wrap(sentence(summary), width),
     examples.length === 0 ? '' : exampleList(examples, width),
-    `Usage:\n${wrap(`${command.usage} [flags]`, width, '  etcdkit ')}`,
+    `Usage:\n${wrap(usage, width, '  etcdkit ')}`,
     sentence(description) === sentence(summary) ? '' : descriptionText(description, width),
     children.length === 0 ? '' : `Commands:\n${commandList(children, commands, width, nameWidth)}`,
     ...(isServer ? await serverFlagLists(width) : commandFlagLists(command, width)),
@@ -104,7 +121,10 @@ function commandFlagLists(command: ManifestCommand, width: number): string[] {
     flags.push({ ...flag, description });
   }
   const shown = flags.filter(({ hidden }) => !hidden);
-  const groups = flagGroups(command, shown.map(({ name }) => name));
+  const groups = flagGroups(
+    command,
+    shown.map(({ name }) => name),
+  );
   return groups.map(([heading, names]) => {
     const members = shown.filter(({ name }) => names.includes(name));
     return `${heading}:\n${flagList(members, width, shown)}`;
@@ -162,7 +182,9 @@ function exampleList(examples: readonly string[], width: number): string {
   const lines = examples.flatMap((example) => example.split('\n'));
   const text = lines.map((line) => {
     if (line.startsWith('# '))
-      return fillLines(line.slice(2).split(' '), width - 4).map((part) => `  # ${part}\n`).join('');
+      return fillLines(line.slice(2).split(' '), width - 4)
+        .map((part) => `  # ${part}\n`)
+        .join('');
     if (line.length + 2 <= width) return `  ${line}\n`;
     // A quoted text stays whole, and so does a flag with its value.
     const words = line.match(/(?:--\S+ (?![-|]))?(?:'[^']*'|"[^"]*"|\S)+/g) ?? [];
@@ -174,7 +196,10 @@ function exampleList(examples: readonly string[], width: number): string {
 /** Fills each paragraph anew. The lines of a table or a list stay apart. */
 function descriptionText(description: string, width: number): string {
   if (description === '') return '';
-  const lines = description.replace(/(?<=^\S.*)\n(?=[A-Za-z])/gm, ' ').split('\n');
+  const text = description.includes('\n')
+    ? description.replace(/(?<=^\S.*)\n(?=[A-Za-z])/gm, ' ')
+    : fillLines(description.split(/(?<=\.) (?=[A-Z"-])/), PARAGRAPH_LENGTH).join('\n\n');
+  const lines = text.split('\n');
   return lines
     .map((line) => {
       const head = /^ +\S.*? {2,}(?=\S)|^ *(\d\. )?/.exec(line)?.[0] ?? '';

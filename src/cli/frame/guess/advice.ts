@@ -29,7 +29,7 @@ export async function wrongLineReport(
 ): Promise<string> {
   const [headline] = error.message.split('\n');
   const corrections = await correctionsFor(failed);
-  const isRepetition = corrections.some(({ line }) => isTyped(line, failed.argv));
+  const isRepetition = corrections.some((correction) => isTyped(correction, failed));
   const advice =
     corrections.length > 0 && !isRepetition
       ? correctionsText(corrections, failed)
@@ -49,12 +49,15 @@ export async function adviceAfterFailure(error: unknown, failed: FailedLine): Pr
   const isAbbreviated = words.some((word) => !failed.argv.includes(word));
   if (!isAbbreviated && code !== ExitCode.BadArguments && code !== ExitCode.Io) return '';
   const corrections = (await correctionsFor(failed)).filter(
-    ({ isKnownPhrase, command, line }) =>
-      (isKnownPhrase || (isAbbreviated && command.id !== failed.found?.node.id)) &&
-      !isTyped(line, failed.argv),
+    (correction) =>
+      (correction.isKnownPhrase ||
+        (isAbbreviated && correction.command.id !== failed.found?.node.id)) &&
+      !isTyped(correction, failed),
   );
   if (corrections.length === 0) return '';
-  const abbreviation = isAbbreviated ? `The word was taken as short for "${words.join(' ')}".\n` : '';
+  const abbreviation = isAbbreviated
+    ? `The command was taken as short for "${words.join(' ')}".\n`
+    : '';
   return abbreviation + correctionsText(corrections, failed);
 }
 
@@ -62,9 +65,12 @@ function correctionsFor({ argv, found, commands }: FailedLine): Promise<Correcti
   return correctionsOf(argv, commands, found?.node.id === undefined ? 0 : found.path.length - 1);
 }
 
-export function correctionsText(corrections: readonly Correction[], failed: FailedLine): string {
+function correctionsText(corrections: readonly Correction[], failed: FailedLine): string {
   return corrections
-    .map((correction) => `${wrap(`${leadOf(correction, failed)}:`, failed.width)}  ${correction.line}\n`)
+    .map(
+      (correction) =>
+        `${wrap(`${leadOf(correction, failed)}:`, failed.width)}  ${correction.line}\n`,
+    )
     .join('');
 }
 
@@ -90,7 +96,10 @@ function helpAdvice(error: UnknownCommandError | ParseError, { found }: FailedLi
   const words =
     error instanceof ParseError
       ? (found?.path.slice(1).map(({ name }) => name) ?? [])
-      : error.id.split(':').slice(0, -1).filter((word) => Object.hasOwn(GROUPS, word));
+      : error.id
+          .split(':')
+          .slice(0, -1)
+          .filter((word) => Object.hasOwn(GROUPS, word));
   const listed = error instanceof UnknownCommandError || !found?.node.id ? 'commands' : 'flags';
   return `To see the ${listed}:\n  ${['etcdkit', ...words, '--help'].join(' ')}\n`;
 }
@@ -122,7 +131,9 @@ function isAboutFile(message: string, argument: string): boolean {
 }
 
 /** Whether a suggested line has the same words as the typed one, so that it would fail again. */
-function isTyped(line: string, argv: readonly string[]): boolean {
-  const sorted = (text: string): string => text.split(/[ =]/).map((word) => word.replaceAll("'", '')).sort().join(' ');
-  return sorted(line) === sorted(['etcdkit', ...argv.map(shellWord)].join(' '));
+function isTyped({ command, line }: Correction, { found }: FailedLine): boolean {
+  if (command.id !== found?.node.id) return false;
+  const sorted = (text: string): string => text.replaceAll("'", '').split(/[ =]/).sort().join(' ');
+  const typed = ['etcdkit', ...command.id.split(':'), ...found.argv.map(shellWord)];
+  return sorted(line) === sorted(typed.join(' '));
 }

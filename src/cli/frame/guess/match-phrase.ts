@@ -14,6 +14,7 @@ const POINTS = {
   flag: 4,
   distinctArgument: 4,
   argument: 1,
+  missingArgument: -1,
 } as const;
 
 export interface Match {
@@ -28,7 +29,7 @@ export interface Match {
 export interface MatchRules {
   /** Whether the words are those of the command itself, which may be abbreviated. */
   readonly isOwnName: boolean;
-  /** The words of all commands and phrases. One of them is never a misspelling of another. */
+  /** The words of all commands and phrases. One of them is not short for another, or misspelt. */
   readonly vocabulary: ReadonlySet<string>;
 }
 
@@ -44,7 +45,10 @@ export function matchPhrase(phrase: Phrase, line: TypedLine, rules: MatchRules):
   const bind = ({ placeholder = '', isOptional, fallback }: Part, word: string | undefined) => {
     const { read, isDistinct } = placeholderOf(placeholder);
     const value = word === undefined ? fallback : read(word);
-    if (value === undefined) return word === undefined && (isOptional || !isDistinct);
+    if (value === undefined) {
+      if (!isOptional) points += POINTS.missingArgument;
+      return word === undefined && (isOptional || !isDistinct);
+    }
     values.set(placeholder, value);
     if (word !== undefined) points += isDistinct ? POINTS.distinctArgument : POINTS.argument;
     return true;
@@ -55,8 +59,8 @@ export function matchPhrase(phrase: Phrase, line: TypedLine, rules: MatchRules):
       if (!bind(part, rest.shift())) return undefined;
       continue;
     }
-    const isVerb = at > 0 || phrase.words[1]?.spellings.length;
-    const gained = wordPoints(rest[0] ?? '', part.spellings, Boolean(isVerb), rules);
+    const isInGroup = at > 0 || phrase.words[1]?.spellings[0] !== undefined;
+    const gained = wordPoints(rest[0] ?? '', part.spellings, isInGroup, rules);
     if (gained === 0 && part.isOptional) continue;
     if (gained === 0) return undefined;
     rest.shift();
@@ -72,21 +76,22 @@ export function matchPhrase(phrase: Phrase, line: TypedLine, rules: MatchRules):
   return { points, commandWords, values, rest };
 }
 
-/** @param mayBeVerb whether the word may be the verb of a subcommand, which has synonyms */
+/** @param isInGroup whether the word is one of several, such as a group and its verb */
 function wordPoints(
   typedWord: string,
   spellings: readonly string[],
-  mayBeVerb: boolean,
+  isInGroup: boolean,
   { isOwnName, vocabulary }: MatchRules,
 ): number {
   const typed = typedWord.toLowerCase();
   if (spellings.includes(typed)) return POINTS.word;
-  const synonyms = mayBeVerb ? spellings.flatMap(synonymsOf) : [];
-  if (synonyms.includes(typed) || spellings.some((word) => differsInNumber(typed, word)))
-    return POINTS.relatedWord;
+  const synonyms = isInGroup ? spellings.flatMap(synonymsOf) : [];
+  const isPlural =
+    (isInGroup || isOwnName) && spellings.some((word) => differsInNumber(typed, word));
+  if (synonyms.includes(typed) || isPlural) return POINTS.relatedWord;
+  if (vocabulary.has(typed)) return 0;
   if (isOwnName && typed !== '' && spellings.some((word) => word.startsWith(typed)))
     return POINTS.abbreviation;
-  if (vocabulary.has(typed)) return 0;
   const errors = [...spellings, ...synonyms].flatMap((word) => typingErrors(typed, word) ?? []);
   return errors.length === 0 ? 0 : POINTS.misspeltWord - Math.min(...errors);
 }

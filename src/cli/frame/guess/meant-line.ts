@@ -71,7 +71,10 @@ function withMissingArguments(
   const required = command.usage.replace(/\[[^\]]*\]|\(.*\)/g, '').matchAll(/(--\S+ )?<([^>]*)>/g);
   let position = 0;
   for (const [, flag, text = ''] of required) {
-    const name = (text.split(/,| or /)[0] ?? '').toUpperCase().replace(/\W/g, '_');
+    const name = (text.split(/,| or /)[0] ?? '')
+      .replace('directory', 'dir')
+      .toUpperCase()
+      .replace(/\W/g, '_');
     if (flag === undefined) {
       if (position++ >= given.length) words.push(name);
     } else if (!flags.some((each) => `--${each.name} ` === flag)) words.push(`${flag}${name}`);

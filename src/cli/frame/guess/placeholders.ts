@@ -18,6 +18,8 @@ const FOLDER: Placeholder = { read: (word) => word.replace(/\/?\*?$/, '/') };
 
 const PLACEHOLDERS: Readonly<Record<string, Placeholder>> = {
   KEY: { read: (word) => (existsSync(join(word, 'member/wal')) ? undefined : word) },
+  /** Consul writes `@file`. */
+  FILE: { read: (word) => word.replace(/^@/, '') },
   FOLDER,
   NEW_FOLDER: FOLDER,
   NUMBER: distinct(/^\d+$/),

@@ -27,12 +27,13 @@ export function differsInNumber(typed: string, word: string): boolean {
 /** Returns the number of typing errors that turn a word into the typed one, if they are few. */
 export function typingErrors(typed: string, word: string): number | undefined {
   if (typed.length < 3) return undefined;
-  const distance = editDistance(typed, word);
-  // Two letters that have changed places are one error.
-  const errors = distance === 2 && sortedLetters(typed) === sortedLetters(word) ? 1 : distance;
+  if (hasSwappedLetters(typed, word)) return 1;
+  // People seldom get the first letter wrong: "mount" is not a misspelt "count".
+  const errors = typed[0] === word[0] ? editDistance(typed, word) : Infinity;
   return errors <= (typed.length <= SHORT_WORD ? 1 : 2) ? errors : undefined;
 }
 
-function sortedLetters(word: string): string {
-  return [...word].sort().join('');
+function hasSwappedLetters(typed: string, word: string): boolean {
+  const at = [...typed].findIndex((letter, index) => letter !== word[index]);
+  return at >= 0 && word === typed.slice(0, at) + typed[at + 1] + typed[at] + typed.slice(at + 2);
 }

@@ -93,7 +93,8 @@ class LineReader {
     const first = this.#known(word.slice(0, 2));
     const letters = [...word.slice(1)].map((letter) => `-${letter}`);
     if (first?.takesValue) first.note(word.slice(2));
-    else if (letters.every((letter) => this.#known(letter))) rest.unshift(...letters);
+    else if (letters.every((letter) => this.#known(letter)?.takesValue === false))
+      rest.unshift(...letters);
     else this.#line.unknownFlags.push(word.replace(/=.*/s, ''));
   }
 

@@ -98,12 +98,18 @@ describe('the examples on the help pages', () => {
     expect(failed.stderr).not.toContain('Examples');
   });
 
-  it('of the program come first, under its four uses', async () => {
-    const [lead = ''] = (await runBinary('etcdkit', ['--help'])).stdout.toString().split('Usage:');
-    expect(lead.match(/^[A-Z]\w+/gm)).toEqual(['Back', 'Debug', 'Inspect', 'Test']);
-    for (const [, line = ''] of lead.matchAll(/^ {2}etcdkit (.*?) {2}/gm)) {
-      expect(await parse('etcdkit', line.split(' ')), line).toBeDefined();
-    }
+  it('of the program come first, before its four uses', async () => {
+    const page = (await runBinary('etcdkit', ['--help'])).stdout.toString();
+    expect(page.match(/^[A-Z]\w+/gm)?.slice(0, 5)).toEqual([
+      'Examples',
+      'Back',
+      'Debug',
+      'Inspect',
+      'Test',
+    ]);
+    const lines = [...page.matchAll(/^ {2}etcdkit (.*)/gm)].map(([, line = '']) => line);
+    expect(lines).not.toEqual([]);
+    for (const line of lines) expect(await parse('etcdkit', line.split(' ')), line).toBeDefined();
   });
 
   it.each(EXAMPLES)('can be parsed: $line', async (example) => {

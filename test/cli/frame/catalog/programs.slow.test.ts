@@ -170,14 +170,14 @@ Flags:
 
   it.each([
     ['wal', 'verfy', 'verify'],
-    ['data', 'dx', 'du'],
+    ['data', 'duu', 'du'],
     ['snapshot', 'svae', 'save'],
     ['lease', 'grnt', 'grant'],
   ])('fails for a misspelt subcommand: etcdkit %s %s', async (group, word, meant) => {
     const { stdout, stderr, exitCode } = await output('etcdkit', group, word, 'x');
     expect(stdout).toBe('');
     expect(stderr).toMatch(new RegExp(`^Error: unknown command "${word}" for "etcdkit ${group}"`));
-    expect(stderr).toContain(`\n\t${meant}\n`);
+    expect(stderr).toContain(`\n  etcdkit ${group} ${meant} x\n`);
     expect(exitCode).toBe(1);
   });
 });
