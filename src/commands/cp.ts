@@ -23,7 +23,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
   static override description =
     'The copies get the values and leases of the originals. A key that is copied to a name that ends with "/" keeps its last part. With --from or --to, the new name may be left out. If a new name is taken by another value, nothing is written. It can be repeated after an interruption. The exit code is 7 if another client changed a copy meanwhile, or the target lacks a lease.';
   static override knownAs = [
-    'copy|duplicate',
+    'copy|duplicate KEY NEW_KEY',
     'cp|copy FOLDER NEW_FOLDER -r|-R|--recursive => FOLDER NEW_FOLDER --prefix',
   ];
   static override formats = ['simple', 'json'] as const;

@@ -65,7 +65,7 @@ export default class History extends SourceCommand<typeof FLAGS> {
     'log|logs|history KEY -n|--max-count=NUMBER => KEY --limit NUMBER',
     'log|logs|history -n|--max-count=NUMBER => --since 1h --limit NUMBER',
     'blame|annotate KEY => KEY # To see when a key was changed, and how',
-    'show REV => --start-rev REV --end-rev REV # To see what a revision changed',
+    "show REV => '' --prefix --start-rev REV --end-rev REV # To see what a revision changed",
     'rollout history => --since 1h',
     'rollout history KIND NAME => --kind KIND --name NAME',
     'log|logs|events|blame|history KIND NAME => --kind KIND --name NAME',

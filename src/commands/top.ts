@@ -46,7 +46,7 @@ export default class Top extends SourceCommand<typeof FLAGS> {
   static override summary = 'Shows the members of a cluster, their load, and the keys';
   static override description =
     'Shows members, rates, latencies, sizes and the busiest prefixes, and goes from there to the clients, and to the keys with their values and history. With --from a snapshot, a backup, a database file, a data directory or a log it shows the keys in there. If the output is no terminal, prints the state once.';
-  static override knownAs = ['monitor|htop|stats|dashboard|tui|slowlog|latency'];
+  static override knownAs = ['htop|stats|dashboard|tui|slowlog|latency'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'top [options] [key]';
   static override examples = [

@@ -67,7 +67,7 @@ export abstract class ClientCommand<
       values: flags,
       given,
       ownVariables: this.ownVariables,
-      loggerName: this.loggerName,
+      loggerName: this.#logsAttempts(flags.debug === true) ? this.loggerName : undefined,
       sharedClients: this.invocation.batch?.clients,
     });
     try {
@@ -88,6 +88,12 @@ export abstract class ClientCommand<
     } finally {
       session.close();
     }
+  }
+
+  /** etcdctl logs each failed attempt as JSON. etcdkit's error says the same in words. */
+  #logsAttempts(isDebugging: boolean): boolean {
+    const { program, terminal } = this.invocation;
+    return program !== 'etcdkit' || isDebugging || Boolean(terminal.environment.ETCD_CLIENT_DEBUG);
   }
 
   /**

@@ -2,7 +2,7 @@ import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
 import { declaredFlags, type ManifestCommand, type ManifestCommands } from '../catalog/manifest.js';
 import { PROGRAMS } from '../catalog/programs.js';
 import { serverFlags } from '../completion/server-flags.js';
-import { matchPhrase } from './match-phrase.js';
+import { matchPhrase, mayMatch } from './match-phrase.js';
 import { helpLine, maxArguments, meantLine } from './meant-line.js';
 import { type Phrase, parsePhrase } from './phrase.js';
 import { readTypedLine } from './typed-line.js';
@@ -56,12 +56,14 @@ export async function correctionsOf(
     names.flatMap(({ phrase }) => phrase.words.flatMap((part) => part.spellings)),
   );
   const ofServer = await serverFlags();
-  const flagsOf = new Map(offered.map((command) => [command, allFlags(command, ofServer)]));
   const candidates = variantsOf(argv, vocabulary).flatMap((words) =>
-    names.flatMap(
-      (name) =>
-        candidateOf(name, words, flagsOf.get(name.command) ?? {}, vocabulary, commandWords) ?? [],
-    ),
+    names
+      .filter(({ phrase, isOwnName }) => mayMatch(phrase, words, { isOwnName, vocabulary }))
+      .flatMap(
+        (name) =>
+          candidateOf(name, words, allFlags(name.command, ofServer), vocabulary, commandWords) ??
+          [],
+      ),
   );
   const most = Math.max(...candidates.map(({ points }) => points));
   const best = candidates.filter(({ points }) => points === most);

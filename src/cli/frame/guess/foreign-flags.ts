@@ -73,5 +73,5 @@ export const NEEDLESS_FLAGS: readonly string[] = [
   ...['-a', '-A', '--all', '--all-namespaces', '-l', '--long', '-1', '-p', '--patch', '--graph'],
   ...['-q', '--quiet', '-v', '--verbose', '--color', '--no-color', '--no-pager', '--no-headers'],
   ...['--no-sync', '--sort', '--forever', '--prune', '--read-data', '--dev', '--unified', '-E'],
-  ...['-r', '-R', '--recursive', '--recurse'],
+  ...['-R', '--recursive', '--recurse'],
 ];

@@ -33,6 +33,14 @@ export interface MatchRules {
   readonly vocabulary: ReadonlySet<string>;
 }
 
+/** A quick test that rules out most phrases: one word of the line must be the phrase's first. */
+export function mayMatch({ words }: Phrase, argv: readonly string[], rules: MatchRules): boolean {
+  const [first] = words;
+  return (
+    first === undefined || argv.some((word) => wordPoints(word, first.spellings, true, rules) > 0)
+  );
+}
+
 /** Returns undefined if the line is not what the phrase describes. */
 export function matchPhrase(phrase: Phrase, line: TypedLine, rules: MatchRules): Match | undefined {
   const namesObject = phrase.words.some(({ placeholder }) => placeholder === 'KIND');
