@@ -35,12 +35,32 @@ export async function apiServerOf(path: string, { environment }: Terminal): Prom
       await directory?.remove();
     }
   };
-  let checked: Promise<void> | undefined;
+  let server: Promise<Server> | undefined;
   return new ApiServer(path, async (args, input) => {
-    checked ??= requireServer(run, path);
-    await checked;
-    return run(args, input);
+    server ??= serverOf(run, path);
+    return run(withServerPath(args, await server), input);
   });
+}
+
+/** The cluster of a kubeconfig's current context. */
+interface Server {
+  readonly url: string;
+  readonly tlsName: string;
+}
+
+/**
+ * The URL of a server behind a proxy, such as Rancher, has a path. Up to 1.33, kubectl drops that from
+ * raw requests, and later releases keep it. So the path moves from the server into the request.
+ */
+function withServerPath(args: readonly string[], { url, tlsName }: Server): readonly string[] {
+  const [, origin, path] = /^(https?:\/\/[^/]+)(\/.*[^/])\/*$/i.exec(url) ?? [];
+  if (path === undefined) return args;
+  return [
+    ...args.map((arg) => arg.replace(/^--raw=/, (flag) => flag + path)),
+    `--server=${origin}`,
+    // With `--server`, kubectl ignores this setting of the file.
+    ...(tlsName === '' ? [] : [`--tls-server-name=${tlsName}`]),
+  ];
 }
 
 function kubectl(
@@ -75,14 +95,15 @@ async function contentIfPipe(path: string): Promise<Buffer | undefined> {
 }
 
 /** Without a server in the file, kubectl would turn to a default address. */
-async function requireServer(run: Kubectl, path: string): Promise<void> {
+async function serverOf(run: Kubectl, path: string): Promise<Server> {
   const { failed, stdout, stderr } = await run([
     'config',
     'view',
     '--minify',
-    '--output=jsonpath={.clusters[0].cluster.server}',
+    '--output=jsonpath={.clusters[0].cluster.server} {.clusters[0].cluster.tls-server-name}',
   ]);
-  if (!failed && stdout !== '') return;
+  const [url = '', tlsName = ''] = stdout.trimEnd().split(' ');
+  if (!failed && url !== '') return { url, tlsName };
   const reason = shownText(stderr.trim() || 'its current context names no server');
   throw new CommandFailure(ExitCode.Error, `cannot use the kubeconfig ${path}: ${reason}`, {
     hint: '--kubeconfig=none writes what is safe directly to etcd',

@@ -26,6 +26,7 @@ import {
   startControlPlane,
 } from '../../support/control-plane.js';
 import { DEFINITIONS, uidsOf, untilSettled } from '../../support/kubernetes-shop.js';
+import { freePort } from '../../support/loopback.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
 import { type CommandOptions, runCommand } from '../../support/run-command.js';
 import { stopCommands } from '../../support/stop-commands.js';
@@ -332,6 +333,73 @@ describe.skipIf(!hasKubernetes || !hasRealEtcd)('on a real control plane', TIMEO
     const { metadata } = await plane.api.patch(path, { spec: { names: { shortNames: ['po'] } } });
     await output(kit(Revert, `--rev=${metadata.resourceVersion} --yes --settle=0`));
     expect((await plane.api.get(path)).spec).toEqual(spec);
+  });
+
+  it('a kind is changed and deleted in a version that is served, although another is stored', async () => {
+    const classes = '/apis/resource.k8s.io/v1/deviceclasses';
+    const spec = (expression: string) => ({ selectors: [{ cel: { expression } }] });
+    await plane.api.create(classes, { metadata: { name: 'gpu' }, spec: spec('true') });
+    const changes = [
+      await plane.api.patch(`${classes}/gpu`, { spec: spec('false') }),
+      await plane.api.create(classes, { metadata: { name: 'extra' }, spec: {} }),
+    ].map(({ metadata }) => metadata.resourceVersion);
+    await output(kit(Revert, `--rev=${changes.join()} --yes --settle=0`));
+    expect(await plane.api.list(classes)).toMatchObject([{ spec: spec('true') }]);
+  });
+
+  it('the advice for a broken webhook gets past it', async () => {
+    const { api, line, data } = await changedMap('hooked');
+    const hooks = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
+    const webhook = {
+      name: 'broken.example.com',
+      admissionReviewVersions: ['v1'],
+      sideEffects: 'None',
+      // The control plane has no such path, so nothing else is called.
+      clientConfig: { url: `${plane.url}/no-webhook` },
+      namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'hooked' } },
+      rules: [
+        { apiGroups: [''], apiVersions: ['v1'], operations: ['UPDATE'], resources: ['configmaps'] },
+      ],
+    };
+    await api.create(hooks, { metadata: { name: 'broken' }, webhooks: [webhook] });
+    await untilSettled('the webhook is called', async () =>
+      (await kit(Revert, `${line} --dry-run`)).stdout.includes('failed calling webhook'),
+    );
+    const [flag] = /--kubeconfig=none/.exec(await output(kit(Revert, line), 7)) ?? [];
+    await output(kit(Revert, `${line} ${flag}`));
+    expect(await data()).toEqual({ is: 'good' });
+  });
+
+  it('the server of the kubeconfig may have a path, also for a kubectl that drops it', async () => {
+    const { line, data } = await changedMap('rancher');
+    const [real, port] = [kubernetesProgram('kubectl'), await freePort()];
+    const flags = [`--kubeconfig=${plane.kubeconfig}`, `--port=${port}`, '--api-prefix=/k8s/c-1/'];
+    const proxy = execa(real, ['proxy', '--address=127.0.0.1', ...flags], { reject: false });
+    cleanup.add(async () => void (proxy.kill() && (await proxy)));
+    const origin = `http://127.0.0.1:${port}`;
+    await untilSettled('the proxy serves', () =>
+      fetch(`${origin}/k8s/c-1/api`).then(
+        ({ ok }) => ok,
+        () => false,
+      ),
+    );
+    const [bin, file] = [join(directory, 'old'), join(directory, 'rancher')];
+    await mkdir(bin);
+    const config = {
+      'current-context': 'r',
+      contexts: [{ name: 'r', context: { cluster: 'r' } }],
+      clusters: [{ name: 'r', cluster: { server: `${origin}/k8s/c-1` } }],
+    };
+    await writeFile(file, JSON.stringify(config));
+    // Up to 1.33, kubectl sends raw requests to the origin.
+    const script = `#!/bin/sh\ncase "$*" in *--raw*) set -- "$@" --server=${origin} ;; esac\nexec ${real} "$@"\n`;
+    await writeFile(join(bin, 'kubectl'), script, { mode: 0o755 });
+    const done = await output(
+      kit(Revert, `${line} --kubeconfig=${file}`, { environment: { PATH: bin } }),
+    );
+    expect(await data()).toEqual({ is: 'good' });
+    await output(kit(Revert, `${undoOf(done).replace('etcdkit revert ', '')} --yes --settle=0`));
+    expect(await data()).toEqual({ is: 'bad' });
   });
 
   it('a created namespace is deleted only without later objects in it', async () => {

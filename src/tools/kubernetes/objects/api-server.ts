@@ -17,6 +17,7 @@ import { definitionAsV1 } from '../manifests/definition-version.js';
 import { editedAt, withMembers } from '../manifests/edit-object.js';
 import { withPresentState } from './object-update.js';
 import type { Registry } from './registry.js';
+import { ServedVersions } from './served-versions.js';
 import {
   contentOf,
   isInert,
@@ -31,6 +32,8 @@ const MAX_REASON_CHARACTERS = 400;
 /** How kubectl begins an answer of the server, unlike a failure to get one. */
 const SERVER_ERROR =
   /^(?:Error from server(?: \((\w+)\))?: |(?=The .* is invalid|error: .* is invalid))(.*)/ms;
+/** How an API server says that a webhook has refused a request, or has not answered. */
+const WEBHOOK_ERROR = /failed calling webhook|admission webhook .* denied the request/s;
 /** By its beginning, `history` and `revert` take the write for that of a person. */
 const FIELD_MANAGER = 'kubectl-etcdkit';
 const WITHOUT_IT = '--kubeconfig=none writes what is safe directly to etcd';
@@ -66,7 +69,7 @@ export function isServable({ current, wanted }: Omit<ObjectChange, 'now'>): bool
   return current.uid !== '' && wanted.uid === current.uid;
 }
 
-/** Changes and deletes objects by the rules of Kubernetes. Raw requests need no discovery. */
+/** Changes and deletes objects by the rules of Kubernetes. */
 export class ApiServer {
   /** Aim a printed `kubectl` or `helm` command at this server, and not at the default one. */
   readonly flags: readonly string[];
@@ -75,6 +78,12 @@ export class ApiServer {
   readonly #checks = new Map<string, Promise<void>>();
   /** By the wanted object, or by the one to delete. */
   readonly #dryRuns = new WeakMap<StoredObject, Promise<string | undefined>>();
+  readonly #versions = new ServedVersions((path) =>
+    this.#request('get', path).catch((error: unknown) => {
+      if (error instanceof Refusal && error.status === 'NotFound') return undefined;
+      throw error;
+    }),
+  );
 
   constructor(kubeconfig: string, kubectl: Kubectl) {
     this.flags = [`--kubeconfig=${kubeconfig}`];
@@ -120,7 +129,7 @@ export class ApiServer {
     onRevision?: (revision: number) => void,
   ): Promise<void> {
     const { now } = change;
-    const url = urlOf(wanted, now);
+    const url = await this.#urlOf(wanted, now);
     const live = await this.#request('get', url);
     const stored = await requireAsJudged(change);
     const resourceVersion = String(stored.keyValue.modRevision);
@@ -130,7 +139,9 @@ export class ApiServer {
     const [present, earlier] = [servedForm(stored, now), servedForm(wanted, now)];
     // The server's own version has the fields and defaults that this release does not know.
     const base = present.apiVersion === earlier.apiVersion ? present : live;
-    const merged = objectAt(mergeValues([withPresentState(earlier, base), base, live]).value);
+    if (base.apiVersion !== live.apiVersion) requireSameFields(earlier, base, live);
+    const fields = objectAt(mergeValues([withPresentState(earlier, base), base, live]).value);
+    const merged = withMembers(fields, { apiVersion: live.apiVersion });
     const guard = { uid: stored.uid, resourceVersion, managedFields: undefined };
     const body = editedAt(merged, ['metadata'], (metadata) => withMembers(metadata, guard));
     const query = `?fieldManager=${FIELD_MANAGER}&fieldValidation=Strict${onRevision ? '' : '&dryRun=All'}`;
@@ -175,7 +186,7 @@ export class ApiServer {
     const stored = await requireAsJudged(change);
     if (stored.isTerminating) return;
     const { key, modRevision } = stored.keyValue;
-    await this.#request('delete', urlOf(stored, change.now), {
+    await this.#request('delete', await this.#urlOf(stored, change.now), {
       apiVersion: 'v1',
       kind: 'DeleteOptions',
       // The default for a Job leaves its pods running.
@@ -206,9 +217,8 @@ export class ApiServer {
     const namespace = await now.get(`${NAMESPACES}/${current.namespace || 'default'}`);
     let reason = 'it does not use this etcd';
     for (const witness of namespace ? [current, namespace] : [current]) {
-      const url = urlOf(witness, now).replace(/\/([^/]*)$/, '?fieldSelector=metadata.name%3D$1');
       const { current: before } = await now.source.revisions();
-      const list = await this.#request('get', url).catch((error: unknown) => {
+      const list = await this.#list(witness, now).catch((error: unknown) => {
         if (!(error instanceof Refusal)) throw error;
         reason = error.message;
       });
@@ -233,6 +243,27 @@ export class ApiServer {
     );
   }
 
+  /** Unlike the object itself, a list of it has the revision at which it was read. */
+  async #list(object: StoredObject, now: Registry): Promise<PlainObject> {
+    const url = await this.#urlOf(object, now);
+    return this.#request('get', url.replace(/\/([^/]*)$/, '?fieldSelector=metadata.name%3D$1'));
+  }
+
+  /** @throws Refusal, ToolError */
+  async #urlOf(object: StoredObject, now: Registry): Promise<string> {
+    const { resource, namespace, name } = object;
+    const plural = resource.replace(/\..*/, '');
+    const stored = textAt(servedForm(object, now), 'apiVersion') ?? 'v1';
+    const version = (await this.#versions.of(stored, plural))?.split('/', 2);
+    if (version === undefined)
+      throw new Refusal(
+        `the API server serves no version of ${shownText(resource)}; ${WITHOUT_IT}`,
+      );
+    const place = namespace === '' ? [] : [NAMESPACES, namespace];
+    const parts = [version.length === 1 ? 'api' : 'apis', ...version, ...place, plural, name];
+    return `/${parts.map(encodeURIComponent).join('/')}`;
+  }
+
   /** @throws Refusal, ToolError */
   async #request(
     verb: 'get' | 'replace' | 'delete',
@@ -252,7 +283,10 @@ export class ApiServer {
     const text = shownText(
       (message ?? stderr).trim().replace(/\s+/g, ' ').slice(0, MAX_REASON_CHARACTERS),
     );
-    if (message !== undefined) throw new Refusal(`the API server refuses: ${text}`, status);
+    // A broken webhook also refuses the change that would repair it.
+    const advice = WEBHOOK_ERROR.test(stderr) ? `; if the webhook is broken, ${WITHOUT_IT}` : '';
+    if (message !== undefined)
+      throw new Refusal(`the API server refuses: ${text}${advice}`, status);
     throw new ToolError(
       'failed',
       `kubectl ${verb} failed: ${failed ? text : 'its answer is no object'}`,
@@ -289,6 +323,19 @@ function requireKnownFields(
   );
 }
 
+/** A field can be changed through another version only if that has it in the same place and form. */
+function requireSameFields(wanted: PlainObject, stored: PlainObject, served: PlainObject): void {
+  const converted = differencesOf(stored, served).map(({ path }) => path);
+  const isWithin = (inner: string, outer: string): boolean =>
+    inner.startsWith(outer) && /^(?:$|[.[])/.test(inner.slice(outer.length));
+  const field = differencesOf(stored, wanted).find(({ path }) =>
+    converted.some((other) => isWithin(path, other) || isWithin(other, path)),
+  );
+  if (field === undefined) return;
+  const version = shownText(textAt(served, 'apiVersion') ?? '');
+  throw new Refusal(`${version} has ${shownText(field.path)} in another form; ${WITHOUT_IT}`);
+}
+
 /** The server and its webhooks may accept a write, and yet keep a field as it was. */
 function requireEffect(live: PlainObject, sent: PlainObject, answer: PlainObject): void {
   const asked = differencesOf(live, sent);
@@ -313,18 +360,4 @@ function servedForm(object: StoredObject, now: Registry): PlainObject {
   const content = definitionAsV1(contentOf(object, now.options));
   const isOld = content.apiVersion === 'apiregistration.k8s.io/v1beta1';
   return isOld ? { ...content, apiVersion: 'apiregistration.k8s.io/v1' } : content;
-}
-
-function urlOf(object: StoredObject, now: Registry): string {
-  const { resource, namespace, name } = object;
-  const version = (textAt(servedForm(object, now), 'apiVersion') ?? 'v1').split('/', 2);
-  const place = namespace === '' ? [] : [NAMESPACES, namespace];
-  const parts = [
-    version.length === 1 ? 'api' : 'apis',
-    ...version,
-    ...place,
-    resource.replace(/\..*/, ''),
-    name,
-  ];
-  return `/${parts.map(encodeURIComponent).join('/')}`;
 }
