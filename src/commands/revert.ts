@@ -35,7 +35,7 @@ const FLAGS = {
   'all-keys': boolFlag('take back the changes of all keys, in place of a prefix'),
   ...WRITE_FLAGS,
   merge: boolFlag(
-    'in JSON, YAML and Kubernetes objects that were changed again, take back only the fields of the change',
+    'in values that were changed again, take back only the fields or lines of the change',
   ),
   'take-leased': boolFlag('also take keys from live leases, such as those of locks and leaders'),
   'dry-run': boolFlag('write nothing; show the whole plan'),

@@ -1,10 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type PlainObject, type PlainValue, plainObject } from '../../base/plain-value.js';
+import { isSameValue, type PlainObject, plainObject } from '../../base/plain-value.js';
+import { holderOfChanges, renewedWriter, type Writer } from './field-managers.js';
 import { listAt, objectAt, textAt, valueAt } from './object-fields.js';
 import { directoryOf } from './object-key.js';
 
 /*
- * Tells what people and their tools change from what Kubernetes keeps changing by itself.
+ * Tells what people and their tools change from what Kubernetes keeps changing by itself. A change is
+ * judged by its writer and by the fields that it touches. An object that is being deleted, or that an
+ * autoscaler manages, can still be changed by a person.
  */
 
 /** The directories of heartbeats and of the API server's own records, and what they count as. */
@@ -42,6 +45,19 @@ const ROUTINE_ANNOTATIONS = new Set([
   'endpoints.kubernetes.io/last-change-trigger-time',
 ]);
 const CONTROLLER_MANAGER = 'kube-controller-manager';
+/** The field managers of Kubernetes' own programs. */
+const CONTROL_PLANE = new Set([
+  CONTROLLER_MANAGER,
+  'kube-scheduler',
+  'kubelet',
+  'k3s',
+  'clusterrole-aggregation-controller',
+]);
+const DELETION_METADATA = ['deletionTimestamp', 'deletionGracePeriodSeconds', 'finalizers'];
+
+/** What routine changes count as, where other code has to tell them apart. */
+export const STATUS_UPDATES = 'status updates';
+export const OWNED_OBJECTS = 'owned objects';
 
 /**
  * Returns what a key of Kubernetes counts as, if all its changes are routine.
@@ -69,17 +85,72 @@ export function routineOfChange(
   const byType = ROUTINE_TYPES.get(`${textAt(object, 'apiVersion')} ${textAt(object, 'kind')}`);
   if (byType !== undefined) return byType;
   if (before && after && isDeepStrictEqual(userContent(before), userContent(after)))
-    return 'status updates';
+    return STATUS_UPDATES;
   if (after && writerOf(before, after)?.manager.startsWith('kubectl')) return undefined;
   const [kind = '', name] = [textAt(object, 'kind'), textAt(object, 'metadata', 'name')];
-  if (hasController(object)) return DERIVED_KINDS.get(kind);
+  const derived = hasController(object) ? DERIVED_KINDS.get(kind) : undefined;
+  if (derived !== undefined) return derived;
+  // An owner takes care of what it has created.
+  if (before === undefined && hasController(after)) return OWNED_OBJECTS;
   const managers = listAt(object, 'metadata', 'managedFields').map((one) => textAt(one, 'manager'));
   const isUntouched = (all: boolean) => all && managers.every((one) => one === CONTROLLER_MANAGER);
   if (kind === 'Endpoints' && isUntouched(managers.length > 0)) return 'endpoints';
   const isDefault =
     (kind === 'ServiceAccount' && name === 'default') ||
     (kind === 'ConfigMap' && name === 'kube-root-ca.crt');
-  return isUntouched(isDefault && !(before && after)) ? 'namespace defaults' : undefined;
+  if (isUntouched(isDefault && !(before && after))) return 'namespace defaults';
+  // The claim that a volume names must go back together with that claim.
+  if (before === undefined || after === undefined || kind === 'PersistentVolume') return undefined;
+  if (kind === 'Job' && isDefaultedJob(before, after)) return STATUS_UPDATES;
+  const holder = holderOfChanges(userContent(before), userContent(after), after);
+  if (!CONTROL_PLANE.has(holder?.manager ?? '')) return undefined;
+  const replicasOf = (one: PlainObject) => valueAt(one, 'spec', 'replicas');
+  return replicasOf(before) === replicasOf(after) ? 'updates by controllers' : 'autoscaling';
+}
+
+/**
+ * Returns the part that a change has in the deletion of an object. One without finalizers is deleted
+ * at once. Another is marked first, then loses its finalizers, and then its key.
+ */
+export function deletionPhase(
+  before: PlainObject | undefined,
+  after: PlainObject | undefined,
+): 'begins' | 'continues' | undefined {
+  if (before === undefined || (after !== undefined && !isMarked(after))) return undefined;
+  if (!isMarked(before)) return 'begins';
+  const isStep =
+    after === undefined ||
+    isDeepStrictEqual(userContent(withDeletionOf(before, after)), userContent(after));
+  return isStep ? 'continues' : undefined;
+}
+
+/** Returns an object with those fields of another version that a deletion changes. */
+export function withDeletionOf(object: PlainObject, other: PlainObject): PlainObject {
+  const mixed = (name: string, members: readonly string[]): PlainObject =>
+    plainObject([
+      ...Object.entries(objectAt(object, name)).filter(([member]) => !members.includes(member)),
+      ...Object.entries(objectAt(other, name)).filter(([member]) => members.includes(member)),
+    ]);
+  const metadata = mixed('metadata', DELETION_METADATA);
+  const hasSpecFinalizers = textAt(object, 'kind') === 'Namespace' && other.spec !== undefined;
+  return plainObject(
+    Object.entries({
+      ...object,
+      metadata,
+      ...(hasSpecFinalizers && { spec: mixed('spec', ['finalizers']) }),
+    }),
+  );
+}
+
+/** With the first status, the API server gives a Job without labels those of its pods. */
+function isDefaultedJob(before: PlainObject, after: PlainObject): boolean {
+  const labels = objectAt(before, 'spec', 'template', 'metadata', 'labels');
+  const labelled = { ...before, metadata: { labels, ...objectAt(before, 'metadata') } };
+  return isSameValue(userContent(labelled), userContent(after));
+}
+
+function isMarked(object: PlainObject): boolean {
+  return !!textAt(object, 'metadata', 'deletionTimestamp');
 }
 
 export function hasController(object: PlainObject | undefined): boolean {
@@ -99,25 +170,10 @@ export function userContent(object: PlainObject): PlainObject {
   return plainObject([...without(object, new Set(['status'])), ['metadata', metadata]]);
 }
 
-/** Returns the field manager of a write, if the managed fields tell it, and the time they name. */
-export function writerOf(
-  before: PlainObject | undefined,
-  after: PlainObject,
-): { readonly manager: string; readonly millis: number } | undefined {
-  const old = listAt(before, 'metadata', 'managedFields');
-  const entries = listAt(after, 'metadata', 'managedFields');
-  const timeOf = (entry: PlainValue): number => Date.parse(textAt(entry, 'time') ?? '') || 0;
-  const millis = Math.max(...[...old, ...entries].map(timeOf));
-  const idOf = (entry: PlainValue) =>
-    ['manager', 'operation', 'subresource'].map((field) => textAt(entry, field)).join();
-  const fieldsOf = (entry: PlainValue | undefined): number =>
-    JSON.stringify(valueAt(entry, 'fieldsV1') ?? '').length;
-  // The entries of the others keep their times, and can only lose fields.
-  const writers = entries.filter((entry) => {
-    const earlier = old.find((other) => idOf(other) === idOf(entry));
-    const isRenewed = earlier === undefined || timeOf(earlier) < millis;
-    return timeOf(entry) === millis && (isRenewed || fieldsOf(entry) > fieldsOf(earlier));
-  });
-  const [manager, other] = new Set(writers.map((entry) => textAt(entry, 'manager')));
-  return manager === undefined || other !== undefined ? undefined : { manager, millis };
+/** Returns the field manager of a write, if the managed fields tell it. */
+export function writerOf(before: PlainObject | undefined, after: PlainObject): Writer | undefined {
+  return (
+    renewedWriter(before, after) ??
+    (before && holderOfChanges(userContent(before), userContent(after), after))
+  );
 }

@@ -81,7 +81,7 @@ export function describeChange(change: OriginalChange, options: DescribeOptions)
     if (isUpdate) differences = valueDifferences(previous, keyValue);
     if (isUpdate && differences.length === 0) routine ??= 'puts of the same value';
   }
-  const isRestored = (writer?.millis ?? 0) < (time.notBefore ?? 0) - RESTORED_MILLIS;
+  const isRestored = (writer?.millis ?? Infinity) < (time.notBefore ?? 0) - RESTORED_MILLIS;
   return {
     revision,
     key,

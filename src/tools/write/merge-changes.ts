@@ -1,45 +1,55 @@
 import { isUtf8 } from 'node:buffer';
+import { differenceOf } from '../../base/key-join.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { mergeText } from '../decoding/merge/merge-text.js';
+import { mergeFile } from '../decoding/merge/merge-text.js';
 import { type Merged, mapVersions, type Versions } from '../decoding/merge/merge-values.js';
 import { mergeObjects } from '../kubernetes/objects/object-update.js';
+import { isSameObjectContent, uidOf } from '../kubernetes/objects/stored-object.js';
 import { keyAt } from '../sources/source.js';
 import type { ChosenChanges, TouchedKey } from './touched-keys.js';
 
+/** The content of a key; undefined while it does not exist. */
+type Content = KeyValue | undefined;
+
 /**
- * Takes the chosen changes of a key back in its present value, the last one first. Returns undefined
- * if one of them has created or deleted the key, or if a value has no fields.
+ * Returns a key as it last was, without its chosen changes. They are taken back one stretch after the
+ * other, the last one first. Returns undefined if a later change depends on one of them, as the change
+ * of a key depends on its creation, or if the values have neither fields nor lines.
  */
-export async function mergeChanges(
-  current: KeyValue,
-  { base, last, foreign, isObject }: TouchedKey,
-  { source, runs, decoding }: ChosenChanges,
-): Promise<Merged<KeyValue> | undefined> {
-  const isInterrupted = foreign > 0 && foreign < last;
+export async function withoutChanges(
+  key: Buffer,
+  current: Content,
+  { stretches, foreign, isObject }: TouchedKey,
+  { source, decoding }: ChosenChanges,
+): Promise<Merged<Content> | undefined> {
+  const isSame = (a: Content, b: Content): boolean => {
+    if (a === undefined || b === undefined) return a === b;
+    return isObject ? isSameObjectContent(a, b, decoding) : !differenceOf(a, b, 'lease');
+  };
   const conflicts = new Set<string>();
-  let merged = current;
-  /** The key has no chosen change after this revision that is still to be taken back. */
-  let end = last;
-  for (const run of isInterrupted ? runs.toReversed() : [{ first: base + 1, last }]) {
-    if (run.first > end || run.last <= base) continue;
-    const [before, after] = await Promise.all(
-      [run.first - 1, run.last].map((revision) => keyAt(source, current.key, revision)),
-    );
-    if (before === undefined || after === undefined) return undefined;
-    end = before.modRevision;
-    const versions = [before, after, merged] as const;
+  let content = current;
+  for (const { base, last } of stretches.toReversed()) {
+    const [before, end] = await Promise.all([keyAt(source, key, base), keyAt(source, key, last)]);
+    // What Kubernetes has done to an object, such as binding a claim, goes when that object goes.
+    const isReplaced = isObject && uidOf(before, decoding) !== uidOf(content, decoding);
+    // An object that has been brought back since has only the changes before its deletion left.
+    const isBack = end === undefined && content !== undefined && !isReplaced;
+    const after = isBack && uidOf(content, decoding) ? await keyAt(source, key, last - 1) : end;
+    if (isSame(after, content) || (foreign === 0 && isReplaced)) {
+      content = before;
+      continue;
+    }
+    if (before === undefined || after === undefined || content === undefined) return undefined;
+    const versions = [before, after, content] as const;
     const result = isObject ? mergeObjects(versions, decoding) : mergeBytes(versions);
     if (result === undefined) return undefined;
     for (const path of result.conflicts) conflicts.add(path);
     if (new Set(versions.map(({ lease }) => lease)).size === versions.length)
       conflicts.add('(lease)');
-    merged = {
-      ...merged,
-      value: result.value,
-      lease: before.lease === after.lease ? merged.lease : before.lease,
-    };
+    const lease: bigint = before.lease === after.lease ? content.lease : before.lease;
+    content = { ...content, value: result.value, lease };
   }
-  return { value: merged, conflicts: [...conflicts] };
+  return { value: content, conflicts: [...conflicts] };
 }
 
 function mergeBytes(versions: Versions<KeyValue>): Merged<Buffer> | undefined {
@@ -47,8 +57,8 @@ function mergeBytes(versions: Versions<KeyValue>): Merged<Buffer> | undefined {
   const [before, after, now] = values;
   if (before.equals(after)) return { value: now, conflicts: [] };
   if (after.equals(now) || before.equals(now)) return { value: before, conflicts: [] };
-  const text = values.every((value) => isUtf8(value))
-    ? mergeText(mapVersions(values, String))
+  const text = values.every((value) => isUtf8(value) && !value.includes(0))
+    ? mergeFile(mapVersions(values, String))
     : undefined;
   return text && { ...text, value: Buffer.from(text.value) };
 }

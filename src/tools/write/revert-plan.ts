@@ -8,6 +8,7 @@ import { decodeValue } from '../decoding/decode-value.js';
 import type { ApiServer } from '../kubernetes/objects/api-server.js';
 import { type DeletionOptions, refusedDeletions } from '../kubernetes/objects/deletion-check.js';
 import { addTo, ObjectSet } from '../kubernetes/objects/object-set.js';
+import { withStatusOf } from '../kubernetes/objects/object-update.js';
 import { pastObjectsOfRange } from '../kubernetes/objects/past-objects.js';
 import { Registry } from '../kubernetes/objects/registry.js';
 import {
@@ -23,7 +24,7 @@ import {
 } from '../kubernetes/objects/stored-object.js';
 import { requireStates } from '../sources/gaps.js';
 import { type KeySource, keyAt } from '../sources/source.js';
-import { mergeChanges } from './merge-changes.js';
+import { withoutChanges } from './merge-changes.js';
 import {
   type ChosenChanges,
   findTouchedKeys,
@@ -87,7 +88,7 @@ interface ObjectRevert {
 }
 
 /**
- * Plans to give each key the content that it had before its chosen changes. Only reads.
+ * Plans to return each key as it last was, without its chosen changes. Only reads.
  * @throws ToolError, RpcError
  */
 export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
@@ -144,6 +145,8 @@ class Comparison {
   readonly revision: number;
   readonly #options: RevertOptions;
   readonly #touched: TouchedKeys;
+  /** Undefined if the source has no Kubernetes objects. */
+  readonly #past: Registry | undefined;
   /** The last directory that was found to belong to no API server. */
   #plainDirectory: string | undefined;
 
@@ -151,6 +154,9 @@ class Comparison {
     this.#options = options;
     this.#touched = touched;
     this.revision = revision;
+    const { registry } = touched;
+    if (registry !== undefined)
+      this.#past = new Registry(options.source, registry, options.decoding);
   }
 
   async *steps(ofObjects: boolean): AsyncGenerator<RevertStep[]> {
@@ -163,7 +169,7 @@ class Comparison {
       const [wanted, current] = await Promise.all([
         readKeys(
           source,
-          some.map(([key, { base }]) => [key, base]),
+          some.map(([key, { stretches }]) => [key, stretches[0].base]),
         ),
         readKeys(
           into,
@@ -172,20 +178,21 @@ class Comparison {
       ]);
       const steps: RevertStep[] = [];
       for (const [key, touched] of some) {
-        const step = { key: keyBytes(key), wanted: wanted.get(key), current: current.get(key) };
-        if (!ofObjects) await this.#requirePlain(step.wanted ?? step.current);
-        steps.push({ ...step, ...(await this.#judge(step, touched)) });
+        const earlier = await this.#withoutDeletion(wanted.get(key), touched);
+        const sides = { key: keyBytes(key), wanted: earlier, current: current.get(key) };
+        if (!ofObjects) await this.#requirePlain(sides.wanted ?? sides.current);
+        const step = { ...sides, ...(await this.#judge(sides, touched)) };
+        steps.push(await this.#withLastStatus(step, touched));
       }
       yield steps;
     }
   }
 
   async planObjects(): Promise<ObjectRevert> {
-    const { source, into, decoding, apiServer } = this.#options;
-    const { registry } = this.#touched;
-    if (registry === undefined) return { steps: [], restore: undefined };
-    const past = new Registry(source, registry, decoding);
-    const now = new Registry(into, registry, decoding);
+    const { into, decoding, apiServer } = this.#options;
+    const past = this.#past;
+    if (past === undefined) return { steps: [], restore: undefined };
+    const now = new Registry(into, past.prefix, decoding);
     const steps: RevertStep[] = [];
     for await (const batch of this.steps(true)) steps.push(...batch);
     const doomed = new Map<RevertStep, StoredObject>();
@@ -200,7 +207,7 @@ class Comparison {
       deleted: new Set(created.map(({ path }) => path)),
     });
     const before: DeletionOptions['before'] = ({ keyValue }, path) =>
-      past.get(path, this.#baseOf(keyValue.key));
+      past.get(path, this.#stateOf(keyValue.key));
     const options = { now, apiServer, before };
     const refused = await refusedDeletions(created, {
       ...options,
@@ -227,15 +234,17 @@ class Comparison {
     const kept = new Set<string>();
     for (const { kind, key, wanted, isMerged } of steps) {
       const object =
-        kind === 'write' && wanted ? state.past.objectOf(wanted, this.#baseOf(key)) : undefined;
+        kind === 'write' && wanted ? state.past.objectOf(wanted, this.#stateOf(key)) : undefined;
       if (object === undefined) kept.add(keyText(key));
       else objects.add(object);
       if (object && isMerged) merged.push(object);
     }
     if (objects.size === 0) return undefined;
-    const chosen = new Set(objects.all().map(({ path }) => path));
+    const judged = objects.all();
+    const chosen = new Set(judged.map(({ path }) => path));
     const found = await pastObjectsOfRange(state, objects, (key) => !kept.has(keyText(key)), true);
-    for (const object of merged) found.objects.add(object);
+    // The search for what they owned and contained has also found other versions of them.
+    for (const object of judged) if (!object.isTerminating) found.objects.add(object);
     await dropPresentDependents(found.objects, chosen, state.now);
     const settings = {
       nowMillis,
@@ -258,8 +267,34 @@ class Comparison {
     };
   }
 
-  #baseOf(key: Buffer): number {
-    return this.#touched.keys.get(keyText(key))?.base ?? 0;
+  #stateOf(key: Buffer): number {
+    return this.#touched.keys.get(keyText(key))?.state ?? 0;
+  }
+
+  /** If only the end of a deletion is chosen, its beginning is taken back too. */
+  async #withoutDeletion(
+    wanted: KeyValue | undefined,
+    touched: TouchedKey,
+  ): Promise<KeyValue | undefined> {
+    const object = touched.beforeDeletion === undefined ? undefined : this.#objectOf(wanted);
+    const earlier = object?.isTerminating ? await this.#past?.beforeDeletion(object) : undefined;
+    if (earlier === undefined) return wanted;
+    touched.state = Math.min(touched.state, earlier.revision);
+    touched.beforeDeletion = earlier.revision;
+    return earlier.keyValue;
+  }
+
+  /** With an earlier status, the controller of a deleted object would do its work again. */
+  async #withLastStatus(step: RevertStep, { beforeDeletion }: TouchedKey): Promise<RevertStep> {
+    const { kind, key, wanted } = step;
+    if (kind !== 'write' || wanted === undefined || beforeDeletion === undefined) return step;
+    const { source, decoding, onlyDeletions } = this.#options;
+    if (onlyDeletions) return step;
+    const object = this.#objectOf(wanted);
+    const last = this.#objectOf(await keyAt(source, key, beforeDeletion));
+    if (!object || !last || !isSameObject(object, last)) return step;
+    const value = withStatusOf(object, last, decoding);
+    return typeof value === 'string' ? step : { ...step, wanted: { ...wanted, value } };
   }
 
   /**
@@ -291,7 +326,8 @@ class Comparison {
     { key, wanted, current }: Pick<RevertStep, 'key' | 'wanted' | 'current'>,
     touched: TouchedKey,
   ): Promise<Judgement> {
-    const { last, foreign, lastForeign, isObject } = touched;
+    const { stretches, foreign, lastForeign, lastOwn, isObject } = touched;
+    const last = stretches.at(-1)?.last ?? 0;
     const { source, into, overwrites, merges, onlyDeletions, lostLeases, decoding } = this.#options;
     const isSame = (a: KeyValue | undefined, b: KeyValue | undefined): boolean => {
       if (a === undefined || b === undefined) return a === b;
@@ -304,13 +340,15 @@ class Comparison {
       return { kind: 'unchanged' };
     if (lastForeign > (this.#options.agreedAt ?? Infinity))
       return { kind: 'conflict', reason: `was changed again at revision ${lastForeign}` };
-    if (overwrites && !merges) return { kind: 'write' };
     if (onlyDeletions)
-      return current ? { kind: 'conflict', reason: 'exists again' } : { kind: 'write' };
-    const isEnding = this.#objectOf(current)?.isTerminating;
-    if (foreign === 0 && (!isObject || !wanted || !current || isEnding)) return { kind: 'write' };
-    if (foreign === 0 || foreign > last) {
-      const after = current?.modRevision === last ? current : await keyAt(source, key, last);
+      return current && !overwrites
+        ? { kind: 'conflict', reason: 'exists again' }
+        : { kind: 'write' };
+    const hasLaterChanges = foreign > 0 || lastOwn > 0;
+    if (!hasLaterChanges || (foreign > 0 && overwrites && !merges)) return { kind: 'write' };
+    if (foreign > last && stretches.length === 1) {
+      const after = await keyAt(source, key, last);
+      // The later changes have cancelled each other out.
       if (isSame(after, current)) return { kind: 'write' };
       // The object that has replaced the wanted one is gone, which is the first half of this revert.
       const [earlier, successor] = [wanted, after].map((one) => this.#objectOf(one));
@@ -319,38 +357,19 @@ class Comparison {
     }
     // What Kubernetes has set meanwhile, such as the node of a pod, stays in any case.
     const mayMerge = merges || foreign === 0;
-    const isTried = current && wanted && (mayMerge || current.value.length <= MAX_TRIED_BYTES);
-    const merged = isTried ? await mergeChanges(current, touched, this.#options) : undefined;
-    const again = `was changed again ${touched.isForeignNet ? 'by' : 'at'} revision ${foreign || current?.modRevision}`;
-    if (!mayMerge) {
-      const advice = merged?.conflicts.length === 0 ? ', in other fields; --merge keeps those' : '';
-      return { kind: 'conflict', reason: again + advice };
-    }
-    if (merged === undefined)
-      return overwrites
-        ? { kind: 'write' }
-        : { kind: 'conflict', reason: `${again}, and cannot be merged` };
-    if (merged.conflicts.length > 0 && !overwrites) {
-      const fields = merged.conflicts
-        .slice(0, MAX_NAMED_FIELDS)
-        .map((path) => shownText(path || '(all)'));
-      return {
-        kind: 'conflict',
-        reason: `${again} or later, in the same fields: ${fields.join(', ')}`,
-      };
-    }
+    const isTried = mayMerge || (current?.value.length ?? 0) <= MAX_TRIED_BYTES;
+    const merged = isTried ? await withoutChanges(key, current, touched, this.#options) : undefined;
+    const isSettled = merged?.conflicts.length === 0 || overwrites;
+    if (!mayMerge || !isSettled)
+      return { kind: 'conflict', reason: conflictText(touched, merged?.conflicts, mayMerge) };
+    if (merged === undefined) return { kind: 'write' };
     return isSame(merged.value, current)
       ? { kind: 'unchanged' }
-      : { kind: 'write', wanted: merged.value, isMerged: true };
+      : { kind: 'write', wanted: merged.value, isMerged: foreign > 0 };
   }
 
   #objectOf(keyValue: KeyValue | undefined): StoredObject | undefined {
-    const { into, decoding } = this.#options;
-    const { registry } = this.#touched;
-    const object =
-      keyValue && registry !== undefined
-        ? new Registry(into, registry, decoding).objectOf(keyValue, 0)
-        : undefined;
+    const object = keyValue && this.#past?.objectOf(keyValue, 0);
     return object?.fault === undefined ? object : undefined;
   }
 
@@ -366,6 +385,27 @@ class Comparison {
       hint: 'take back the objects of each one separately, with --registry-prefix',
     });
   }
+}
+
+/**
+ * Says who is in the way, in which fields, and which flags settle that.
+ * @param fields those that were changed again; undefined if the values cannot be merged
+ */
+function conflictText(
+  { foreign, lastOwn, isForeignNet }: TouchedKey,
+  fields: readonly string[] | undefined,
+  isMerging: boolean,
+): string {
+  const again =
+    foreign === 0
+      ? `was changed again by Kubernetes at revision ${lastOwn}`
+      : `was changed again ${isForeignNet ? 'by' : 'at'} revision ${foreign}`;
+  if (fields === undefined)
+    return `${again}${isMerging ? ', and cannot be merged' : ''}; --overwrite resets the whole key`;
+  if (fields.length === 0) return `${again}, in other fields; --merge keeps those`;
+  const names = fields.slice(0, MAX_NAMED_FIELDS).map((path) => shownText(path || '(all)'));
+  const flags = foreign === 0 ? '--overwrite' : '--merge --overwrite';
+  return `${again}${foreign === 0 ? '' : ' or later'}, in the same fields: ${names.join(', ')}; ${flags} takes those back and keeps the rest`;
 }
 
 /** What only comes along with a chosen object replaces nothing, and so may leave its own dependents behind. */

@@ -2,13 +2,17 @@ import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { boundsOf, isWithin } from '../../base/range-bounds.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
-import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { matchesContent } from '../decoding/content-match.js';
 import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
-import { textAt } from '../decoding/object-fields.js';
 import { parseObjectKey } from '../decoding/object-key.js';
 import { NAMESPACES_DIRECTORY, type Selection } from '../decoding/object-selector.js';
-import { hasController, routineOfChange, routineOfKey } from '../decoding/routine-changes.js';
+import {
+  deletionPhase,
+  OWNED_OBJECTS,
+  routineOfChange,
+  routineOfKey,
+  STATUS_UPDATES,
+} from '../decoding/routine-changes.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
 import { revisionBefore } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
@@ -24,10 +28,12 @@ import {
   type SourceRevisions,
 } from '../sources/source.js';
 
-/** Maximum number of keys that one plan takes back. Each takes about 200 bytes of memory. */
+/** Maximum number of keys that one plan takes back. Each takes about 300 bytes of memory. */
 const MAX_KEYS = 1_000_000;
 /** If backups have more revisions than this after the chosen ones, only their net result is read. */
 const MAX_LATER_REVISIONS = 10_000;
+/** Number of states from which on deleted objects share one, although unseen changes lie between. */
+const MAX_EXACT_STATES = 50;
 /** Number of keys that are read at the same time. */
 const CONCURRENT_READS = 32;
 
@@ -52,21 +58,30 @@ export interface ChosenChanges {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Chosen changes of a key with nothing between them that has to stay. */
+interface Stretch {
+  /** A revision at which the key had the content from before them. */
+  readonly base: number;
+  last: number;
+}
+
 /** A key with chosen changes. */
 export interface TouchedKey {
-  /** The revision whose content the key gets back. */
-  readonly base: number;
-  /** Its last chosen change. */
-  last: number;
-  /** The first change after `base` that is neither chosen nor routine; 0 if there is none. */
+  /** In order. Another one begins after each change that stays. */
+  readonly stretches: [Stretch, ...Stretch[]];
+  /** The first change after the first chosen one that is neither chosen nor routine; 0 if there is none. */
   foreign: number;
   /** Whether that change was made at `foreign` or before, which is all that is known. */
   isForeignNet?: boolean;
   /** The last such change. */
   lastForeign: number;
-  /** False for an object as long as its changes are routine, or outside the selection. */
-  isWanted: boolean;
+  /** The last change by Kubernetes, such as a scaling, that is more than a status; 0 if there is none. */
+  lastOwn: number;
   readonly isObject: boolean;
+  /** The state in which to look for what the object needs and owns. */
+  state: number;
+  /** For an object with a chosen deletion: the last revision before that began. */
+  beforeDeletion?: number;
 }
 
 export interface TouchedKeys {
@@ -113,9 +128,17 @@ function unlessDenied<T>(reading: Promise<T>): Promise<T | undefined> {
 class Search {
   readonly #chosen: ChosenChanges;
   readonly #keys = new Map<KeyText, TouchedKey>();
-  /** For `onlyDeletions`: the last revision at which each object was created, or written by a user. */
-  readonly #written = new Map<KeyText, number>();
-  #firstDeletion = 0;
+  /** The objects that their owners have created in the chosen revisions, with the revision before. */
+  readonly #owned = new Map<KeyText, number>();
+  /** The objects whose deletion has begun with a chosen change, and is not over. */
+  readonly #ending = new Set<KeyText>();
+  /** The state before the latest deletions, as long as nothing else has been written since. */
+  #sharedState: number | undefined;
+  #stateCount = 0;
+  #lastSeen = 0;
+  /** Whether some objects of the selected namespaces are not read. */
+  #isNarrow = false;
+  #stretchCount = 0;
   #routineCount = 0;
   /** The first run that does not end before the change that is being read. */
   #run = 0;
@@ -135,6 +158,9 @@ class Search {
     const selector = selected?.selector;
     const registry = selector?.prefix ?? (await this.#findRegistry());
     const bounds = boundsOf(this.#chosen.range);
+    this.#isNarrow = selection
+      ? selection.kinds.length + selection.names.length > 0
+      : this.#chosen.range.key.length > (registry?.length ?? 0);
     const isSelected = ({ keyValue: { key } }: SourceChange): boolean =>
       isWithin(keyText(key), bounds) && selector?.matches(key) !== false;
     // Only objects need their earlier values. All other changes are settled here.
@@ -146,7 +172,7 @@ class Search {
       if (registry !== undefined && routineOfKey(key, registry))
         this.#routineCount += Number(isChosen);
       else if (registry !== undefined && parseObjectKey(text, registry)) return true;
-      else this.#see(change, { isObject: false, isRoutine: false, isWanted: true });
+      else this.#seeKey(change);
       return false;
     };
     const range = selector ? prefixRange(Buffer.from(selector.prefix)) : this.#chosen.range;
@@ -165,7 +191,6 @@ class Search {
         if (needsValues(change)) this.#seeObject(change);
       await read({ from: skipped.to + 1, to: current });
     }
-    for (const [key, { isWanted }] of this.#keys) if (!isWanted) this.#keys.delete(key);
     return { keys: this.#keys, registry, routineCount: this.#routineCount };
   }
 
@@ -183,7 +208,7 @@ class Search {
   /** Yields what some revisions have done to the keys that were found so far. */
   async *#netChanges(gap: RevisionSpan): AsyncGenerator<KeyChange> {
     const { source, signal } = this.#chosen;
-    const keys = [...this.#keys].filter(([, { isWanted }]) => isWanted);
+    const keys = [...this.#keys];
     for (let at = 0; at < keys.length; at += CONCURRENT_READS) {
       signal?.throwIfAborted();
       const reads = keys.slice(at, at + CONCURRENT_READS).map(async ([text]) => {
@@ -207,63 +232,119 @@ class Search {
     return found !== undefined && (await isRegistry(source, found)) ? found : undefined;
   }
 
+  #seeKey(change: SourceChange): void {
+    const run = this.#runOf(change.keyValue.modRevision);
+    if (run === undefined || (this.#chosen.onlyDeletions && !change.isDelete))
+      return void this.#note(change, 'foreign');
+    // Keys that share a revision are read together.
+    const base = this.#chosen.onlyDeletions ? revisionBefore(change) : run.first - 1;
+    this.#choose(change, base, false);
+  }
+
   #seeObject(change: KeyChange): void {
     const { selection, decoding, onlyDeletions } = this.#chosen;
     const { isDelete, keyValue, previous } = change;
-    const { key, modRevision } = keyValue;
-    const current = isDelete ? undefined : keyValue;
-    const objectOf = (side: KeyValue | undefined) =>
-      side && decodeValue(key, side.value, { ...decoding, showSecrets: true });
-    const sides = [objectOf(previous), objectOf(current)];
+    const key = keyText(keyValue.key);
+    const versions = [previous, isDelete ? undefined : keyValue];
+    const sides = versions.map(
+      (side) => side && decodeValue(side.key, side.value, { ...decoding, showSecrets: true }),
+    );
+    if (sides.every((side) => side === undefined) && !this.#keys.get(key)?.isObject) {
+      if (selection?.content === undefined) this.#seeKey(change);
+      return;
+    }
     const [before, after] = sides.map((side) => side?.object);
     const isOpen = !sides.some((side) => side?.storage === 'encrypted' || side?.damage);
-    const isEnding = (object: typeof before) => !!textAt(object, 'metadata', 'deletionTimestamp');
-    const isChosen = this.#runOf(modRevision) !== undefined;
-    const isRoutine =
-      (isOpen && routineOfChange(before, after) !== undefined) ||
-      // An owner takes care of what it has created, and a deletion that has begun goes on.
-      (before === undefined && hasController(after)) ||
-      (!isChosen && isEnding(before) && (isDelete || isEnding(after)));
-    const isMatch =
-      isChosen &&
+    const routine = isOpen ? routineOfChange(before, after) : undefined;
+    const phase = isDelete || after !== undefined ? deletionPhase(before, after) : undefined;
+    const run = this.#runOf(keyValue.modRevision);
+    const isSelected =
+      run !== undefined &&
       (selection === undefined ||
-        [previous, current].some((side) => matchesContent(selection, side, decoding)));
-    if (isMatch && isRoutine && (isDelete || !onlyDeletions)) this.#routineCount++;
-    if (onlyDeletions && !isDelete && (!isRoutine || previous === undefined) && !isEnding(after))
-      this.#written.set(keyText(key), change.gap?.to ?? modRevision);
-    const isObject = sides.some((side) => side !== undefined);
-    this.#see(change, { isObject, isRoutine, isWanted: isMatch && !isRoutine });
+        (this.#keys.has(key) && !onlyDeletions) ||
+        versions.some((side) => matchesContent(selection, side, decoding)));
+    const isWrite = phase === undefined && (routine === undefined || routine === OWNED_OBJECTS);
+    const state = this.#stateAt(change, isWrite, isSelected && !routine && phase !== undefined);
+
+    if (routine !== undefined) {
+      if (isSelected && (isDelete || !onlyDeletions)) this.#routineCount++;
+      if (isSelected && routine === OWNED_OBJECTS && !onlyDeletions)
+        this.#owned.set(key, revisionBefore(change));
+      if (routine !== STATUS_UPDATES) this.#note(change, 'own');
+      return;
+    }
+    // The steps of a deletion belong to the change that began it, whoever makes them.
+    const isStep = phase === 'continues';
+    const isChosen = onlyDeletions
+      ? isSelected && isDelete
+      : isSelected || (isStep && this.#ending.has(key));
+    if (isChosen) {
+      const base = (!this.#keys.has(key) && this.#owned.get(key)) || revisionBefore(change);
+      const touched = this.#choose(change, base, true, (run?.first ?? base + 1) - 1);
+      if (phase !== undefined && touched.beforeDeletion === undefined) {
+        touched.beforeDeletion = revisionBefore(change);
+        touched.state = state;
+      }
+    } else {
+      this.#note(change, isStep ? 'own' : 'foreign');
+    }
+    if (isDelete) this.#ending.delete(key);
+    else if (isChosen && phase !== undefined) this.#ending.add(key);
+    else if (phase === 'begins') this.#ending.delete(key);
   }
 
-  #see(
-    change: SourceChange,
-    { isObject, isRoutine, isWanted }: Record<'isObject' | 'isRoutine' | 'isWanted', boolean>,
-  ): void {
-    const { isDelete, keyValue, gap } = change;
-    const [key, revision] = [keyText(keyValue.key), keyValue.modRevision];
-    const run = this.#runOf(revision);
-    const known = this.#keys.get(key);
-    // No state inside a gap can be read.
-    const [before, last] = [revisionBefore(change), gap?.to ?? revision];
-    const touched = { last, foreign: 0, lastForeign: 0, isWanted, isObject };
-    if (run === undefined || (this.#chosen.onlyDeletions && !(isDelete && isWanted))) {
-      if (known !== undefined && !isRoutine) {
-        known.isForeignNet ??= gap !== undefined;
-        known.foreign ||= revision;
-        known.lastForeign = revision;
-      }
-    } else if (this.#chosen.onlyDeletions) {
-      // Objects come from one state if possible, because each state is searched for dependents.
-      if (isObject) this.#firstDeletion ||= before + 1;
-      const shared = Math.max(this.#firstDeletion - 1, this.#written.get(key) ?? 0);
-      this.#keys.set(key, { ...touched, base: isObject ? shared : before });
-    } else if (known === undefined || (!known.isWanted && known.foreign > 0)) {
-      this.#keys.set(key, { ...touched, base: run.first - 1 });
-    } else {
-      known.last = last;
-      known.isWanted ||= isWanted;
+  /**
+   * Returns a state from just before a deletion. Each state is searched for what the deleted objects
+   * owned, so deletions share one for as long as nothing has been written between them.
+   */
+  #stateAt(change: SourceChange, isWrite: boolean, isDeletion: boolean): number {
+    const before = revisionBefore(change);
+    const hasUnseen = this.#isNarrow && before > this.#lastSeen;
+    if (isWrite || (hasUnseen && this.#stateCount < MAX_EXACT_STATES))
+      this.#sharedState = undefined;
+    this.#lastSeen = change.keyValue.modRevision;
+    if (isDeletion && this.#sharedState === undefined) {
+      this.#sharedState = before;
+      this.#stateCount++;
     }
-    if (this.#keys.size + this.#written.size <= MAX_KEYS) return;
+    return this.#sharedState ?? before;
+  }
+
+  /** Notes a change that stays: that of another writer, or Kubernetes' own. */
+  #note({ keyValue, gap }: SourceChange, role: 'foreign' | 'own'): void {
+    const known = this.#keys.get(keyText(keyValue.key));
+    if (known === undefined) return;
+    if (role === 'own') {
+      known.lastOwn = keyValue.modRevision;
+      return;
+    }
+    known.isForeignNet ??= gap !== undefined;
+    known.foreign ||= keyValue.modRevision;
+    known.lastForeign = keyValue.modRevision;
+  }
+
+  /** Notes a change to take back. */
+  #choose(
+    { keyValue, gap }: SourceChange,
+    base: number,
+    isObject: boolean,
+    state = base,
+  ): TouchedKey {
+    const key = keyText(keyValue.key);
+    // No state inside a gap can be read.
+    const stretch = { base, last: gap?.to ?? keyValue.modRevision };
+    let touched = this.#chosen.onlyDeletions ? undefined : this.#keys.get(key);
+    const open = touched?.stretches.at(-1);
+    if (touched === undefined || open === undefined) {
+      touched = { stretches: [stretch], foreign: 0, lastForeign: 0, lastOwn: 0, isObject, state };
+      this.#keys.set(key, touched);
+    } else if (Math.max(touched.lastForeign, touched.lastOwn) > open.last) {
+      touched.stretches.push(stretch);
+      this.#stretchCount++;
+    } else {
+      open.last = stretch.last;
+    }
+    if (this.#keys.size + this.#owned.size + this.#stretchCount <= MAX_KEYS) return touched;
     throw new ToolError('failed', `more than ${MAX_KEYS} keys have changed`, {
       hint: 'take them back in parts, by longer prefixes',
     });

@@ -47,10 +47,10 @@ describe('revert --merge of a key', () => {
       '{"a":2,"b":2}',
       '{"a":3,"b":2,"c":3}',
     );
-    expect((await run('revert --rev=5')).stderr).not.toContain('--merge');
+    expect((await run('revert --rev=5')).stderr).toContain('fields: a; --merge --overwrite');
     expect(await run('revert --rev=5 --merge')).toMatchObject({
       exitCode: 7,
-      stderr: expect.stringContaining('same fields: a\n'),
+      stderr: expect.stringContaining('same fields: a;'),
     });
     expect(await value()).toBe('{"a":3,"b":2,"c":3}');
     await output(run('revert --rev=5 --merge --overwrite'));

@@ -82,13 +82,13 @@ describe('revert', () => {
       [1, 2, 3].map((n) => `{"a":${n},"b":${n},"c":${n},"d":${n},"e":${n},"f":${n}}`).join(' '),
       '3 --merge',
       undefined,
-      'fields: a, b, c, d, e',
+      'fields: a, b, c, d, e;',
     ],
   ])('after the values %s, --rev=%s leaves "%s"', async (values, flags, after, reason) => {
     const { change, json, contents } = await startSite();
     await change(...words(values).map((value) => (value === '-' ? 'a/k' : `a/k=${value}`)));
     const [left] = (await json(`revert --yes --rev=${flags}`)).not_written;
-    expect(left?.reason.slice(-reason.length) ?? '').toBe(reason);
+    expect(left?.reason ?? '').toEqual(reason && expect.stringContaining(reason));
     expect(String(await contents()).slice(4)).toBe(after ?? words(values).at(-1));
   });
 

@@ -5,6 +5,7 @@ import {
   type PlainValue,
 } from '../../../base/plain-value.js';
 import { valueAt } from '../object-fields.js';
+import { mergeLines } from './merge-lines.js';
 import {
   areAll,
   canonicalText,
@@ -18,6 +19,17 @@ import { type Entry, flowText, readWritten, VERBATIM, type Written } from './wri
 
 const BYTE_ORDER_MARK = /^\ufeff?/;
 const LINE_END = /\r?\n|$/g;
+
+/** Takes a change back by fields if the texts have some, and otherwise by lines. */
+export function mergeFile(versions: Versions<string>): Merged<string> | undefined {
+  const byFields = mergeText(versions);
+  if (byFields !== undefined) return byFields;
+  const byLines = mergeLines(versions);
+  // Lines know nothing of brackets, anchors and repeated names.
+  const breaks = (isValid: (text: string) => boolean): boolean =>
+    byLines !== undefined && versions.every(isValid) && !isValid(byLines.value);
+  return breaks(isJson) || breaks((text) => readWritten(text) !== undefined) ? undefined : byLines;
+}
 
 /**
  * Takes a change back in a JSON or YAML text. Its fields are copied from the earlier text into the
@@ -35,7 +47,7 @@ export function mergeText(versions: Versions<string>): Merged<string> | undefine
   const merges = now.map((_, index) =>
     mergeValues(
       mapVersions(documents, (all) => all[index]?.value),
-      { onMerged: (merged, from) => writer.origins.set(merged, from) },
+      { mergeText: mergeLines, onMerged: (merged, from) => writer.origins.set(merged, from) },
     ),
   );
   const wanted = merges.map(({ value }) => value ?? null);

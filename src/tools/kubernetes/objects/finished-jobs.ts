@@ -1,3 +1,4 @@
+import { builtInAt } from '../../decoding/resources.js';
 import { prefixRange, type SourceChange } from '../../sources/source.js';
 import type { ObjectSet } from './object-set.js';
 import { withStatusOf } from './object-update.js';
@@ -6,7 +7,7 @@ import { isSameObject, JOBS, PODS, type StoredObject } from './stored-object.js'
 
 /**
  * Work may have been done after the chosen state, and must not be done again. So a Job that is gone
- * gets the status with which it has ended, and a CronJob its last one. Returns the unfinished
+ * gets the status with which it has ended, and a CronJob or a custom resource its last one. Returns the unfinished
  * versions of pods whose work is done.
  * @param present what the cluster has at the paths of the objects
  */
@@ -23,7 +24,8 @@ export async function keepJobsFinished(
   const finished = new Set(
     unfinished.filter((one) => presentVersion(one)?.isFinished).map(({ uid }) => uid),
   );
-  for (const directory of [JOBS, 'cronjobs']) {
+  const custom = unfinished.map(({ directory }) => directory).filter((one) => !builtInAt(one));
+  for (const directory of new Set([JOBS, 'cronjobs', ...custom])) {
     const gone = unfinished.filter((one) => one.directory === directory && !presentVersion(one));
     for (const registry of gone.length === 0
       ? []
@@ -58,8 +60,9 @@ async function lastVersionsOf(
     const object = followed.get(keyValue.key.toString());
     if (object === undefined || keyValue.modRevision <= object.revision) return;
     const later = isDelete ? undefined : registry.objectOf(keyValue, keyValue.modRevision);
-    if (later?.uid === object.uid) found.set(object, later);
-    else followed.delete(keyValue.key.toString());
+    if (later?.uid !== object.uid) followed.delete(keyValue.key.toString());
+    // The status of a custom resource that is being deleted may say just that.
+    else if (!later.isTerminating || builtInAt(directory)) found.set(object, later);
   };
   const oldest = objects.reduce((least, { revision }) => Math.min(least, revision), Infinity);
   const { current: to, compacted } = await registry.source.revisions();

@@ -11,7 +11,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
 import { encodeObject } from '../../decoding/encode-message.js';
-import { mergeText } from '../../decoding/merge/merge-text.js';
+import { mergeFile } from '../../decoding/merge/merge-text.js';
 import {
   areAll,
   type Merged,
@@ -20,7 +20,7 @@ import {
   type Versions,
 } from '../../decoding/merge/merge-values.js';
 import { objectAt, textAt, valueAt } from '../../decoding/object-fields.js';
-import { userContent } from '../../decoding/routine-changes.js';
+import { userContent, withDeletionOf } from '../../decoding/routine-changes.js';
 import { changedFields } from '../../read/changed-fields.js';
 import { editedAt, withMembers } from '../manifests/edit-object.js';
 import {
@@ -72,8 +72,8 @@ export function withPresentState(wanted: PlainObject, present: PlainObject): Pla
 }
 
 /**
- * Takes a change of an object back field by field. JSON and YAML in its strings, such as a file in
- * a ConfigMap, have fields too. Returns undefined if the versions cannot be compared.
+ * Takes a change of an object back field by field. Its strings, such as a file in a ConfigMap,
+ * are merged by their own fields or lines. Returns undefined if the versions cannot be compared.
  */
 export function mergeObjects(
   versions: Versions<KeyValue>,
@@ -94,7 +94,7 @@ export function mergeObjects(
   const isEnding = (object: PlainObject) =>
     textAt(object, 'metadata', 'deletionTimestamp') !== undefined;
   if (isEnding(now) && !isEnding(after)) return undefined;
-  const rules = { omitted: OMITTED, mergeText };
+  const rules = { omitted: OMITTED, mergeText: mergeFile };
   const { value, conflicts } = mergeValues(mapVersions(objects, userContent), rules);
   const applied = mapVersions(objects, (one) =>
     textAt(one, 'metadata', 'annotations', LAST_APPLIED),
@@ -160,8 +160,28 @@ export function withStatusOf(
   later: StoredObject,
   options: DecodeOptions,
 ): Buffer | string {
-  const content = withPresentState(contentOf(object, options), contentOf(later, options));
+  const [earlier, last] = [contentOf(object, options), contentOf(later, options)];
+  if (isSameValue(earlier.status, last.status)) return object.keyValue.value;
+  if (earlier.apiVersion !== last.apiVersion) return 'it is stored in another version now';
+  const content = withNextGeneration(withPresentState(earlier, last), last);
   return encodeLike(content, object.keyValue, later.keyValue, options);
+}
+
+/**
+ * Returns a terminating object without its deletion. What people have changed while it was
+ * terminating stays. If that cannot be encoded, the result is the reason.
+ * @param earlier its last version before the deletion began
+ */
+export function withoutDeletion(
+  object: StoredObject,
+  earlier: StoredObject,
+  options: DecodeOptions,
+): Buffer | string {
+  const whole = contentOf(earlier, options);
+  const content = withDeletionOf(contentOf(object, options), whole);
+  if (isSameValue(userContent(content), userContent(whole))) return earlier.keyValue.value;
+  const restored = withMembers(content, { status: whole.status });
+  return encodeLike(restored, object.keyValue, earlier.keyValue, options);
 }
 
 function obstacleOf(

@@ -1,3 +1,4 @@
+import { ToolError } from '../../../base/tool-error.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
@@ -8,7 +9,15 @@ import { BUILT_IN_RESOURCES, pluralOf, type Resource } from '../../decoding/reso
 import { GapError } from '../../sources/gaps.js';
 import { selectedObjects, selectKeys } from '../../sources/selected-objects.js';
 import { type KeySource, keyAt, keyPages, prefixRange } from '../../sources/source.js';
-import { type OwnerReference, pathOf, type StoredObject, storedObject } from './stored-object.js';
+import { withoutDeletion } from './object-update.js';
+import {
+  isSameObject,
+  type OwnerReference,
+  pathOf,
+  type StoredObject,
+  shownObject,
+  storedObject,
+} from './stored-object.js';
 
 /** Number of keys that are read at the same time. */
 const CONCURRENT_READS = 32;
@@ -74,10 +83,27 @@ export class Registry {
   }
 
   /**
-   * Returns an object as it was in the last state before it got its `deletionTimestamp`, or
-   * undefined if the source does not have that state.
+   * Returns an object without its deletion, as one of the last state before it got its
+   * `deletionTimestamp`. Undefined if the source does not have that state.
+   * @throws ToolError if what was changed in it since then would be lost
    */
   async beforeDeletion(object: StoredObject): Promise<StoredObject | undefined> {
+    const earlier = await this.#unmarkedVersion(object);
+    if (earlier === undefined || earlier === object || !isSameObject(earlier, object))
+      return earlier;
+    const value = withoutDeletion(object, earlier, this.options);
+    if (typeof value !== 'string')
+      return this.objectOf({ ...earlier.keyValue, value }, earlier.revision);
+    throw new ToolError(
+      'failed',
+      `${shownObject(object)} was changed during its deletion, and ${value}`,
+      {
+        hint: `"etcdkit undelete --rev ${earlier.revision}" takes the state before those changes`,
+      },
+    );
+  }
+
+  async #unmarkedVersion(object: StoredObject): Promise<StoredObject | undefined> {
     let version: StoredObject | undefined = object;
     try {
       for (let left = MAX_TERMINATING_VERSIONS; version?.isTerminating; left--) {

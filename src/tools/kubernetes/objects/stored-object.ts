@@ -259,6 +259,12 @@ export function isSameObjectContent(a: KeyValue, b: KeyValue, decoding: DecodeOp
   );
 }
 
+/** Returns the UID of the object in a key; '' if it cannot be read, and undefined without a key. */
+export function uidOf(keyValue: KeyValue | undefined, options: DecodeOptions): string | undefined {
+  const object = keyValue && decodeValue(keyValue.key, keyValue.value, options)?.object;
+  return keyValue && (textAt(object ?? {}, 'metadata.uid') ?? '');
+}
+
 /** Returns the whole object, with the contents of a Secret. */
 export function contentOf(
   { keyValue: { key, value } }: StoredObject,

@@ -1,0 +1,89 @@
+import { diffArrays } from 'diff';
+import type { Merged, Versions } from './merge-values.js';
+
+/** Texts that differ in more lines than this are not merged. */
+const MAX_EDITS = 2000;
+const LINE = /[^\n]*\n|[^\n]+/g;
+
+/** Replaces the lines from `start` to before `end` of the text after the change. */
+interface Edit {
+  readonly side: 'undo' | 'later';
+  readonly start: number;
+  end: number;
+  lines: readonly string[];
+}
+
+/** Edits that overlap or touch, and so must be settled together. */
+interface Region {
+  readonly start: number;
+  end: number;
+  readonly edits: Edit[];
+}
+
+/**
+ * Takes a change back in a text by a three-way merge of its lines. As in git, edits of neighbouring
+ * lines are a conflict. Returns undefined for single lines, and for texts that differ too much.
+ */
+export function mergeLines(versions: Versions<string>): Merged<string> | undefined {
+  const [before = [], after = [], now = []] = versions.map((text) => text.match(LINE) ?? []);
+  if (Math.max(before.length, after.length, now.length) < 2) return undefined;
+  const [undoing, later] = [editsOf(after, before, 'undo'), editsOf(after, now, 'later')];
+  if (undoing === undefined || later === undefined) return undefined;
+  const conflicts: string[] = [];
+  let [value, at] = ['', 0];
+  /** How many more lines the present text has before the region. */
+  let shift = 0;
+  for (const region of regionsOf([...undoing, ...later])) {
+    const changed = after.slice(region.start, region.end).join('');
+    const earlier = linesOf(region, 'undo', after).join('');
+    const presentLines = linesOf(region, 'later', after);
+    const present = presentLines.join('');
+    if (new Set([earlier, changed, present]).size === 3)
+      conflicts.push(`line ${region.start + shift + 1}`);
+    value += after.slice(at, region.start).join('') + (earlier === changed ? present : earlier);
+    shift += presentLines.length - (region.end - region.start);
+    at = region.end;
+  }
+  return { value: value + after.slice(at).join(''), conflicts };
+}
+
+function editsOf(from: string[], to: string[], side: Edit['side']): Edit[] | undefined {
+  const parts = diffArrays(from, to, { maxEditLength: MAX_EDITS });
+  if (parts === undefined) return undefined;
+  const edits: Edit[] = [];
+  let at = 0;
+  for (const { added, removed, count, value } of parts) {
+    if ((added || removed) && edits.at(-1)?.end !== at)
+      edits.push({ side, start: at, end: at, lines: [] });
+    const edit = edits.at(-1);
+    if (edit && removed) edit.end += count;
+    if (edit && added) edit.lines = [...edit.lines, ...value];
+    if (!added) at += count;
+  }
+  return edits;
+}
+
+function regionsOf(edits: readonly Edit[]): Region[] {
+  const regions: Region[] = [];
+  for (const edit of edits.toSorted((a, b) => a.start - b.start)) {
+    const last = regions.at(-1);
+    if (last === undefined || edit.start > last.end) {
+      regions.push({ start: edit.start, end: edit.end, edits: [edit] });
+    } else {
+      last.end = Math.max(last.end, edit.end);
+      last.edits.push(edit);
+    }
+  }
+  return regions;
+}
+
+/** Returns what one side has made of a region. */
+function linesOf({ start, end, edits }: Region, side: Edit['side'], base: string[]): string[] {
+  const parts: (readonly string[])[] = [];
+  let at = start;
+  for (const edit of edits.filter((each) => each.side === side)) {
+    parts.push(base.slice(at, edit.start), edit.lines);
+    at = edit.end;
+  }
+  return [...parts.flat(), ...base.slice(at, end)];
+}
