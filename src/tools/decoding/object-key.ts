@@ -54,3 +54,14 @@ export function resourceAt(directory: string): string {
 export function objectText({ resource, namespace, name }: ObjectKey): string {
   return `${resource} ${namespace === '' ? '' : `${namespace}/`}${name}`;
 }
+
+/** Returns the prefixes below which a key would be that of an object. Most keys have none. */
+export function possiblePrefixes(key: string): string[] {
+  const prefixes: string[] = [];
+  for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) {
+    const prefix = key.slice(0, end + 1);
+    const { directory = '' } = parseObjectKey(key, prefix) ?? {};
+    if (directory.includes('.') || builtInAt(directory)) prefixes.push(prefix);
+  }
+  return prefixes;
+}

@@ -57,6 +57,7 @@ const DELETION_METADATA = ['deletionTimestamp', 'deletionGracePeriodSeconds', 'f
 
 /** What routine changes count as, where other code has to tell them apart. */
 export const STATUS_UPDATES = 'status updates';
+export const AUTOSCALING = 'autoscaling';
 export const OWNED_OBJECTS = 'owned objects';
 
 /**
@@ -105,7 +106,15 @@ export function routineOfChange(
   const holder = holderOfChanges(userContent(before), userContent(after), after);
   if (!CONTROL_PLANE.has(holder?.manager ?? '')) return undefined;
   const replicasOf = (one: PlainObject) => valueAt(one, 'spec', 'replicas');
-  return replicasOf(before) === replicasOf(after) ? 'updates by controllers' : 'autoscaling';
+  return replicasOf(before) === replicasOf(after) ? 'updates by controllers' : AUTOSCALING;
+}
+
+/** Whether only the number of replicas has changed, and the managed fields do not say by whom. */
+export function isAnonymousScaling(before: PlainObject, after: PlainObject): boolean {
+  const replicas = valueAt(after, 'spec', 'replicas');
+  if (replicas === undefined || replicas === valueAt(before, 'spec', 'replicas')) return false;
+  const scaled = { ...before, spec: { ...objectAt(before, 'spec'), replicas } };
+  return isSameValue(userContent(scaled), userContent(after)) && !writerOf(before, after);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
+import { type DecodedValue, type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
 import {
   routineOfChange,
   routineOfKey,
@@ -50,18 +50,31 @@ export interface DescribeOptions {
   readonly decoding?: DecodeOptions | undefined;
 }
 
-export function describeChange(change: OriginalChange, options: DescribeOptions): ChangeSummary {
-  const { timeline, decoding = {} } = options;
+/** The objects that a change has replaced and written; undefined where there is none. */
+type Sides = Readonly<Record<'before' | 'after', DecodedValue | undefined>>;
+
+export function decodedSides(change: OriginalChange, decoding: DecodeOptions = {}): Sides {
+  const { isDelete, keyValue, previous } = change;
+  const { key, value } = keyValue;
+  return {
+    before: previous && decodeValue(key, previous.value, decoding),
+    after: isDelete
+      ? undefined
+      : decodeValue(key, value, { ...decoding, earlier: previous?.value }),
+  };
+}
+
+export function describeChange(
+  change: OriginalChange,
+  { timeline, decoding }: DescribeOptions,
+  { before, after }: Sides = decodedSides(change, decoding),
+): ChangeSummary {
   const { isDelete, keyValue, previous, origin, gap } = change;
-  const { key, modRevision: revision, version, value } = keyValue;
+  const { key, modRevision: revision, version } = keyValue;
   const bounds =
     gap && isDelete ? timeline?.certainBoundsOf(gap.from, gap.to) : timeline?.boundsOf(revision);
   const time = narrowed(bounds ?? { notBefore: undefined, notAfter: undefined }, change.time);
   const isNew = gap ? keyValue.createRevision >= gap.from : version === 1;
-  const before = previous && decodeValue(key, previous.value, decoding);
-  const after = isDelete
-    ? undefined
-    : decodeValue(key, value, { ...decoding, earlier: previous?.value });
   const isUpdate = !isDelete && previous !== undefined;
   const isKnown = isUpdate || version === 1;
   const writer = after && isKnown ? writerOf(before?.object, after.object) : undefined;

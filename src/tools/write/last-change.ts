@@ -3,9 +3,10 @@ import { prefixRange } from '../../base/key-range.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { routineOfKey } from '../decoding/routine-changes.js';
-import { describeChange } from '../read/describe-change.js';
+import { Autoscalers } from '../read/autoscalers.js';
+import { decodedSides, describeChange } from '../read/describe-change.js';
 import { newestFirst, spanText } from '../sources/gaps.js';
-import { keyHistory } from '../sources/key-history.js';
+import { type KeyChange, keyHistory } from '../sources/key-history.js';
 import { keyAt, type SourceChange } from '../sources/source.js';
 import type { ChosenChanges, RevisionRun } from './touched-keys.js';
 
@@ -59,12 +60,21 @@ async function lastRun(search: Search): Promise<RevisionRun | undefined> {
   const { source, range, onlyDeletions } = search;
   const isCandidate = ({ isDelete, keyValue }: SourceChange): boolean =>
     (isDelete || !onlyDeletions) && routineOfKey(keyValue.key) === undefined;
+  const autoscalers = new Autoscalers(source, search.decoding);
+  const lastOf = async (changes: readonly KeyChange[]): Promise<KeyChange | undefined> => {
+    for (const change of changes.toReversed()) {
+      const sides = decodedSides(change, search.decoding);
+      if (describeChange(change, search, sides).routine) continue;
+      if (!(await autoscalers.haveMade(change, sides.before?.object, sides.after?.object)))
+        return change;
+    }
+    return undefined;
+  };
   for await (const span of newestFirst(source)) {
     const request = { range, ...span, needsPrevious: true };
     const history = keyHistory(source, request, await source.revisions(), isCandidate);
     let last: SourceChange | undefined;
-    for await (const changes of history)
-      last = changes.findLast((each) => !describeChange(each, search).routine) ?? last;
+    for await (const changes of history) last = (await lastOf(changes)) ?? last;
     if (last === undefined) continue;
     const { gap, keyValue } = last;
     return { first: gap?.from ?? keyValue.modRevision, last: gap?.to ?? keyValue.modRevision };

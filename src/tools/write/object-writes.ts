@@ -1,7 +1,6 @@
 import { isSameValue } from '../../base/plain-value.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
-import { parseObjectKey } from '../decoding/object-key.js';
-import { builtInAt } from '../decoding/resources.js';
+import { possiblePrefixes } from '../decoding/object-key.js';
 import { type ApiServer, isServable } from '../kubernetes/objects/api-server.js';
 import {
   type DeletionOptions,
@@ -234,15 +233,4 @@ async function deleteThrough(
   if (refusal !== undefined)
     return { key, result: 'refused', reason: `is not deleted: ${refusal}` };
   return { key, result: 'written', revision, reason: 'was deleted, and has been made again' };
-}
-
-/** Returns the prefixes below which a key would be that of an object. Most keys have none. */
-function possiblePrefixes(key: string): string[] {
-  const prefixes: string[] = [];
-  for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) {
-    const prefix = key.slice(0, end + 1);
-    const { directory = '' } = parseObjectKey(key, prefix) ?? {};
-    if (directory.includes('.') || builtInAt(directory)) prefixes.push(prefix);
-  }
-  return prefixes;
 }

@@ -7,6 +7,7 @@ import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
 import { parseObjectKey } from '../decoding/object-key.js';
 import { NAMESPACES_DIRECTORY, type Selection } from '../decoding/object-selector.js';
 import {
+  AUTOSCALING,
   deletionPhase,
   OWNED_OBJECTS,
   routineOfChange,
@@ -14,6 +15,7 @@ import {
   STATUS_UPDATES,
 } from '../decoding/routine-changes.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
+import { Autoscalers } from '../read/autoscalers.js';
 import { revisionBefore } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findRegistryPrefix, selectChanges } from '../sources/selected-objects.js';
@@ -127,6 +129,7 @@ function unlessDenied<T>(reading: Promise<T>): Promise<T | undefined> {
 
 class Search {
   readonly #chosen: ChosenChanges;
+  readonly #autoscalers: Autoscalers;
   readonly #keys = new Map<KeyText, TouchedKey>();
   /** The objects that their owners have created in the chosen revisions, with the revision before. */
   readonly #owned = new Map<KeyText, number>();
@@ -145,6 +148,7 @@ class Search {
 
   constructor(chosen: ChosenChanges) {
     this.#chosen = chosen;
+    this.#autoscalers = new Autoscalers(chosen.source, chosen.decoding);
   }
 
   async run(revisions: SourceRevisions): Promise<TouchedKeys> {
@@ -181,14 +185,14 @@ class Search {
       const request = { range, ...span, needsPrevious: true };
       for await (const changes of keyHistory(source, request, revisions, needsValues)) {
         signal?.throwIfAborted();
-        for (const change of changes) this.#seeObject(change);
+        for (const change of changes) await this.#seeObject(change);
       }
     };
     const skipped = this.#skippedSpan(current);
     await read({ from, to: skipped ? skipped.from - 1 : current });
     if (skipped !== undefined) {
       for await (const change of this.#netChanges(skipped))
-        if (needsValues(change)) this.#seeObject(change);
+        if (needsValues(change)) await this.#seeObject(change);
       await read({ from: skipped.to + 1, to: current });
     }
     return { keys: this.#keys, registry, routineCount: this.#routineCount };
@@ -241,7 +245,7 @@ class Search {
     this.#choose(change, base, false);
   }
 
-  #seeObject(change: KeyChange): void {
+  async #seeObject(change: KeyChange): Promise<void> {
     const { selection, decoding, onlyDeletions } = this.#chosen;
     const { isDelete, keyValue, previous } = change;
     const key = keyText(keyValue.key);
@@ -255,7 +259,9 @@ class Search {
     }
     const [before, after] = sides.map((side) => side?.object);
     const isOpen = !sides.some((side) => side?.storage === 'encrypted' || side?.damage);
-    const routine = isOpen ? routineOfChange(before, after) : undefined;
+    let routine = isOpen ? routineOfChange(before, after) : undefined;
+    if (!routine && (await this.#autoscalers.haveMade(change, before, after)))
+      routine = AUTOSCALING;
     const phase = isDelete || after !== undefined ? deletionPhase(before, after) : undefined;
     const run = this.#runOf(keyValue.modRevision);
     const isSelected =

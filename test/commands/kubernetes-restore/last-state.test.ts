@@ -118,4 +118,22 @@ describe('a scaling after a bad image', () => {
     await output(run(`revert -n=shop --start-rev=${first}`));
     expect((await read(WEB)).spec).toEqual({ image: 'good', replicas });
   });
+
+  it.each([
+    ['notes it as its own', { currentReplicas: 3, desiredReplicas: 12 }, 12],
+    ['only finds it done', { currentReplicas: 12, desiredReplicas: 12 }, 3],
+  ])('without a field manager, whose autoscaler %s', async (_, status, replicas) => {
+    const { scene, run, read } = await start();
+    const scaler = 'horizontalpodautoscalers/shop/any';
+    const spec = { scaleTargetRef: { kind: 'Deployment', name: 'web' } };
+    await scene.put({ [scaler]: { spec }, [WEB]: { spec: { image: 'good', replicas: 3 } } });
+    const first = await scene.put({ [WEB]: { spec: { image: 'bad', replicas: 3 } } });
+    await scene.put({
+      [WEB]: { spec: { image: 'bad', replicas: 12 } },
+      [scaler]: { spec, status },
+    });
+    await scene.put({ [scaler]: { spec, status: { currentReplicas: 12, desiredReplicas: 12 } } });
+    await output(run(`revert --kind=deploy --start-rev=${first}`));
+    expect((await read(WEB)).spec).toEqual({ image: 'good', replicas });
+  });
 });

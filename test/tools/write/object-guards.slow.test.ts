@@ -51,7 +51,8 @@ it.each([
   ['c=1 c=1:status c=2', 'revert --rev=4..5', 0, 'c=1', 1],
   ['c=1 c=1:status c=2 c=3', 'revert --rev=4,6', 0, 'c=2', 1],
   ['c=1 c=1:status', 'revert --rev=4', 1, 'c=1', undefined],
-  ['c=1 c=1:ending c=2:ending c', 'revert --rev=4', 0, 'c=1', 0],
+  ['c=1 c=1:ending c=2:ending c', 'revert --rev=4', 7, '', 0],
+  ['c=1 c=1:ending c=2:ending c', 'revert --rev=4 --merge', 0, 'c=2', 0],
   ['c=1 c=1:ending c=2', 'revert --rev=4', 7, 'c=2', 0],
   ['c=1 c c=2:anew c', 'revert --rev=4..5', 0, 'c=1', 0],
   ['c=1 c c=2:anew c=3:anew', 'revert --rev=4..5', 7, 'c=3', 0],
@@ -139,7 +140,9 @@ it('revert sees what has changed in a gap after the chosen revisions, and after 
   await compact();
   await play('e=3');
   const { stderr } = await run(`revert --rev=8..12 -y --settle=0 --from=${file}`);
-  expect(stderr).toMatch(/c" .* by revision 13\n.*d" .* by revision 15\n.*e" .* at revision 16\n/);
+  expect(stderr).toMatch(
+    /c" .* by revision 13 .*\n.*d" .* by revision 15;.*\n.*e" .* at revision 16 /,
+  );
   expect(await maps()).toBe('c=3 e=3 f=1 g=1 x=1');
 });
 
