@@ -50,6 +50,12 @@ export default defineConfig({
     testTimeout: 300_000,
     hookTimeout: 300_000,
     teardownTimeout: 10_000,
+    // Counts only the code that tests import, not that of the programs that they start.
+    coverage: {
+      include: ['src/**/*.ts'],
+      exclude: ['**/gen/**'],
+      reporter: ['text-summary', 'html'],
+    },
     sequence: { sequencer: InOrderOfProjects },
     projects: TIERS.map(project),
   },
