@@ -3,6 +3,7 @@ import { backupName, backupOf, manifestFile, snapshotFiles } from './manifest.js
 import {
   type BackupStore,
   type Claim,
+  isFileRefusal,
   PARALLEL_REQUESTS,
   type StoredFile,
   StoreError,
@@ -49,7 +50,7 @@ export class Claims {
   async claim(backup: string): Promise<Claim | undefined> {
     const file = claimFile(backup);
     if (!(await this.#files.createExclusively(file))) return undefined;
-    const release = () => this.#files.remove(file);
+    const release = () => this.#release(backup);
     const isUsed = (await this.#files.entries()).some(({ name }) => name.startsWith(`${backup}.`));
     if (!isUsed) return { release };
     await release();
@@ -94,7 +95,17 @@ export class Claims {
       await mapInParallel(some, PARALLEL_REQUESTS, (name) => this.#files.remove(name));
     }
     await this.#files.remove(manifest);
-    await this.#files.remove(claimFile(backup));
+    await this.#release(backup);
+  }
+
+  /**
+   * A bucket with a retention period locks the new claim, even if the backup's files were old enough
+   * to go. Such a claim does no harm, and {@link removeAbandoned} removes it later.
+   */
+  async #release(backup: string): Promise<void> {
+    await this.#files.remove(claimFile(backup)).catch((error: unknown) => {
+      if (!isFileRefusal(error) || error.refusal !== 'locked') throw error;
+    });
   }
 }
 

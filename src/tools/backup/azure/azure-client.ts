@@ -18,6 +18,10 @@ import { loadOptionalSdk } from '../bucket/optional-sdk.js';
 import type { AzureCredentials } from './azure-credentials.js';
 import type { AzureLocation } from './azure-location.js';
 
+/** The codes for a blob under an immutability policy, a legal hold or another program's lease. */
+const LOCK_CODES = ['BlobImmutableDueToPolicy', 'BlobImmutableDueToLegalHold', 'LeaseIdMissing'];
+const ARCHIVE_CODES = ['BlobArchived', 'BlobBeingRehydrated'];
+
 /** Returns a client of Azure's SDK that makes one attempt for each call, and checks the answer. */
 export function azureClient(
   { endpoint, bucket }: AzureLocation,
@@ -70,6 +74,8 @@ export function explainAzure(
     code,
     reason: reason(code, location, answer, credentials),
     isMissing: code === 'BlobNotFound',
+    isLocked: LOCK_CODES.includes(code),
+    isArchived: ARCHIVE_CODES.includes(code),
     isTemporary: TEMPORARY_STATUS.includes(status),
     concernsCredentials: status === 401 || status === 403,
   };

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
 import { errorMessage, isError } from '../../../base/errors.js';
-import { type FileRefusal, StoreError } from '../store.js';
+import { type FileRefusal, StoreError, unlessRefused } from '../store.js';
 
 const ENTITIES: Readonly<Record<string, string>> = {
   amp: '&',
@@ -53,23 +53,22 @@ export interface Explanation {
   readonly reason: string;
   /** Whether the object does not exist. */
   readonly isMissing: boolean;
+  /** Whether a retention period or a hold protects the object. */
+  readonly isLocked: boolean;
+  /** Whether the object must be restored from an archive before it can be read. */
+  readonly isArchived: boolean;
   /** Whether another attempt may succeed. */
   readonly isTemporary: boolean;
   /** Whether the request may succeed with other credentials. */
   readonly concernsCredentials: boolean;
 }
 
-/** How the services say that an object is protected. Some have no code for it, but only words. */
-const LOCKED =
-  /immutable|object ?lock|\bWORM\b|retention|(legal|active|temporary|event-based) ?hold|LeaseIdMissing/i;
-const ARCHIVED_CODES = ['InvalidObjectState', 'BlobArchived', 'BlobBeingRehydrated'];
-
 function refusalOf(status: number, explanation: Explanation): FileRefusal | undefined {
-  const { code, reason, isMissing, isTemporary } = explanation;
+  const { code, isMissing, isTemporary, isArchived, isLocked } = explanation;
   if (isMissing) return 'missing';
   if (isTemporary) return undefined;
-  if (ARCHIVED_CODES.includes(code)) return 'archived';
-  if (LOCKED.test(`${code} ${reason}`)) return 'locked';
+  if (isArchived) return 'archived';
+  if (isLocked) return 'locked';
   return status === 403 || code.startsWith('KMS.') ? 'unreadable' : undefined;
 }
 
@@ -94,6 +93,20 @@ export class ServiceError extends StoreError {
 export function unlessMissing(error: unknown): undefined {
   if (error instanceof ServiceError && error.isMissing) return undefined;
   throw error;
+}
+
+/**
+ * Some services refuse to remove a locked object with the same code as for a missing permission.
+ * @param isProtected asks the service for the object's retention and holds
+ * @throws the error, marked as a lock if the object is protected
+ */
+export async function throwDeniedRemoval(
+  error: unknown,
+  isProtected: () => Promise<boolean>,
+): Promise<never> {
+  const isDenial = error instanceof ServiceError && error.refusal === 'unreadable';
+  if (!isDenial || !(await isProtected().catch(unlessRefused))) throw error;
+  throw new StoreError(error.message, error, 'locked');
 }
 
 /** Adds what the service says to our words. Often only the service knows what is missing. */

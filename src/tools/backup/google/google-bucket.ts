@@ -4,6 +4,7 @@ import {
   limitedText,
   noResult,
   ServiceError,
+  throwDeniedRemoval,
   unlessMissing,
 } from '../bucket/answers.js';
 import {
@@ -163,7 +164,15 @@ export class GoogleBucket implements Bucket {
   async remove(key: string): Promise<void> {
     await this.#requests
       .run({ key }, ({ objects, options }) => objects.delete(this.#object(key), options))
-      .catch(unlessMissing);
+      .catch(unlessMissing)
+      .catch((error: unknown) => throwDeniedRemoval(error, () => this.#isHeld(key)));
+  }
+
+  async #isHeld(key: string): Promise<boolean> {
+    const { data } = await this.#requests.run({ key }, ({ objects, options }) =>
+      objects.get(this.#object(key), options),
+    );
+    return data.temporaryHold === true || data.eventBasedHold === true;
   }
 
   pause(failures: number): Promise<void> {

@@ -71,6 +71,10 @@ export function jsonIn<T extends object>(text: string): Partial<T> | undefined {
   }
 }
 
+const LOCK_CODES = ['retentionPolicyNotMet', 'objectUnderActiveHold'];
+/** A missing bucket has the same code as a missing object, but this fixed sentence. */
+const NO_BUCKET = /^The specified bucket does not exist/i;
+
 interface ErrorBody {
   readonly error: { readonly message?: string; readonly errors?: { readonly reason?: string }[] };
 }
@@ -84,8 +88,7 @@ export function explainGoogle(
   const json = jsonIn<ErrorBody>(body);
   // A refused download has its reason as plain text.
   const message = String((json === undefined ? body : json.error?.message) ?? '');
-  const hasNoBucket =
-    status === 404 && (key === undefined || /bucket does not exist/i.test(message));
+  const hasNoBucket = status === 404 && (key === undefined || NO_BUCKET.test(message));
   const isMissing = status === 404 && !hasNoBucket;
   const isDenial = status === 401 || status === 403;
   const reason = (): string => {
@@ -94,10 +97,14 @@ export function explainGoogle(
     const words = isDenial ? `refuses the credentials from ${title}` : 'answered';
     return withMessage(`the service ${words} with the HTTP status ${status}`, message);
   };
+  const code = json?.error?.errors?.[0]?.reason ?? '';
   return {
-    code: json?.error?.errors?.[0]?.reason ?? '',
+    code,
     reason: reason(),
     isMissing,
+    isLocked: LOCK_CODES.includes(code),
+    // All of Google's classes of storage can be read at once.
+    isArchived: false,
     isTemporary: TEMPORARY_STATUS.includes(status),
     concernsCredentials: isDenial,
   };

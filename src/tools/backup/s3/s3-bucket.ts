@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
-import type { S3 } from '@aws-sdk/client-s3';
-import { IncompleteAnswer, ServiceError } from '../bucket/answers.js';
+import type { ListObjectsV2Output, ListObjectsV2Request, S3 } from '@aws-sdk/client-s3';
+import { IncompleteAnswer, ServiceError, throwDeniedRemoval } from '../bucket/answers.js';
 import {
   type Bucket,
   checksumOf,
@@ -22,6 +22,8 @@ const TAKEN_STATUS = [409, 412];
 /** The statuses with which services refuse a condition that they do not support. */
 const UNSUPPORTED_STATUS = [400, 405, 501];
 
+const ARCHIVE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
+
 /** A bucket in Amazon S3 or in a compatible service. */
 export class S3Bucket implements Bucket {
   readonly #requests: Requests<S3Credentials, S3>;
@@ -35,14 +37,14 @@ export class S3Bucket implements Bucket {
   async listPage({ prefix: Prefix, size: MaxKeys, token }: PageRequest): Promise<Page> {
     const Bucket = this.#location.bucket;
     const input = { Bucket, Prefix, MaxKeys, Delimiter: '/', ContinuationToken: token };
-    const page = await this.#requests.run({}, (sdk) => sdk.listObjectsV2(input));
+    const page = await this.#list(input);
     return {
       objects: (page.Contents ?? []).map(
-        ({ Key = '', Size = 0, LastModified, ETag, StorageClass }) => ({
+        ({ Key = '', Size = 0, LastModified, ETag, StorageClass = '', RestoreStatus }) => ({
           key: Key,
           bytes: Size,
           version: ETag,
-          isArchived: StorageClass === 'GLACIER' || StorageClass === 'DEEP_ARCHIVE',
+          isArchived: ARCHIVE_CLASSES.includes(StorageClass) && !RestoreStatus?.RestoreExpiryDate,
           ageMillis: this.#requests.ageMillis(LastModified),
         }),
       ),
@@ -50,6 +52,24 @@ export class S3Bucket implements Bucket {
       next: page.NextContinuationToken,
       isTruncated: page.IsTruncated,
     };
+  }
+
+  /**
+   * An object that is restored from the archive keeps its class, and a listing tells of the restore
+   * only on request. That is asked only where it matters, because compatible services may refuse it.
+   */
+  async #list(input: ListObjectsV2Request): Promise<ListObjectsV2Output> {
+    const page = await this.#requests.run({}, (sdk) => sdk.listObjectsV2(input));
+    const classes = (page.Contents ?? []).map(({ StorageClass = '' }) => StorageClass);
+    if (!classes.some((name) => ARCHIVE_CLASSES.includes(name))) return page;
+    try {
+      return await this.#requests.run({}, (sdk) =>
+        sdk.listObjectsV2({ ...input, OptionalObjectAttributes: ['RestoreStatus'] }),
+      );
+    } catch (error) {
+      if (error instanceof ServiceError && !error.isTemporary) return page;
+      throw error;
+    }
   }
 
   async sizeOf(request: ObjectRequest): Promise<number | undefined> {
@@ -140,7 +160,19 @@ export class S3Bucket implements Bucket {
 
   async remove(key: string): Promise<void> {
     const input = this.#object(key);
-    await this.#requests.run({ key }, (sdk) => sdk.deleteObject(input)).catch(unlessAbsent);
+    await this.#requests
+      .run({ key }, (sdk) => sdk.deleteObject(input))
+      .catch(unlessAbsent)
+      .catch((error: unknown) => throwDeniedRemoval(error, () => this.#isLocked(key)));
+  }
+
+  async #isLocked(key: string): Promise<boolean> {
+    const head = await this.#requests.run({ key }, (sdk) => sdk.headObject(this.#object(key)));
+    // A lock only protects a version, which a removal hides behind a marker. So where there are
+    // versions, the lock is not the cause of the refusal.
+    if (head.VersionId !== undefined && head.VersionId !== 'null') return false;
+    const millisSinceEnd = this.#requests.ageMillis(head.ObjectLockRetainUntilDate) ?? 0;
+    return head.ObjectLockLegalHoldStatus === 'ON' || millisSinceEnd < 0;
   }
 
   /** Does nothing if the service cannot list uploads, or if the access key may not list them. */

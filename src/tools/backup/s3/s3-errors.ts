@@ -12,6 +12,17 @@ const RETRIED_CODES = ['InternalError', 'RequestTimeout', 'SlowDown', 'Operation
 /** Codes with the status 400 that new credentials may cure. The answer to HEAD has no code. */
 const CREDENTIAL_CODES = ['ExpiredToken', 'InvalidToken', 'TokenRefreshRequired', ''];
 
+/** The codes for a protected object: of Cloudflare R2, and of Google's interface for S3 clients. */
+const LOCK_CODES = ['ObjectLockedByBucketPolicy', 'RetentionPolicyNotMet', 'ObjectUnderActiveHold'];
+/**
+ * Amazon and MinIO have no code for it, but one fixed sentence each. Only the whole sentence counts,
+ * because other messages quote the names of roles, buckets and files.
+ */
+const LOCK_SENTENCES = [
+  /^(Access Denied because )?object protected by object lock\.?$/i,
+  /^Object is WORM protected and cannot be overwritten\.?$/,
+];
+
 /** Keys that sign requests. */
 export interface S3Credentials {
   readonly accessKeyId: string;
@@ -27,12 +38,15 @@ export function explainS3(
 ): Explanation {
   const { status } = answer;
   const code = elementText(answer.body, 'Code');
+  const message = elementText(answer.body, 'Message');
   // An error without a code after a success was cut off.
   const isCutOff = status < 300 && (code === '' || code === 'ServiceUnavailable');
   return {
     code,
     reason: reason(code, location, accessKeyId, answer),
     isMissing: code === 'NoSuchKey' || (status === 404 && code === ''),
+    isLocked: LOCK_CODES.includes(code) || LOCK_SENTENCES.some((each) => each.test(message)),
+    isArchived: code === 'InvalidObjectState',
     isTemporary: isCutOff || TEMPORARY_STATUS.includes(status) || RETRIED_CODES.includes(code),
     concernsCredentials:
       status === 401 || status === 403 || (status === 400 && CREDENTIAL_CODES.includes(code)),
