@@ -1,35 +1,51 @@
 # Prometheus rules for the backups of etcdkit. See ../backups.md.
+#
+# Each `job` stands for one cluster. If a job collects the metrics of several clusters, replace `job`
+# by a label that tells them apart, and repeat the two rules with `absent` for each of its values.
+#
+# `last_over_time` keeps an alert firing when the machine that wrote the metrics is gone. So after you
+# retire a follower, delete its metrics file, and silence its alert for a week.
 groups:
   - name: etcd-backups
     rules:
       - alert: EtcdBackupMissing
-        # A follower makes a full backup only once a day.
+        # While a follower stores the changes, one full backup a day is enough.
         expr: >-
-          time() - max by (job) (etcdkit_backup_last_success_timestamp_seconds) > 3 * 3600
-          unless time() - max by (job) (etcdkit_backup_follow_last_success_timestamp_seconds) < 3600
-          and time() - max by (job) (etcdkit_backup_last_success_timestamp_seconds) < 27 * 3600
+          abs(time() - max by (job) (last_over_time(etcdkit_backup_last_success_timestamp_seconds[7d]))) > 3 * 3600
+          unless (
+            time() - max by (job) (last_over_time(etcdkit_backup_follow_last_success_timestamp_seconds[7d])) < 3600
+            and time() - max by (job) (last_over_time(etcdkit_backup_last_success_timestamp_seconds[7d])) < 27 * 3600
+          )
         for: 15m
         labels:
           severity: critical
         annotations:
           summary: "The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
-      - alert: EtcdBackupNotProven
-        expr: time() - max by (job) (etcdkit_backup_drill_last_success_timestamp_seconds) > 8 * 86400
-        labels:
-          severity: warning
-        annotations:
-          summary: "No backup of {{ $labels.job }} passed a drill for {{ $value | humanizeDuration }}"
-      - alert: EtcdBackupStateOld
-        # A time in the future comes from a wrong clock.
+      - alert: EtcdBackupMetricsMissing
         expr: >-
-          abs(time() - max by (job) (etcdkit_backup_restorable_until_timestamp_seconds)) > 600
-          and max by (job) (etcdkit_backup_follow_last_timestamp_seconds)
+          absent(etcdkit_backup_last_timestamp_seconds)
+          and absent(etcdkit_backup_follow_last_timestamp_seconds)
+        for: 3h
+        labels:
+          severity: critical
+        annotations:
+          summary: "No program reports backups of etcd: none has started, or its metrics are not collected"
+      - alert: EtcdBackupStateOld
+        # A time in the future comes from a wrong clock. A follower that has never stored anything
+        # knows no newest state, so its last success stands in.
+        expr: >-
+          abs(time() - (
+            max by (job) (last_over_time(etcdkit_backup_restorable_until_timestamp_seconds[7d]))
+            or max by (job) (last_over_time(etcdkit_backup_follow_last_success_timestamp_seconds[7d]))
+          )) > 600
+          and max by (job) (last_over_time(etcdkit_backup_follow_last_timestamp_seconds[7d]))
         for: 5m
         labels:
           severity: critical
         annotations:
           summary: "The newest state of {{ $labels.job }} that can be restored is {{ $value | humanizeDuration }} old"
       - alert: EtcdBackupWindowShort
+        # 14 days are the follower's --keep-within.
         expr: >-
           time() - max by (job) (etcdkit_backup_restorable_from_timestamp_seconds) < 14 * 86400
           and max by (job) (etcdkit_backup_follow_last_timestamp_seconds)
@@ -38,3 +54,25 @@ groups:
           severity: warning
         annotations:
           summary: "The states of {{ $labels.job }} go back only {{ $value | humanizeDuration }} without a gap"
+      - alert: EtcdBackupDrillFailed
+        expr: >-
+          max by (job) (etcdkit_backup_drill_last_timestamp_seconds)
+          > max by (job) (etcdkit_backup_drill_last_success_timestamp_seconds)
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last drill of a backup of {{ $labels.job }} failed"
+      - alert: EtcdBackupNotProven
+        expr: time() - max by (job) (last_over_time(etcdkit_backup_drill_last_success_timestamp_seconds[14d])) > 8 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "No backup of {{ $labels.job }} passed a drill for {{ $value | humanizeDuration }}"
+      - alert: EtcdBackupDrillMissing
+        # A new set-up has a day for its first drill.
+        expr: absent(etcdkit_backup_drill_last_timestamp_seconds)
+        for: 26h
+        labels:
+          severity: warning
+        annotations:
+          summary: "No program reports drills of the backups of etcd"

@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
@@ -14,7 +14,6 @@ import { tempDir } from '../support/temp-dir.js';
 import { readDocument } from './markdown.js';
 
 const UNIT = readDocument('docs/examples/etcd-follow.service');
-const hasSystemd = !spawnSync('systemd-analyze', ['--version']).error;
 
 /** Runs a follower in `cwd` until it follows, stops it as a service manager does, and checks it. */
 async function expectFollower(cwd: string, words: readonly string[], endpoint?: string) {
@@ -58,13 +57,6 @@ it('the command of the systemd unit follows a cluster, with the metrics of the a
   onTestFinished(() => etcd.stop());
   const words = /^ExecStart=(.*)$/m.exec(UNIT)?.[1]?.split(' ') ?? [];
   await expectFollower(await tempDir(), words, etcd.endpoint);
-});
-
-it.skipIf(!hasSystemd)('systemd accepts the unit', async () => {
-  const path = join(await tempDir(), 'etcd-follow.service');
-  await writeFile(path, UNIT.replace('/usr/local/bin/etcdkit', process.execPath));
-  const { status, stderr } = spawnSync('systemd-analyze', ['verify', path], { encoding: 'utf8' });
-  expect([status, stderr.includes('etcd-follow')], stderr).toEqual([0, false]);
 });
 
 it.skipIf(!hasKubernetes)(

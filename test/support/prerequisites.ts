@@ -24,6 +24,7 @@ const OPTIONAL_PROGRAMS = [
   'fish',
   'gcc',
   'jq',
+  'promtool',
   'pytest-3',
   'ssh-keygen',
   'systemd-analyze',
