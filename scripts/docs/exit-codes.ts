@@ -121,7 +121,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     0: 'the transaction ran, whether or not its conditions held',
     3: 'the input is invalid or ends early, and nothing was sent',
   },
-  undelete: { 7: `${INCOMPLETE}; or the log that was read may lack keys` },
+  undelete: { 7: `${INCOMPLETE}; or the log or the backups that were read may lack keys` },
   verify: SOUND,
   wait: {
     0: 'the condition holds',

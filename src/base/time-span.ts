@@ -25,6 +25,11 @@ export interface TimeEvidence {
   readonly spans: readonly TimeSpan[];
   /** The present time by the witness's clock, if the source is a running cluster. */
   readonly nowMillis?: number | undefined;
+  /**
+   * How far the witness's clock was ahead of this machine's when it showed `nowMillis`. A later
+   * comparison would take a slow read for a wrong clock.
+   */
+  readonly clockOffsetMillis?: number | undefined;
   /** What a user should know about the clocks. One sentence each. */
   readonly notes?: readonly string[] | undefined;
 }

@@ -1,14 +1,10 @@
-import { isDeepStrictEqual } from 'node:util';
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
-import { type PlainObject, plainObject } from '../base/plain-value.js';
-import { type Colours, coloursFor } from '../base/platform/colours.js';
-import { nodeFs } from '../base/platform/files/node-fs.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
-import { badArguments, CommandFailure } from '../cli/exit.js';
+import { CommandFailure } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
-import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
+import { requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import {
@@ -17,32 +13,15 @@ import {
   selectionOf,
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
-import { contentDiff } from '../cli/output/change-text.js';
-import { leaseId } from '../cli/output/go-text.js';
-import {
-  RECORD_FORMATS,
-  type RecordFormat,
-  recordFields,
-  recordText,
-} from '../cli/output/key-records.js';
-import { mapped, writeOutput } from '../cli/output/output.js';
-import { shownKey } from '../cli/output/shown-value.js';
+import { RECORD_FORMATS, type RecordFormat, recordFormatOf } from '../cli/output/key-records.js';
 import { diffTrouble, EXIT_DIFFERENT } from '../cli/read/diff-exit.js';
-import { stateAt } from '../cli/sources/chosen-time.js';
-import {
-  type ChosenState,
-  chosenState,
-  FROM_FLAG,
-  SOURCE_FLAGS,
-  type StateFlags,
-} from '../cli/sources/source-flags.js';
+import { diffPrinter } from '../cli/read/diff-printer.js';
+import { type Side, shareSource, sidesOf } from '../cli/read/diff-sides.js';
+import { noticesOn } from '../cli/sources/named-source.js';
+import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
-import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
-import type { DecodeOptions } from '../tools/decoding/decode-value.js';
-import { needsUnpacking } from '../tools/sources/open/source-kind.js';
+import { diffQuestion } from '../tools/read/diff-question.js';
 import { prefixRange } from '../tools/sources/source.js';
-import type { ContentDifference } from '../tools/sources/source-diff.js';
-import { isMoment } from '../tools/sources/time/moment.js';
 
 const FLAGS = {
   prefix: prefixFlag('compare all keys that begin with the key'),
@@ -61,16 +40,6 @@ const FLAGS = {
   ...DECODE_FLAGS,
   ...SOURCE_FLAGS,
 };
-
-/** Matches a revision, which may follow the name of a source: `backup.db@17`. */
-const AT_REVISION = /^(?:(.*[^@])?@)?(\d+)$/s;
-
-/** The sources that the user named, and one of their states. */
-interface Side {
-  /** None for the cluster of `--endpoints`. */
-  readonly names: readonly string[];
-  readonly state: ChosenState;
-}
 
 type Input = ParsedArguments<typeof FLAGS>;
 
@@ -102,7 +71,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     const keys = chosenKeys(input);
     const sides = await sidesOf(flags, keys.rest);
     const format = this.requireFormat();
-    const recordFormat = RECORD_FORMATS.find((each) => each === format);
+    const recordFormat = recordFormatOf(format);
     const isDifferent = await this.#compare(sides, keys, flags, recordFormat).catch(
       (error: unknown) => {
         throw diffTrouble(error);
@@ -117,150 +86,29 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     flags: FlagValues<typeof FLAGS>,
     format: RecordFormat | undefined,
   ): Promise<boolean> {
-    const { diffStates } = await import('../tools/read/diff.js');
+    const { terminal } = this;
     const prefix = argumentBytes(key);
     const selection = selectionOf(flags);
-    const range = selection === undefined ? prefixRange(prefix) : selectionScope(selection);
     const decoding = await decodeOptions(flags);
-    const input = { terminal: this.terminal, flags, format: this.format };
-    const { request: older, wanted: early } = await stateRequest(left.names, input, left);
-    const { request: newer, wanted: late } = await stateRequest(right.names, input, right);
-    const [name, other] = left.names;
-    // Two states in a directory of backups may come from two backups, even from two histories.
-    const isStore = name !== undefined && other === undefined && (await needsUnpacking(name));
-    const names = !isStore && isDeepStrictEqual(left.names, right.names) ? [older] : [older, newer];
-    const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
-    const counts = { added: 0, removed: 0, changed: 0 };
-    await this.withKeys(names, range, async ([first, second = first]) => {
-      if (first === undefined || second === undefined) return;
-      const context = {
-        terminal: this.terminal,
-        decoding,
-        registryPrefix: selection?.registryPrefix,
-      };
-      const before = await stateAt(first, early, context);
-      const after = await stateAt(second, late, context);
-      const compared = {
-        prefix,
-        isOneKey: !isPrefix,
-        selection,
-        decoding,
-        comparesRevisions: flags.revisions,
-      };
-      for await (const batch of diffStates(before, after, compared)) {
-        for (const difference of batch) counts[difference.kind]++;
-        const lines = mapped(batch, (each) =>
-          format === undefined
-            ? textOf(each, flags.summary, decoding, colours)
-            : differenceRecord(each, format, decoding),
-        );
-        await writeOutput(this.terminal, lines);
-      }
-      await this.tellDamage(first);
-      await this.tellDamage(second);
+    const input = { terminal, flags, format: this.format };
+    const older = await stateRequest(left.names, input, left);
+    const newer = await stateRequest(right.names, input, right);
+    const question = diffQuestion({
+      scope: selection === undefined ? prefixRange(prefix) : selectionScope(selection),
+      before: older.wanted,
+      after: newer.wanted,
+      prefix,
+      isOneKey: !isPrefix,
+      selection,
+      decoding,
+      comparesRevisions: flags.revisions,
+      onNotice: noticesOn(terminal),
     });
-    const { added, removed, changed } = counts;
-    if (format !== undefined) await this.write(recordText({ summary: counts }, format));
-    else if (flags.summary) {
-      await this.write(`${added} added, ${removed} removed, ${changed} changed\n`);
-    }
+    const second = (await shareSource(left, right)) ? [] : [newer.request];
+    const printer = diffPrinter({ terminal, format, decoding, isSummary: flags.summary });
+    const counts = await this.answer([older.request, ...second], question, printer);
     requireDecrypted(decoding);
     if (selection !== undefined) requireDecided(selection);
-    return added + removed + changed > 0;
+    return counts.added + counts.removed + counts.changed > 0;
   }
-}
-
-/**
- * @param states the arguments that name states, in place of `--from` and `--to`
- * @throws CommandFailure
- */
-async function sidesOf(flags: Input['flags'], states: readonly string[]): Promise<[Side, Side]> {
-  const { since } = periodOf(flags);
-  const { from, to, rev, until } = flags;
-  const time = flags.since || flags.time;
-  if (since !== undefined && states.length > 1)
-    throw badArguments('with --since, diff takes only one source');
-  const places = Number(from.length > 0) + Number(to !== '') + states.length;
-  if ((places === 0 && time === '' && rev === 0) || places > 2) {
-    throw badArguments('diff needs one or two states to compare', {
-      hint: '--since, --time, --rev or --from choose the first one',
-    });
-  }
-  const [before, after = to || undefined] = from.length > 0 ? [from.at(-1), ...states] : states;
-  const last = await sideOf(before, { rev, time });
-  const left = { ...last, names: [...from.slice(0, -1), ...last.names] };
-  const right = await sideOf(after, { rev: 0, time: until });
-  const isSameSource =
-    right.names.length === 0 &&
-    (since !== undefined || to !== '' || (from.length > 0 && until !== ''));
-  return [left, isSameSource ? { ...right, names: left.names } : right];
-}
-
-/** @throws CommandFailure */
-async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side> {
-  const namesOf = (name: string | undefined): string[] => (name ? [name] : []);
-  const [, name, revision] = AT_REVISION.exec(text ?? '') ?? [];
-  if (revision !== undefined) {
-    return {
-      names: namesOf(name),
-      state: { ...chosenState(flags, Number(revision)), revision: Number(revision) },
-    };
-  }
-  const [, place, time = ''] = /^(.*?)@(@?[^@]*)$/s.exec(text ?? '') ?? [];
-  // The name of a file may contain a time, too.
-  if (!isMoment(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
-    return { names: namesOf(text), state: chosenState(flags) };
-  }
-  if (flags.time !== '') throw badArguments('@TIME excludes --time, --since and --until');
-  return { names: namesOf(place), state: chosenState({ ...flags, time }) };
-}
-
-const SIGNS = { added: '+', removed: '-', changed: '~' } as const;
-
-/** Colours a line by its first character. Keys and values in it are escaped already. */
-function coloured(line: string, { green, red, yellow, cyan }: Colours): string {
-  const styles: Record<string, Colours> = { '+': green, '-': red, '~': yellow, '@': cyan };
-  return styles[line.charAt(0)]?.(line) ?? line;
-}
-
-function textOf(
-  difference: ContentDifference,
-  isSummary: boolean,
-  decoding: DecodeOptions,
-  colours: Colours,
-): string {
-  const { kind, before, after } = difference;
-  const key = shownKey(difference.key);
-  const facts = [before, after].flatMap((keyValue) => (keyValue ? [factsOf(keyValue)] : []));
-  if (isSummary) return `${coloured(`${SIGNS[kind]} ${key} (${facts.join(' -> ')})`, colours)}\n`;
-  const nameOf = (keyValue: KeyValue | undefined) =>
-    keyValue === undefined ? '/dev/null' : `${key}\t${factsOf(keyValue)}`;
-  const lines = contentDiff(before, after, decoding);
-  const names = colours.bold(`--- ${nameOf(before)}\n+++ ${nameOf(after)}`);
-  return `${[names, ...lines.map((line) => coloured(line, colours))].join('\n')}\n`;
-}
-
-function factsOf({ modRevision, version, value, lease }: KeyValue): string {
-  const attached = lease === 0n ? '' : `, lease ${leaseId(lease)}`;
-  return `revision ${modRevision}, version ${version}, ${value.length} bytes${attached}`;
-}
-
-function differenceRecord(
-  difference: ContentDifference,
-  format: RecordFormat,
-  decoding: DecodeOptions,
-): string {
-  const { kind, before, after } = difference;
-  const sideOf = (keyValue: KeyValue): PlainObject => {
-    const fields = recordFields(keyValue, format, { ...decoding, earlier: before?.value });
-    return plainObject(fields.filter(([name]) => !name.startsWith('key')));
-  };
-  const named = before ?? after;
-  const record = plainObject([
-    ['kind', kind],
-    ...(named ? recordFields(named, format).filter(([name]) => name.startsWith('key')) : []),
-    ...(before ? [['before', sideOf(before)] as const] : []),
-    ...(after ? [['after', sideOf(after)] as const] : []),
-  ]);
-  return recordText(record, format);
 }

@@ -1,7 +1,4 @@
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
-import { quoteGo } from '../base/go-format.js';
-import { plainObject } from '../base/plain-value.js';
-import { plainText, shownKey } from '../base/shown-key.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
@@ -17,28 +14,14 @@ import {
   selectionScope,
 } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
-import {
-  keyFields,
-  RECORD_FORMATS,
-  type RecordFormat,
-  recordText,
-} from '../cli/output/key-records.js';
-import { mapped, writeOutput } from '../cli/output/output.js';
-import { unsearchedLines } from '../cli/output/unsearched.js';
+import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
 import { diffTrouble } from '../cli/read/diff-exit.js';
+import { SearchPrinter } from '../cli/read/search-printer.js';
 import { keyProgress } from '../cli/reading.js';
-import { requireAllBackups } from '../cli/sources/open-keys.js';
-import { firstRevision, pastRevision } from '../cli/sources/past-revision.js';
+import { noticesOn } from '../cli/sources/named-source.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
-import { matchesContent } from '../tools/decoding/content-match.js';
-import type { Selection } from '../tools/decoding/object-selector.js';
-import { requireKnownKinds } from '../tools/decoding/selection-matches.js';
-import { compilePattern } from '../tools/read/bounded-pattern.js';
-import { type SearchMatch, type SearchOptions, searchKeys } from '../tools/read/search-keys.js';
-import { gapsIn, spanText } from '../tools/sources/gaps.js';
-import { selectKeys } from '../tools/sources/selected-objects.js';
-import { type KeySource, prefixRange, type SourceRevisions } from '../tools/sources/source.js';
+import { searchQuestion } from '../tools/read/search-question.js';
 
 const FLAGS = {
   prefix: prefixFlag('search all keys that begin with the key'),
@@ -107,8 +90,6 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
   ): Promise<number> {
     const { terminal } = this;
     const format = this.requireFormat();
-    const recordFormat = RECORD_FORMATS.find((each) => each === format);
-    const unsearched = { secret: 0, encrypted: 0 };
     const selection = selectionOf(flags);
     if (selection !== undefined && key !== '') {
       throw badArguments('a selection of Kubernetes objects excludes --prefix');
@@ -117,97 +98,28 @@ export default class Grep extends SourceCommand<typeof FLAGS> {
       ? selectionScope(selection)
       : keyRange(key, undefined, { prefix: isPrefix, 'from-key': false });
     const decoding = await decodeOptions(flags);
-    const search: SearchOptions = {
-      pattern,
-      range,
-      decoding,
-      isLiteral: flags['fixed-strings'],
-      ignoresCase: flags['ignore-case'],
-      within: flags['keys-only'] ? 'keys' : flags['values-only'] ? 'values' : 'both',
-      onUnsearched: (reason) => unsearched[reason]++,
-      onProgress: keyProgress(terminal, format),
-    };
-    // Refuse an invalid pattern before a backup is fetched.
-    compilePattern(search);
     const since = momentOf(flags.since, '--since');
     const reading = { readsChanges: flags.history || since !== undefined };
     const { request, wanted } = await stateRequest(names, { terminal, flags, format }, reading);
-    const textOf = (match: SearchMatch): string =>
-      recordFormat === undefined ? linesOf(match, flags) : recordOf(match, recordFormat);
-    let count = 0;
-    await this.withKeys([request], range, async ([source]) => {
-      const context = { ...selection, terminal, decoding };
-      // The end of a history may lie in a gap, or after the last backup.
-      const end = flags.history && source.parts ? wanted.state.revision : undefined;
-      const revision = end ?? (await pastRevision(source, wanted, context));
-      const from = await firstRevision(source, since, context);
-      const whole = { ...search, revision, history: flags.history ? { from } : undefined };
-      for (const each of selection ? await searchesOf(source, selection, whole) : [whole]) {
-        for await (const all of searchKeys(source, each)) {
-          const matches = all.filter(({ keyValue }) => keyValue.modRevision >= from);
-          count += matches.length;
-          await writeOutput(terminal, mapped(matches, textOf));
-        }
-      }
-      if (flags.history) terminal.error(lostVersions(await source.revisions(), from, revision));
-      await this.tellDamage(source);
-      for (const line of unsearchedLines(unsearched)) terminal.error(`${line}\n`);
-      requireAllBackups(source);
+    const printer = new SearchPrinter(terminal, recordFormatOf(format), flags);
+    const question = searchQuestion({
+      pattern,
+      range,
+      selection,
+      wanted,
+      since,
+      decoding,
+      searchesHistory: flags.history,
+      isLiteral: flags['fixed-strings'],
+      ignoresCase: flags['ignore-case'],
+      within: flags['keys-only'] ? 'keys' : flags['values-only'] ? 'values' : 'both',
+      onUnsearched: (reason) => printer.unsearched[reason]++,
+      onProgress: keyProgress(terminal, format),
+      onNotice: noticesOn(terminal),
     });
+    const { matches } = await this.answer([request], question, printer);
     requireDecrypted(decoding);
     if (selection !== undefined) requireDecided(selection);
-    return count;
+    return matches;
   }
-}
-
-function lostVersions(revisions: SourceRevisions, from: number, to = revisions.current): string {
-  const { compacted } = revisions;
-  const oldest =
-    compacted > from ? `versions that ended before revision ${compacted} are compacted\n` : '';
-  const gaps = gapsIn(revisions, from, to).map(
-    (gap) => `versions that began and ended within ${spanText(gap)} are in no backup\n`,
-  );
-  return oldest + gaps.join('');
-}
-
-/** Narrows a search to some Kubernetes objects. */
-async function searchesOf(
-  source: KeySource,
-  selection: Selection,
-  whole: SearchOptions,
-): Promise<SearchOptions[]> {
-  const { revision, history, decoding = {} } = whole;
-  const keys = await selectKeys(
-    [{ source, revision: history ? undefined : revision }],
-    selection,
-    decoding,
-  );
-  requireKnownKinds(keys);
-  const { selector } = keys;
-  const isWanted: SearchOptions['isWanted'] = (keyValue) =>
-    selector.select(keyValue.key) !== undefined && matchesContent(selection, keyValue, decoding);
-  // The objects of a history may lie in directories that are empty now.
-  const ranges = history ? [prefixRange(Buffer.from(selector.prefix))] : keys.ranges;
-  const pinned = revision ?? (await source.revisions()).current;
-  return ranges.map((range) => ({ ...whole, range, revision: pinned, isWanted }));
-}
-
-function linesOf({ keyValue, lines, moreLines }: SearchMatch, flags: Values): string {
-  const name = shownKey(keyValue.key) + (flags.history ? `@${keyValue.modRevision}` : '');
-  if (flags.list || lines.length === 0) return `${name}\n`;
-  const texts = lines.map(({ text }) => plainText(Buffer.from(text)) ?? quoteGo(text));
-  if (moreLines > 0) texts.push(`(matching lines that are not shown: ${moreLines})`);
-  return texts.map((text) => `${name}: ${text}\n`).join('');
-}
-
-function recordOf(match: SearchMatch, format: RecordFormat): string {
-  const { keyValue, inKey, lines, moreLines } = match;
-  const record = plainObject([
-    ...keyFields(keyValue.key, format),
-    ['mod_revision', keyValue.modRevision],
-    ['in_key', inKey],
-    ['lines', lines.map(({ number, text }) => ({ number, text }))],
-    ['more_lines', moreLines],
-  ]);
-  return recordText(record, format);
 }

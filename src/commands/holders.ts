@@ -17,11 +17,12 @@ import { leaseId } from '../cli/output/go-text.js';
 import { recordFields } from '../cli/output/key-records.js';
 import { keyProgress } from '../cli/reading.js';
 import { misplacedSourceHint } from '../cli/sources/misplaced-source.js';
-import { pastRevision } from '../cli/sources/past-revision.js';
+import { noticesOn } from '../cli/sources/named-source.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { type Contender, type Contest, findContests } from '../tools/read/holders.js';
 import { prefixRange } from '../tools/sources/source.js';
+import { pastRevision } from '../tools/sources/time/time-report.js';
 
 const FLAGS = {
   ...PREFIX_SWITCH,
@@ -74,8 +75,11 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
     const prefix = argumentBytes(typed);
     await this.withKeys([request], prefixRange(prefix), async ([source], session) => {
       // The prefix may reach into the keys of a name, all of which are needed.
-      source.liftScope?.();
-      const revision = await pastRevision(source, wanted, { terminal, decoding });
+      source.liftScope();
+      const revision = await pastRevision(source, wanted, {
+        decoding,
+        onNotice: noticesOn(terminal),
+      });
       const onProgress = keyProgress(terminal, format);
       const search = { prefix, revision, decoding, onProgress };
       const { contests, encrypted, leased } = await findContests(source, search);
@@ -113,7 +117,6 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
           `encrypted Leases that were not read: ${encrypted} (see --encryption-provider-config)\n`,
         );
       }
-      await this.tellDamage(source);
     });
     requireDecrypted(decoding);
   }

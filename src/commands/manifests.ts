@@ -93,7 +93,6 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
         }
         const unmatched = matches.unmatched();
         if (unmatched === undefined) return writer.finish();
-        await this.tellDamage(source);
         const hint =
           '"etcdkit history" with the same selection shows when objects were deleted, and --rev takes the revision before';
         const where = `in ${source.name} at revision ${revision}`;
@@ -101,7 +100,6 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
       });
       const report = { ...summary, directory, revision };
       await this.write(format === 'json' ? manifestJson(report) : manifestText(report));
-      await this.tellDamage(source);
       if (summary.problems > 0)
         throw new CommandFailure(ExitCode.Error, 'the manifests are incomplete');
       requireDecided(selection);

@@ -12,12 +12,14 @@ import { OBJECT_RESTORE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import type { Printer } from '../cli/output/printer.js';
+import { noticesOn } from '../cli/sources/named-source.js';
 import { FROM_FLAG, UNPACK_FLAGS } from '../cli/sources/source-flags.js';
 import { clusterRequest } from '../cli/sources/state-request.js';
-import { runsBetween, runsOf } from '../cli/write/revert-span.js';
+import { runsOf } from '../cli/write/revert-span.js';
 import { bareKeyOf } from '../cli/write/write-keys.js';
 import { WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
 import { lastChange } from '../tools/write/last-change.js';
+import { runsBetween } from '../tools/write/runs-between.js';
 
 const FLAGS = {
   rev: valueFlag('strings', '', 'take back these revisions: 1200, or 1200..1300,1305'),
@@ -133,7 +135,11 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
         ({ first: start, selection } = uninstall);
         end ??= uninstall.last;
       }
-      const context = { terminal, decoding, registryPrefix: selection?.registryPrefix };
+      const context = {
+        onNotice: noticesOn(terminal),
+        decoding,
+        registryPrefix: selection?.registryPrefix,
+      };
       const bareKey = bareKeyOf(input);
       const ends = { ...period, first: start, last: end };
       const chosen = isLast

@@ -122,7 +122,6 @@ export default class Top extends SourceCommand<typeof FLAGS> {
         await this.#run(app, [new ListingPage(context, latin1(flags.prefix))]);
         this.#isFullScreen = false;
       }
-      await this.tellDamage(source);
     };
     await this.withKeys([named], ALL_KEYS, work, app && onProgress);
   }

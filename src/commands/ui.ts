@@ -25,6 +25,7 @@ import type { TakeBackCommands } from '../cli/ui/take-back.js';
 import { connectionFlags } from '../cli/write/undo-command.js';
 import { GrpcCode, isEtcdError, RpcError } from '../protocol/proto/errors.js';
 import { isLatest } from '../tools/backup/recovery-target.js';
+import { isJoined } from '../tools/sources/abilities.js';
 import { contextNameIn } from '../tools/sources/endpoint-text.js';
 import { type Source, withSource } from '../tools/sources/open/open-source.js';
 import type { KeySource } from '../tools/sources/source.js';
@@ -264,7 +265,7 @@ interface Examined {
 
 async function kindOf(opened: Source, keys: KeySource): Promise<Overview['kind']> {
   if (keys.kind === 'cluster') return 'cluster';
-  if (opened.backup?.manifest !== undefined || keys.parts !== undefined) return 'backup';
+  if (opened.backup?.manifest !== undefined || isJoined(keys)) return 'backup';
   const path = await opened.path();
   const isDirectory = (await nodeFs.stat(path))?.isDirectory === true;
   return isDirectory && (await nodeFs.stat(join(path, 'member'))) ? 'directory' : 'file';

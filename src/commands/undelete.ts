@@ -1,6 +1,6 @@
 import { boolFlag, type Flags } from '../base/flags/declaration.js';
 import { keyRange } from '../cli/etcdctl/kv/key-range.js';
-import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import { EMPTY_HINT } from '../cli/frame/args/empty-values.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
@@ -10,7 +10,7 @@ import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
-import { stateAt } from '../cli/sources/chosen-time.js';
+import { noticesOn } from '../cli/sources/named-source.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import {
@@ -19,19 +19,17 @@ import {
   objectsJson,
   restoreSelection,
 } from '../cli/write/restore-objects.js';
-import { runsBetween } from '../cli/write/revert-span.js';
 import { runRevert } from '../cli/write/run-revert.js';
 import { requireWritten } from '../cli/write/write-exit.js';
 import { bareKeyOf, countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
 import { WRITE_FLAGS, type WriteTarget, writeTarget } from '../cli/write/write-target.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
-import { lastUninstall } from '../tools/kubernetes/objects/last-uninstall.js';
-import { gapAround } from '../tools/sources/gaps.js';
+import { requireSound } from '../tools/sources/completeness.js';
 import { olderBackups } from '../tools/sources/open/stored-history.js';
-import { ALL_KEYS, type KeySource, type SourceRange } from '../tools/sources/source.js';
+import { ALL_KEYS, type SourceRange } from '../tools/sources/source.js';
 import type { SourceState } from '../tools/sources/source-diff.js';
-import { findLastChange, lastChange } from '../tools/write/last-change.js';
 import { planKeyRestore } from '../tools/write/restore-plan.js';
+import { chooseUndeletion } from '../tools/write/undelete-choice.js';
 
 const FLAGS = {
   ...FROM_FLAG,
@@ -127,62 +125,35 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       const opened = await writeTarget(await session.at(flags.to), input, terminal, scope);
       const cluster = request || flags.to ? opened.cluster : source;
       const target = { ...opened, cluster };
-      const context = { ...target, registryPrefix: selection?.registryPrefix, writes: true };
       const bareKey = bareKeyOf(input);
-      const deletions = { source, range, selection, bareKey, onlyDeletions: true, asks: false };
-      if (period.since)
-        return runRevert(
-          { ...deletions, runs: await runsBetween(source, period, context) },
-          target,
-        );
-      if (!selection && !isChosen) {
-        const search = { ...target, ...deletions, isBare: bareKey !== undefined };
-        // The latest state of a member with a log is that after the deletion.
-        const isGone = onlySource && source.doubts && (await source.count(range)) === 0;
-        const last = onlySource
-          ? isGone && (await findLastChange(search))
-          : await lastChange(search);
-        if (last) return runRevert({ ...deletions, ...last }, target);
-      }
-      const past = await stateAt(source, wanted, context);
-      if (selection === undefined) return this.#restoreKeys(past, range, target);
-      const isRelease = flags.release.length > 0 && !isChosen;
-      const uninstall = isRelease
-        ? await lastUninstall(source, selection, target.decoding)
-        : undefined;
-      if (isRelease && uninstall === undefined && source === cluster) {
-        throw new CommandFailure(ExitCode.Error, 'the history has no uninstall of this release', {
-          hint: '--rev and --time take a state that had its objects, and --from a backup',
-        });
-      }
-      const revision = wanted.moment ? past.revision : wanted.state.revision;
-      const objects = {
+      const otherOrigin = onlySource ? 'single' : 'other';
+      const choice = await chooseUndeletion({
         source,
-        selection: uninstall?.selection ?? selection,
-        revision: uninstall ? uninstall.first - 1 : revision,
-        olderSources: request && onlySource ? olderBackups(onlySource, request) : [],
-        requireSound: (read: KeySource) => this.tellDamage(read),
-      };
-      await restoreSelection(objects, target);
+        origin: source === cluster ? 'own' : otherOrigin,
+        range,
+        isBare: bareKey !== undefined,
+        selection,
+        wanted,
+        period,
+        decoding: target.decoding,
+        onNotice: noticesOn(terminal),
+      });
+      switch (choice.kind) {
+        case 'deletions': {
+          const settings = { onlyDeletions: true, asks: false, bareKey };
+          return runRevert({ ...choice, ...settings, source, selection }, target);
+        }
+        case 'keys':
+          return this.#restoreKeys(choice.state, range, target);
+        case 'objects': {
+          const olderSources = request && onlySource ? olderBackups(onlySource, request) : [];
+          await restoreSelection({ ...choice, source, olderSources, requireSound }, target);
+        }
+      }
     });
   }
 
   async #restoreKeys(from: SourceState, range: SourceRange, target: WriteTarget): Promise<void> {
-    const { source, revision } = from;
-    const count = await source.count(range, revision);
-    const revisions = await source.revisions();
-    const hasEarlier =
-      revision > Math.max(1, revisions.compacted) && !gapAround(revisions, revision - 1);
-    if (hasEarlier && (await source.count(range, revision - 1)) > count) {
-      this.terminal.error(
-        `Warning: revision ${revision} has itself deleted keys, and its state lacks them; --rev ${revision - 1} brings them back\n`,
-      );
-    }
-    if (count === 0) {
-      this.terminal.error(
-        `${source.name} has none of these keys at revision ${revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before; --since takes the deletions of a period\n`,
-      );
-    }
     const plan = await planKeyRestore({
       ...target,
       from,
@@ -196,7 +167,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const bareKey = bareKeyOf(this.parsedArguments);
     const report = await runWrite(plan, { ...target, bareKey, ...objectListeners(target, true) });
     await printReport(report, countsSummary(report, 'restored', objectsJson(report)), target);
-    await this.tellDamage(source);
+    await requireSound(from.source);
     await requireWritten(report, 'undelete');
   }
 }

@@ -92,7 +92,8 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
     { client, session }: ClientContext,
   ): Promise<number> {
     const { ClusterSource } = await import('../tools/sources/cluster-source.js');
-    const { TimeReport } = await import('../cli/sources/chosen-time.js');
+    const { TimeReport } = await import('../tools/sources/time/time-report.js');
+    const { noticesOn } = await import('../cli/sources/named-source.js');
     const scope = { key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) };
     const name = session.endpoints.join();
     const source = new ClusterSource({
@@ -102,7 +103,11 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
       callOptions: () => session.deadline(),
     });
     const decoding = await decodeOptions(this.parsedArguments.flags);
-    const times = await TimeReport.of(source, { terminal: this.terminal, decoding }, since);
+    const times = await TimeReport.of(
+      source,
+      { onNotice: noticesOn(this.terminal), decoding },
+      since,
+    );
     const { low } = times.around(since, '--since');
     const { compacted } = await source.revisions();
     if (low >= compacted) return low + 1;

@@ -2,10 +2,10 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-snapshot.js';
+import { requireSound } from '../../tools/sources/completeness.js';
 import type { Source, SourceOptions } from '../../tools/sources/open/open-source.js';
 import { olderBackups } from '../../tools/sources/open/stored-history.js';
 import { prefixRange } from '../../tools/sources/source.js';
-import { requireSound } from '../../tools/sources/source-damage.js';
 import {
   type KeyKind,
   type KeyPlan,

@@ -57,3 +57,8 @@ export function recordText(record: PlainObject, format: RecordFormat): string {
     ? `---\n${toYaml(record, { keepOrder: true })}`
     : `${plainJson(record)}\n`;
 }
+
+/** Returns undefined if the format is not one of records. */
+export function recordFormatOf(format: string): RecordFormat | undefined {
+  return RECORD_FORMATS.find((each) => each === format);
+}

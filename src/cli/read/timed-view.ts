@@ -3,21 +3,17 @@ import { recordedRelease } from '../../tools/decoding/content-match.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { routineOfKey } from '../../tools/decoding/routine-changes.js';
 import { type ChangeSummary, describeChange } from '../../tools/read/describe-change.js';
-import type { OriginalChange } from '../../tools/sources/change-origins.js';
-import { reachBack } from '../../tools/sources/gaps.js';
-import type { KeySource } from '../../tools/sources/source.js';
+import type { HistoryBatch } from '../../tools/read/history-question.js';
 import { boundsText } from '../../tools/sources/time/choose-revision.js';
-import { isExact, type Timeline } from '../../tools/sources/time/timeline.js';
-import type { Period } from '../frame/args/time-flags.js';
+import { isExact } from '../../tools/sources/time/timeline.js';
 import { changeRecord, changeText } from '../output/change-text.js';
 import type { RecordFormat } from '../output/key-records.js';
-import { type TimeContext, TimeReport } from '../sources/chosen-time.js';
 import { ChangeLines, summaryMembers } from './change-lines.js';
 
 /** Maximum number of uninstalled releases for which a command is printed. */
 const MAX_RELEASES = 10;
 
-export interface TimedViewOptions extends TimeContext, Period {
+interface TimedViewOptions {
   readonly decoding: DecodeOptions;
   readonly format: RecordFormat | undefined;
   /** `lines`: one for each change, with its fields. Otherwise as without times. */
@@ -39,7 +35,6 @@ export class TimedView {
   readonly #folded = new Map<string, number>();
   readonly #estimatedBy = new Set<string>();
   readonly #uninstalls = new Set<string>();
-  #timeline: Timeline | undefined;
   #hasShown = false;
   #hasShownNet = false;
 
@@ -47,51 +42,9 @@ export class TimedView {
     this.#options = options;
   }
 
-  /**
-   * Reads the times of the source, and returns which of its revisions are to be shown.
-   * @throws ToolError
-   */
-  async narrow(
-    source: KeySource,
-    part: { readonly from: number; readonly to: number | undefined },
-  ): Promise<{ readonly from: number; readonly to: number; readonly keptFrom?: number }> {
-    const { since, until, terminal } = this.#options;
-    if (since === undefined) await reachBack(source, part.from);
-    const listed = { since: since?.millis, until: until?.millis };
-    const report = await TimeReport.of(source, { ...this.#options, listed }, since, until);
-    const { timeline } = report.chooser;
-    const { compacted } = await source.revisions();
-    this.#timeline = timeline;
-    report.tellNotes();
-    const isGone = (moment: typeof since) =>
-      moment !== undefined && report.chooser.around(moment).high < compacted;
-    if (until && isGone(until)) report.state(until);
-    const after = !since ? 0 : isGone(since) ? 1 : report.around(since, '--since').low;
-    const last = until ? report.around(until, '--until').high : timeline.current;
-    if (since && after < compacted) {
-      const older = source.doubts
-        ? '"wal grep" may find their requests, and a further --from adds backups'
-        : source.parts
-          ? 'no source reaches further back'
-          : '--from reads backups or a data directory';
-      const when = boundsText(timeline.boundsOf(compacted));
-      terminal.error(
-        `Warning: the changes up to revision ${compacted}, made ${when}, are compacted; ${older}\n`,
-      );
-    }
-    // A log may date revisions whose changes it does not prove.
-    const start = since && (source.doubts ?? source.parts) && report.chooser.around(since);
-    return {
-      ...(start && { keptFrom: (start.low > 1 ? start.low : start.high) + 1 }),
-      from: Math.max(part.from, since ? after + 1 : 0),
-      to: Math.min(part.to ?? last, last),
-    };
-  }
-
   /** Returns the entries of those changes that are not folded. */
-  entries(changes: readonly OriginalChange[]): Entry[] {
+  entries({ changes, timeline }: HistoryBatch): Entry[] {
     const { decoding, format, layout, showsKey } = this.#options;
-    const timeline = this.#timeline;
     return changes.flatMap((change): Entry[] => {
       // Most changes are heartbeats, which their keys give away without any decoding.
       if (this.#fold(routineOfKey(change.keyValue.key))) return [];

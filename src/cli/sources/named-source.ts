@@ -22,9 +22,14 @@ export function sourceOptions({ terminal, flags, format, ...chosen }: SourceInpu
     walDirectory: flags['wal-dir'] || undefined,
     maxBytes: flags['max-unpacked-bytes'],
     decryptionKeys: () => (keys ??= decryptionKeysOf(flags, terminal)),
-    onNotice: (line) => terminal.error(`${line}\n`),
+    onNotice: noticesOn(terminal),
     onProgress: progressDisplay(terminal, format),
   };
+}
+
+/** Returns a listener that prints the notices of an operation on stderr. */
+export function noticesOn(terminal: Terminal): (line: string) => void {
+  return (line) => terminal.error(`${line}\n`);
 }
 
 /** Returns the request for a source that the user has named. */

@@ -1,6 +1,9 @@
+import { errorMessage } from '../../base/errors.js';
 import { shellWord } from '../../base/shell-word.js';
 import { diagnosesOf } from '../../client/errors.js';
 import type { DecryptionKeys } from '../../tools/backup/encryption-keys.js';
+import { type Question, type ReadResult, read } from '../../tools/read/read.js';
+import { Completeness } from '../../tools/sources/completeness.js';
 import { contextNameIn } from '../../tools/sources/endpoint-text.js';
 import {
   type ClusterPast,
@@ -9,13 +12,12 @@ import {
   type SourceRequest,
 } from '../../tools/sources/open/open-source.js';
 import type { KeySource, SourceRange } from '../../tools/sources/source.js';
-import { damageLines } from '../../tools/sources/source-damage.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
-import { CommandFailure, ExitCode, incompleteLog } from '../exit.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { OutputFormat } from '../output/output-format.js';
 import { type Progress, progressDisplay, withProgress } from '../reading.js';
+import { printShortfalls, type ReadPurpose, requireComplete } from './completeness-report.js';
 import { decryptionKeysOf } from './key-flags.js';
 
 /** The keys that some flags or a context name. A file of keys may be a pipe, which is read once. */
@@ -28,6 +30,15 @@ export type KeysRequests = readonly (KeysRequest | undefined)[];
 /** One source for each request. */
 export type SourcesOf<Requests> = { readonly [At in keyof Requests]: KeySource };
 
+/** How a command shows the answer to its question. */
+export interface AnswerPrinter<Part, Summary> {
+  /** Chooses the exit code of an incomplete answer. */
+  readonly purpose: ReadPurpose;
+  part(part: Part): Promise<void>;
+  /** Is called after the last part, and before the shortfalls are printed. */
+  end?(result: ReadResult<Summary>): Promise<void>;
+}
+
 /** The command that reads. */
 export interface Reader {
   readonly session: Session;
@@ -36,32 +47,74 @@ export interface Reader {
   readonly flags: Readonly<Record<string, unknown>>;
 }
 
+interface ReadSettings {
+  /** The only keys that are read. */
+  readonly scope: SourceRange;
+  readonly purpose: ReadPurpose;
+  /** Default: shows a progress line, except with `-w json`. */
+  readonly onProgress?: Progress | undefined;
+}
+
 /**
- * Runs `work` with the keys of sources.
- * @param scope the only keys that `work` reads
- * @param onProgress default: shows a progress line, except with `-w json`
+ * Answers a question from some sources, and prints the answer and what it may lack.
+ * @throws CommandFailure, also after printing if the answer is incomplete
  */
-export async function withOpenKeys<const Requests extends KeysRequests>(
+export function printAnswer<Part, Summary>(
+  reader: Reader,
+  requests: readonly [KeysRequest | undefined, ...KeysRequests],
+  question: Question<Part, Summary>,
+  printer: AnswerPrinter<Part, Summary>,
+): Promise<Summary> {
+  const settings = { scope: question.scope, purpose: printer.purpose };
+  return withSources(reader, requests, settings, async (sources) => {
+    const reading = read(sources, question);
+    for await (const part of reading) await printer.part(part);
+    const result = await reading.result();
+    await printer.end?.(result);
+    return result;
+  });
+}
+
+/** Like {@link printAnswer}, for a command that does more with its sources than ask a question. */
+export function withOpenKeys<const Requests extends KeysRequests>(
   reader: Reader,
   requests: Requests,
-  { scope, onProgress }: { scope: SourceRange; onProgress?: Progress | undefined },
+  settings: ReadSettings,
   work: (sources: SourcesOf<Requests>) => Promise<void>,
 ): Promise<void> {
+  return withSources(reader, requests, settings, async (sources) => {
+    await work(sources);
+    return { summary: undefined, completeness: await Completeness.of(...sources) };
+  });
+}
+
+/** Every command that reads keys ends here, so none can leave an incomplete answer unmentioned. */
+async function withSources<const Requests extends KeysRequests, Summary>(
+  reader: Reader,
+  requests: Requests,
+  { scope, purpose, onProgress }: ReadSettings,
+  work: (sources: SourcesOf<Requests>) => Promise<ReadResult<Summary>>,
+): Promise<Summary> {
   const { terminal, format } = reader;
   const sources: Source[] = [];
   try {
-    await withProgress(terminal, format, 'reading', async (showLine) => {
+    return await withProgress(terminal, format, 'reading', async (showLine) => {
       const keys: KeySource[] = [];
       for (const request of requests) {
         const source = await openSource(await connectedRequest(reader, request));
         sources.push(source);
         keys.push(await source.keys({ scope, onProgress: onProgress ?? showLine }));
       }
-      await work(keys as SourcesOf<Requests>);
-      for (const { caveat } of keys) if (caveat) terminal.error(`Warning: ${caveat}\n`);
-      const missing = keys.flatMap((source) => source.missing ?? []);
-      for (const line of missing) terminal.error(`${line}\n`);
-      if (missing.length > 0) throw incompleteLog();
+      const { summary, completeness } = await work(keys as SourcesOf<Requests>).catch(
+        (error: unknown) => {
+          // A shortfall may be the cause, as of a selection that has matched nothing.
+          printShortfalls(Completeness.soFar(...keys), purpose, terminal, errorMessage(error));
+          throw error;
+        },
+      );
+      printShortfalls(completeness, purpose, terminal);
+      requireComplete(completeness, purpose);
+      return summary;
     });
   } catch (error) {
     const [store] = [reader.session.context?.backups ?? []].flat();
@@ -111,22 +164,4 @@ export async function connectedRequest(
     connect: (endpoint) => session.client([endpoint]),
     callOptions: () => session.deadline(),
   };
-}
-
-/**
- * Prints where a source is damaged.
- * @throws CommandFailure without a message if there is damage
- */
-export async function tellDamage(source: KeySource, terminal: Terminal): Promise<void> {
-  const lines = await damageLines(source);
-  if (lines.length === 0) return;
-  for (const line of lines) terminal.error(`${line}\n`);
-  terminal.error('What is shown may be incomplete or wrong, or contain deleted keys.\n');
-  throw new CommandFailure(ExitCode.Error);
-}
-
-/** @throws CommandFailure if a history was read without some backups of a named store */
-export function requireAllBackups({ problems = [] }: KeySource): void {
-  const hint = 'What is shown may be incomplete.';
-  if (problems.length > 0) throw new CommandFailure(ExitCode.Error, problems.join('\n'), { hint });
 }

@@ -1,8 +1,9 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import type { SourceRequest } from '../../tools/sources/open/open-source.js';
+import type { WantedState } from '../../tools/sources/time/time-report.js';
 import { badArguments } from '../exit.js';
-import { type WantedState, wantedState } from './chosen-time.js';
+import { wantedState } from './chosen-time.js';
 import { type SourceInput, sourceOptions } from './named-source.js';
 import type { KeysRequest } from './open-keys.js';
 import { type ChosenState, chosenState, type StateFlags } from './source-flags.js';

@@ -6,6 +6,7 @@ import {
   listLevel,
   subdirectoryOf,
 } from '../../tools/read/list-level.js';
+import { isUnsorted } from '../../tools/sources/abilities.js';
 import type { KeySource } from '../../tools/sources/source.js';
 
 /** Maximum number of entries in a block, and number of blocks whose entries are kept. */
@@ -91,8 +92,9 @@ export class KeyListing {
   /** Returns the first entries that are known while the first read of the source still runs. */
   async soFar(): Promise<readonly LevelEntry[]> {
     const { source } = this.#options;
-    const page = source.pageSoFar?.bind(source);
-    return page ? (await this.#read('', undefined, { ...source, page })).entries : [];
+    if (!isUnsorted(source)) return [];
+    const page = source.pageSoFar.bind(source);
+    return (await this.#read('', undefined, { ...source, page })).entries;
   }
 
   #find(position: number): [block: Block | undefined, offset: number] {

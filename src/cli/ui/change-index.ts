@@ -1,5 +1,6 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { RegistryKeys } from '../../tools/decoding/registry-keys.js';
+import { partsIn } from '../../tools/sources/abilities.js';
 import { type KeySource, prefixRange } from '../../tools/sources/source.js';
 import type { TimeBounds } from '../../tools/sources/time/timeline.js';
 import type { Span } from './page/api.js';
@@ -43,14 +44,14 @@ interface Window {
  * reads only what is new, and that opening a prefix reads nothing.
  */
 export class ChangeIndex {
-  readonly #source: Pick<KeySource, 'changes' | 'parts'>;
+  readonly #source: Pick<KeySource, 'changes'>;
   readonly #registry = new RegistryKeys();
   /** Most recently used first. */
   #windows: Window[] = [];
   /** One read runs at a time, which bounds memory and the load on a cluster. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(source: Pick<KeySource, 'changes' | 'parts'>) {
+  constructor(source: Pick<KeySource, 'changes'>) {
     this.#source = source;
   }
 
@@ -126,7 +127,7 @@ export class ChangeIndex {
     const isNew = changes.length === 0;
     // Outside of gaps every revision has a change, so older ones would be read only to be dropped.
     const skipped = to - MAX_CHANGES - DROPPED_CHANGES;
-    const hasGap = this.#source.parts?.(skipped, to).some(({ isGap }) => isGap);
+    const hasGap = partsIn(this.#source, skipped, to).some(({ isGap }) => isGap);
     if (isNew && prefix + part === '' && skipped > window.to && !hasGap)
       window.to = window.cutAt = skipped;
     const request = { range, from: window.to + 1, to, acceptsLoss: true };

@@ -1,6 +1,7 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
 import { directoryOf, listLevel, subdirectoryOf } from '../../tools/read/list-level.js';
-import { searchKeys } from '../../tools/read/search-keys.js';
+import { read } from '../../tools/read/read.js';
+import { searchQuestion } from '../../tools/read/search-question.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
 import { leaseId } from '../output/go-text.js';
 import { unsearchedLines } from '../output/unsearched.js';
@@ -63,27 +64,31 @@ export async function search(
   signal: AbortSignal,
 ): Promise<SearchResult> {
   const unsearched = { secret: 0, encrypted: 0 };
-  const batches = searchKeys(source.keys, {
+  const revision = revisionOf(query.rev);
+  const question = searchQuestion({
     pattern: keyBytes(query.q ?? '').toString(),
     isLiteral: query.regexp === undefined,
     ignoresCase: query.regexp === undefined,
     range: prefixRange(keyBytes(source.prefix)),
-    revision: revisionOf(query.rev),
-    ...(query.past !== undefined && { history: {} }),
+    wanted: { state: { revision } },
+    searchesHistory: query.past !== undefined,
     decoding: source.decoding,
     onUnsearched: (reason) => unsearched[reason]++,
     signal,
   });
   const matches: SearchResult['matches'][number][] = [];
-  const result = (hasMore: boolean) => ({ matches, hasMore, notes: unsearchedLines(unsearched) });
-  for await (const batch of batches) {
+  const reading = read([source.keys], question);
+  for await (const batch of reading) {
     for (const { keyValue, lines } of batch) {
-      if (matches.length === MAX_MATCHES) return result(true);
+      if (matches.length === MAX_MATCHES)
+        return { matches, hasMore: true, notes: unsearchedLines(unsearched) };
       const texts = lines.slice(0, MATCH_LINES).map(({ text }) => text.trim());
       matches.push({ key: keyText(keyValue.key), revision: keyValue.modRevision, lines: texts });
     }
   }
-  return result(false);
+  // The overview shows the shortfalls of the source itself.
+  const lost = (await reading.result()).completeness.texts('lost-changes');
+  return { matches, hasMore: false, notes: [...unsearchedLines(unsearched), ...lost] };
 }
 
 export async function keyState(source: ShownSource, query: Query): Promise<KeyState> {

@@ -1,6 +1,6 @@
 import { isEtcdError } from '../../protocol/proto/errors.js';
+import { Completeness } from '../../tools/sources/completeness.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
-import { damageLines } from '../../tools/sources/source-damage.js';
 import { callFailure, type Session } from '../frame/connection/session.js';
 import { activity } from './activity.js';
 import { Changes } from './changes.js';
@@ -84,6 +84,8 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     async (error: unknown) => [undefined, await failureOf(error)] as const,
   );
   if (revisions !== undefined && source.timesVersion > 0) void source.readTimes();
+  // Without waiting for the check of the whole file. The page asks again.
+  const completeness = Completeness.soFar(keys);
   return {
     name: keys.name,
     kind,
@@ -93,11 +95,11 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     revisions,
     mayHaveOlder: source.mayHaveOlder,
     failure,
-    // Without waiting for the check of the whole file. The page asks again.
-    damage: await damageLines({ damage: keys.damage }),
-    missing: keys.missing ?? [],
+    damage: completeness.texts('damaged-file'),
+    missing: completeness.texts('stale-end', 'unusable-backup', 'missing-in-log'),
     notices: [
       ...notices,
+      ...completeness.texts('caveat'),
       ...(source.timeline?.notes ?? []),
       ...[source.timesFailure, source.originsFailure, decoding.decryption?.firstFailure].filter(
         (text) => text !== undefined,

@@ -4,6 +4,7 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { pause } from '../../base/platform/time/pause.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import { isExtensible, isJoined, originsOf, partsIn } from '../../tools/sources/abilities.js';
 import { GapError, gapAround, gapsIn } from '../../tools/sources/gaps.js';
 import {
   type KeySource,
@@ -100,13 +101,13 @@ export class ShownSource {
   }
 
   get mayHaveOlder(): boolean {
-    return this.keys.extend !== undefined && this.#reached > 1;
+    return isExtensible(this.keys) && this.#reached > 1;
   }
 
   /** Like {@link revisions}, after backups and logs have been opened as far as a state needs. */
   async reach(revision: number): Promise<SourceRevisions> {
     const known = await this.revisions();
-    if (this.keys.extend === undefined) return known;
+    if (!isExtensible(this.keys)) return known;
     this.#reached = Math.min(this.#reached, revision);
     if (revision >= known.compacted && gapsIn(known, revision, known.current).length === 0)
       return known;
@@ -119,7 +120,7 @@ export class ShownSource {
 
   /** Returns what nobody has of a span. Call it after reading, which may find a backup unreadable. */
   gapsOf({ from, to }: Span): Span[] {
-    const parts = this.keys.parts?.(0, this.#current) ?? [];
+    const parts = partsIn(this.keys, 0, this.#current);
     return parts
       .filter((part) => part.isGap && part.from <= to && part.to >= from)
       .map((gap) => ({ from: gap.from, to: gap.to }));
@@ -127,7 +128,8 @@ export class ShownSource {
 
   /** Returns the first revision of the newest place of a joined history, which is cheap to read. */
   newestPart(): number | undefined {
-    return this.keys.parts && (this.keys.parts(0, this.#current).at(-1)?.from ?? this.#current + 1);
+    if (!isJoined(this.keys)) return undefined;
+    return this.keys.parts(0, this.#current).at(-1)?.from ?? this.#current + 1;
   }
 
   /** Starts to read the times of new revisions. Resolves when the latest reading has ended. */
@@ -138,9 +140,8 @@ export class ShownSource {
     if (last !== undefined && (isDone || started < last.dueAt)) return last.reading;
     const read = async (): Promise<void> => {
       try {
-        const now = nodeClock.wallMillis();
         this.timeline = await readTimeline(this.keys, { decoding: this.decoding });
-        this.#clockOffset = (this.timeline.nowMillis ?? now) - now;
+        this.#clockOffset = this.timeline.clockOffsetMillis;
         this.timesFailure = undefined;
       } catch (error) {
         this.timesFailure = `Times may be missing: ${errorMessage(error)}`;
@@ -166,12 +167,12 @@ export class ShownSource {
 
   /** Returns who made each revision, if the source has a log. */
   async origins(): Promise<ReadonlyMap<number, RequestOrigin> | undefined> {
-    this.#origins ??= this.keys
-      .origins?.(prefixRange(keyBytes(this.prefix)))
-      .catch((error: unknown) => {
+    this.#origins ??= originsOf(this.keys, prefixRange(keyBytes(this.prefix))).catch(
+      (error: unknown) => {
         this.originsFailure = `Users are missing, because the log cannot be read: ${errorMessage(error)}`;
         return new Map();
-      });
+      },
+    );
     return this.#origins;
   }
 
@@ -202,7 +203,7 @@ export class ShownSource {
     const { current } = await this.revisions();
     const to = Math.min(current, revisionOf(query.to) ?? current);
     let from = revisionOf(/^\d+$/.test(query.from ?? '') ? query.from : undefined) ?? 0;
-    if (query.from === undefined && (this.keys.kind === 'cluster' || this.keys.parts)) {
+    if (query.from === undefined && (this.keys.kind === 'cluster' || isJoined(this.keys))) {
       const first = await this.#firstOfFirstView(signal);
       if (first <= to) from = first;
       else from = to - (current - first);
@@ -235,7 +236,7 @@ export class ShownSource {
   /** Weeks of backups have exact times only near those that they are asked for. */
   async #timelineNear(millis: number): Promise<Timeline | undefined> {
     const { low = 0, high } = this.timeline?.revisionsAt(millis) ?? {};
-    if (low === high || this.keys.parts === undefined) return this.timeline;
+    if (low === high || !isJoined(this.keys)) return this.timeline;
     if (this.#near === undefined || Math.abs(this.#near.millis - millis) > MOMENT_MILLIS) {
       await this.reach(low);
       this.#near = {

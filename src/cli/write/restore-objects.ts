@@ -6,6 +6,7 @@ import {
   planSelection,
   type SelectedRestore,
 } from '../../tools/kubernetes/objects/restore-objects.js';
+import { mayLackKeys } from '../../tools/sources/completeness.js';
 import { keyAt } from '../../tools/sources/source.js';
 import type { ApplyOptions } from '../../tools/write/apply-plan.js';
 import type { WriteReport } from '../../tools/write/write-report.js';
@@ -42,7 +43,7 @@ export async function restoreSelection(
   for (const key of undecided ?? []) {
     if (await keyAt(target.cluster, Buffer.from(key))) undecided?.delete(key);
   }
-  report.mayLackKeys = Boolean(undecided?.size || request.source.missing?.length);
+  report.mayLackKeys = Boolean(undecided?.size) || mayLackKeys(request.source);
   const checked = `restored, and still there after ${formatGoDuration(target.settleMillis * 1e6)}`;
   const done = target.isDryRun ? 'would be restored' : report.written === 0 ? 'restored' : checked;
   const [fields = {}] = report.objects.map(reportObject);

@@ -1,8 +1,5 @@
-import type { KeySource } from '../../tools/sources/source.js';
 import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import { badArguments } from '../exit.js';
-import type { Period } from '../frame/args/time-flags.js';
-import { type TimeContext, TimeReport } from '../sources/chosen-time.js';
 
 /**
  * Parses revisions such as `1200` and `1200..1300`, and joins those that touch.
@@ -22,24 +19,4 @@ export function runsOf(texts: readonly string[]): RevisionRun[] {
     else runs[runs.length - 1] = { first: before.first, last: Math.max(before.last, run.last) };
   }
   return runs;
-}
-
-/**
- * Returns the revisions between two ends, and says which one each time stands for. Changes whose
- * time is in doubt are included at the start, and left out at the end.
- * @param ends each is a time or a revision. Without an end the span reaches to the present.
- * @throws ToolError
- */
-export async function runsBetween(
-  source: KeySource,
-  ends: Period & { readonly first?: number | undefined; readonly last?: number | undefined },
-  context: TimeContext,
-): Promise<RevisionRun[]> {
-  const { since, until } = ends;
-  const oldest = since ?? until;
-  const times = oldest && (await TimeReport.of(source, { ...context, writes: true }, since, until));
-  const first = times && since ? times.state(since) + 1 : (ends.first ?? 0);
-  const { current } = await source.revisions();
-  const last = times && until ? times.state(until) : (ends.last ?? current);
-  return first <= last ? [{ first, last }] : [];
 }

@@ -2,14 +2,15 @@ import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { OperationOptions } from '../../base/operation.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { diffStates } from '../read/diff.js';
-import { HistoryReader } from '../read/history.js';
+import { diffQuestion } from '../read/diff-question.js';
+import { historyQuestion } from '../read/history-question.js';
+import { read } from '../read/read.js';
+import { requireSound } from '../sources/completeness.js';
 import { openSource } from '../sources/open/open-source.js';
-import { requireSound } from '../sources/source-damage.js';
 import { applyPlan } from '../write/apply-plan.js';
 import { type KeyPlan, planKeyRestore } from '../write/restore-plan.js';
 import { exportedError } from './access.js';
-import { partsOf, type Source, type SourceParts } from './source.js';
+import { partsOf, requireCurrent, type Source, type SourceParts } from './source.js';
 
 export interface HistoryOptions extends OperationOptions {
   /** Default: all keys of the source. */
@@ -61,8 +62,11 @@ export async function* history(
     if (opened.backup?.isChosen)
       store = await openSource({ ...request, signal, onProgress, readsChanges: true });
     const whole = (await store?.keys({ scope: range })) ?? keys;
-    const reader = new HistoryReader({ range, signal, onProgress });
-    for await (const changes of reader.changes(whole, { from, to: revision })) {
+    const reading = read(
+      [whole],
+      historyQuestion({ range, from, to: revision, signal, onProgress }),
+    );
+    for await (const { changes } of reading) {
       for (const { isDelete, keyValue, previous: before, gap } of changes) {
         if (gap !== undefined && !netChanges) continue;
         const { key, modRevision } = keyValue;
@@ -70,12 +74,13 @@ export async function* history(
         yield { key, revision: modRevision, before, after, ...(gap && { gap }) };
       }
     }
-    await requireSound(whole);
-    const { compacted, gaps } = reader;
+    const { summary, completeness } = await reading.result();
+    completeness.refuse('damaged-file');
+    const { compacted, gaps } = summary;
     if (compacted >= Math.max(1, from)) onGap?.(Math.max(1, from), compacted);
     for (const gap of gaps) onGap?.(gap.from, gap.to);
-    for (const line of [whole.missing ?? [], whole.caveat ?? []].flat()) request.onNotice?.(line);
-    if (whole.problems?.length) throw new ToolError('failed', whole.problems.join('\n'));
+    requireCurrent(completeness, request);
+    completeness.refuse('unusable-backup');
   } catch (error) {
     throw exportedError(opened.named(error), signal);
   } finally {
@@ -94,14 +99,18 @@ export async function* diff(
 ): AsyncGenerator<KeyDifference> {
   const [left, right] = pairOf(before, after);
   try {
-    for await (const batch of diffStates(left, right, {
+    const question = diffQuestion({
+      scope: left.range,
       prefix: left.prefix,
+      before: { state: { revision: left.revision } },
+      after: { state: { revision: right.revision } },
       signal,
       onProgress,
-    })) {
+    });
+    const reading = read([left.source, right.source], question);
+    for await (const batch of reading)
       yield* batch.map(({ key, before, after }) => ({ key, before, after }));
-    }
-    for (const { source } of [left, right]) await requireSound(source);
+    requireCurrent((await reading.result()).completeness, left.request);
   } catch (error) {
     throw exportedError(left.opened.named(right.opened.named(error)), signal);
   }

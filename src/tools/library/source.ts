@@ -3,10 +3,11 @@ import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveryTarget } from '../backup/recovery-target.js';
+import { read } from '../read/read.js';
+import type { Completeness } from '../sources/completeness.js';
 import { isEndpoint } from '../sources/endpoint-text.js';
 import * as open from '../sources/open/open-source.js';
 import { eachKey, prefixRange, type SourceRange } from '../sources/source.js';
-import { requireSound } from '../sources/source-damage.js';
 import { type SourceState, stateOf } from '../sources/source-diff.js';
 import { RevisionChooser } from '../sources/time/choose-revision.js';
 import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
@@ -47,6 +48,20 @@ export function partsOf(source: Source): SourceParts {
   const parts = openSources.get(source);
   if (parts === undefined) throw new ToolError('invalid-argument', 'the source is not open');
   return parts;
+}
+
+/**
+ * Passes on what an answer may lack.
+ * @throws ToolError if it may be wrong or out of date
+ */
+export function requireCurrent(
+  completeness: Completeness,
+  { onNotice }: Pick<OpenOptions, 'onNotice'>,
+): void {
+  completeness.refuse('damaged-file');
+  for (const line of completeness.texts('unusable-backup', 'missing-in-log', 'caveat'))
+    onNotice?.(line);
+  completeness.refuse('stale-end');
 }
 
 /**
@@ -114,8 +129,12 @@ export async function openSource(
       revision: parts.revision,
       async *keys() {
         try {
-          yield* eachKey(partsOf(source).source, { range, revision: parts.revision });
-          await requireSound(keys);
+          const reading = read([partsOf(source).source], {
+            scope: range,
+            answer: ([one]) => eachKey(one, { range, revision: parts.revision }),
+          });
+          yield* reading;
+          requireCurrent((await reading.result()).completeness, request);
         } catch (error) {
           throw exportedError(parts.opened.named(error), signal);
         }

@@ -3,6 +3,7 @@ import { FROM_KEY_END } from '../../base/key-range.js';
 import type { OperationOptions } from '../../base/operation.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
+import { isJoined, partsIn } from '../sources/abilities.js';
 import { type OriginalChange, withOrigins } from '../sources/change-origins.js';
 import { clipped, knownKey, reachBack } from '../sources/gaps.js';
 import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
@@ -85,9 +86,9 @@ export class HistoryReader {
       }
       this.revision = total;
       // A backup may have turned out to be unreadable.
-      const parts = source.parts?.(0, revisions.current) ?? [];
+      const parts = partsIn(source, 0, revisions.current);
       const [first, last] = [parts[0]?.from ?? revisions.current + 1, parts.at(-1)?.to ?? total];
-      this.compacted = source.parts === undefined ? revisions.compacted : first - 1;
+      this.compacted = isJoined(source) ? first - 1 : revisions.compacted;
       const lostEnd = { from: last + 1, to: total, isGap: true, isLive: false };
       this.gaps = clipped([...parts, lostEnd], from, total)
         .filter(({ isGap }) => isGap)

@@ -13,6 +13,7 @@ import {
   requireKnownKinds,
   SelectionMatches,
 } from '../decoding/selection-matches.js';
+import { isJoined } from '../sources/abilities.js';
 import { gapAround, knownKey, revisionBefore } from '../sources/gaps.js';
 import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findMatches, selectChanges, selectKeys } from '../sources/selected-objects.js';
@@ -111,8 +112,8 @@ export class ObjectHistory {
     }
     for (const life of this.#lives.values()) life.unchangedUpTo(last);
     // A running cluster answers faster than a backup.
-    const isJoined = source.kind === 'cluster' && source.parts !== undefined;
-    for (const state of isJoined ? [{ source }, start] : [start]) {
+    const hasCluster = source.kind === 'cluster' && isJoined(source);
+    for (const state of hasCluster ? [{ source }, start] : [start]) {
       if (this.#matches.unmatched() === undefined) return;
       const here = { ...this.#selection, registryPrefix: selector.prefix };
       const listed = await selectKeys([state], here, this.#decoding, selector.defined);

@@ -1,3 +1,4 @@
+import { originsOf } from './abilities.js';
 import type { KeyChange } from './key-history.js';
 import type { KeySource, RequestOrigin, SourceRange } from './source.js';
 
@@ -17,7 +18,7 @@ export async function* withOrigins(
 ): AsyncGenerator<readonly OriginalChange[]> {
   let origins: ReadonlyMap<number, RequestOrigin> | undefined;
   for await (const changes of batches) {
-    if (changes.length > 0) origins ??= await source.origins?.(range);
+    if (changes.length > 0) origins ??= await originsOf(source, range);
     yield changes.map((change) => {
       const origin = change.gap ? undefined : origins?.get(change.keyValue.modRevision);
       const isShown = origin !== undefined && (origin.user !== '' || range.rangeEnd.length === 0);

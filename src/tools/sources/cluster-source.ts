@@ -13,6 +13,8 @@ import { etcdError, GrpcCode, isEtcdError, RpcError } from '../../protocol/proto
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { hashOf } from '../files/keys/key-row.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
+import type { CountingSource } from './abilities.js';
+import type { Shortfall } from './completeness.js';
 import { summaryOf } from './entry-summary.js';
 import {
   ALL_KEYS,
@@ -20,13 +22,11 @@ import {
   changesOf,
   fetchByKey,
   type KeyPage,
-  type KeySource,
   keyPages,
   type PageRequest,
   pageOfResponse,
   rangeRequestOf,
   type SourceChange,
-  type SourceDamage,
   type SourceIdentity,
   type SourceRange,
   type SourceRevisions,
@@ -58,9 +58,8 @@ export interface ClusterSourceOptions {
 }
 
 /** The keys of a running cluster. */
-export class ClusterSource implements KeySource {
+export class ClusterSource implements CountingSource {
   readonly kind = 'cluster';
-  readonly damage: readonly SourceDamage[] = [];
   readonly name: string;
   readonly #client: Client;
   readonly #callOptions: () => CallOptions;
@@ -193,6 +192,16 @@ export class ClusterSource implements KeySource {
       return true;
     }
   }
+
+  /** Does nothing: the scope only says which key a probe may read. */
+  liftScope(): void {}
+
+  /** A cluster answers in full, or fails. */
+  shortfalls(): Shortfall[] {
+    return [];
+  }
+
+  async checked(): Promise<void> {}
 
   /** Does nothing: the client belongs to the caller. */
   async close(): Promise<void> {}

@@ -22,11 +22,16 @@ export async function* clusterTimes(
     const spans: TimeSpan[] = [];
     for (let afterRevision = Math.max(0, compacted - 1); ; ) {
       const options = { ...callOptions(), expected: 'any' } as const;
+      const askedMillis = nodeClock.wallMillis();
       const page = await client.call(TIMES_METHODS.list, { afterRevision }, options);
       for (const span of decodeSpans(page.spans)) spans.push(span);
       const last = spans.at(-1)?.last ?? 0;
       if (!page.more || last <= afterRevision || last >= current) {
-        yield { name: "the member's record", spans, nowMillis: page.nowMillis };
+        const { nowMillis } = page;
+        // The member has read its clock during the call, so only a time outside of it is an offset.
+        const nearest = Math.min(Math.max(nowMillis, askedMillis), nodeClock.wallMillis());
+        const clockOffsetMillis = nowMillis - nearest;
+        yield { name: "the member's record", spans, nowMillis, clockOffsetMillis };
         break;
       }
       afterRevision = last;
@@ -51,6 +56,8 @@ export async function* clusterTimes(
     // A user who may not read the Leases has no evidence from them.
     else if (!isEtcdError(errorFromReason(errorText(error)), 'PermissionDenied')) throw error;
   }
-  const evidence = clocks.evidence(nodeClock.wallMillis());
-  yield { ...evidence, notes: [...notes, ...(evidence.notes ?? [])] };
+  const localMillis = nodeClock.wallMillis();
+  const evidence = clocks.evidence(localMillis);
+  const clockOffsetMillis = (evidence.nowMillis ?? localMillis) - localMillis;
+  yield { ...evidence, clockOffsetMillis, notes: [...notes, ...(evidence.notes ?? [])] };
 }

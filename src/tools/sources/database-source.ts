@@ -19,16 +19,16 @@ import { DatabaseRowError } from '../files/database/row-error.js';
 import { type KeyRow, keyRowOf } from '../files/keys/key-row.js';
 import { KeyRowIndex } from '../files/keys/key-row-index.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
+import type { UnsortedSource } from './abilities.js';
+import { damageShortfall, type Shortfall } from './completeness.js';
 import { ReadableDatabase } from './readable-database.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
   type KeyPage,
-  type KeySource,
   keyAt,
   type PageRequest,
   type SourceChange,
-  type SourceDamage,
   type SourceIdentity,
   type SourceRange,
   type SourceRevisions,
@@ -41,7 +41,7 @@ export interface DatabaseSourceOptions {
   readonly path: string;
   /** The name that the user typed. Default: the path. */
   readonly name?: string | undefined;
-  /** The file that {@link KeySource.damage} names, if `path` is a temporary copy of it. */
+  /** The file that a report of damage names, if `path` is a temporary copy of it. */
   readonly original?: string | undefined;
   /** A private directory for temporary files. */
   readonly temporary: string;
@@ -64,7 +64,7 @@ interface Index {
  * Keys in a database file. The file is sorted by revision, so the first read in key order builds a
  * {@link KeyRowIndex}. Reading changes does not need that index.
  */
-export class DatabaseSource implements KeySource {
+export class DatabaseSource implements UnsortedSource {
   readonly kind = 'database';
   readonly name: string;
   readonly #options: DatabaseSourceOptions;
@@ -94,10 +94,10 @@ export class DatabaseSource implements KeySource {
     return new DatabaseSource(options, await ReadableDatabase.open(fs, path, temporary));
   }
 
-  get damage(): readonly SourceDamage[] {
+  shortfalls(): Shortfall[] {
     const { path, original = path } = this.#options;
     return this.#database.damage.map((each) =>
-      each.file === path ? { ...each, file: original } : each,
+      damageShortfall(each.file === path ? { ...each, file: original } : each),
     );
   }
 

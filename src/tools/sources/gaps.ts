@@ -2,6 +2,7 @@ import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { extendTo, isJoined, partsIn } from './abilities.js';
 import {
   type KeySource,
   keyAt,
@@ -50,7 +51,7 @@ export function knownKey(
   revision: number,
 ): Promise<KeyValue | undefined> {
   const reading = keyAt(source, key, revision);
-  return source.parts === undefined ? reading : unlessUnknown(reading);
+  return isJoined(source) ? unlessUnknown(reading) : reading;
 }
 
 export function spanText({ from, to }: RevisionSpan): string {
@@ -100,12 +101,12 @@ export function requireStates(
 export async function* newestFirst(source: KeySource): AsyncGenerator<RevisionSpan> {
   let { current: to, compacted } = await source.revisions();
   while (to > 1) {
-    if (to <= compacted || source.parts?.(to, to)[0]?.isGap) {
-      await source.extend?.(to - 1);
+    if (to <= compacted || partsIn(source, to, to)[0]?.isGap) {
+      await extendTo(source, to - 1);
       ({ compacted } = await source.revisions());
       if (to <= compacted) return;
     }
-    const from = source.parts?.(0, to).at(-1)?.from ?? compacted + 1;
+    const from = partsIn(source, 0, to).at(-1)?.from ?? compacted + 1;
     yield { from, to };
     to = from - 1;
   }
@@ -116,5 +117,5 @@ export async function* newestFirst(source: KeySource): AsyncGenerator<RevisionSp
  * itself stands for its database.
  */
 export async function reachBack(source: KeySource, from = 0): Promise<void> {
-  if (from > 0 || source.parts !== undefined) await source.extend?.(Math.max(0, from - 1));
+  if (from > 0 || isJoined(source)) await extendTo(source, Math.max(0, from - 1));
 }

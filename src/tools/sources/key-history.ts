@@ -1,5 +1,6 @@
 import { keyText } from '../../base/bytes.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { isJoined } from './abilities.js';
 import { lastPuts } from './net-changes.js';
 import {
   type ChangesRequest,
@@ -57,8 +58,9 @@ export async function* keyHistory(
       const existed = isDelete || version !== 1 || change.gap !== undefined;
       if (!existed) previous = undefined;
       else if (previous === undefined && modRevision > Math.max(1, compacted)) {
-        previous = await (source.before?.(change, request.needsPrevious) ??
-          keyAt(source, key, modRevision - 1));
+        previous = isJoined(source)
+          ? await source.before(change, request.needsPrevious)
+          : await keyAt(source, key, modRevision - 1);
       }
       found.push({ ...change, previous });
       if (isDelete) last.delete(key);

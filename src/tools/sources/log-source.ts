@@ -8,17 +8,17 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
 import { isComplete } from '../logs/log-outline.js';
 import type { MemberLog } from '../replay/outcomes/member-log.js';
+import type { LoggedSource, UnsortedSource } from './abilities.js';
+import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
 import type { Doubt } from './logged-rows.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
   type KeyPage,
-  type KeySource,
   type PageRequest,
   type RequestOrigin,
   type SourceChange,
-  type SourceDamage,
   type SourceIdentity,
   type SourceRange,
   type SourceRevisions,
@@ -44,13 +44,13 @@ interface Past {
  * {@link extend} was called, has changes that the database has compacted away. It is read only when
  * one of these is needed.
  */
-export class LogSource implements KeySource {
+export class LogSource implements LoggedSource, UnsortedSource {
   readonly kind = 'database';
   readonly name: string;
-  caveat: string | undefined;
   readonly #options: LogSourceOptions;
   readonly #stored: DatabaseSource | undefined;
   readonly #missing = new Set<string>();
+  #caveat: string | undefined;
   readonly #built: Promise<Past>[] = [];
   #scope: SourceRange;
   #log: Promise<MemberLog> | undefined;
@@ -85,12 +85,11 @@ export class LogSource implements KeySource {
     });
   }
 
-  get damage(): readonly SourceDamage[] {
-    return this.#stored?.damage ?? [];
-  }
-
-  get missing(): readonly string[] {
-    return [...this.#missing];
+  shortfalls(): Shortfall[] {
+    const found = this.#stored?.shortfalls() ?? [];
+    for (const text of this.#missing) found.push({ kind: 'missing-in-log', text });
+    if (this.#caveat !== undefined) found.push({ kind: 'caveat', text: this.#caveat });
+    return found;
   }
 
   async checked(): Promise<void> {
@@ -166,7 +165,7 @@ export class LogSource implements KeySource {
           continue;
         const line = `the log begins after revision ${span.first}, and does not name older keys that were deleted with a range or a lease`;
         // A lease may have had any key, and the leases of Kubernetes' events end all the time.
-        if (request.acceptsLoss || doubt.keys.start === '') this.caveat = line;
+        if (request.acceptsLoss || doubt.keys.start === '') this.#caveat = line;
         else this.#missing.add(line);
       }
       yield* source.changes({ range, from: first, to: last });

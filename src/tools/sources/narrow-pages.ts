@@ -1,6 +1,7 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { FROM_KEY } from '../../base/key-range.js';
 import { boundsOf, type RangeBounds } from '../../base/range-bounds.js';
+import { type CountingSource, isCounting, isJoined } from './abilities.js';
 import {
   type KeyPage,
   type KeySource,
@@ -41,16 +42,14 @@ export interface NarrowPage extends Omit<KeyPage, 'rest'> {
   readonly total: number;
 }
 
-type CountingSource = Required<Pick<KeySource, 'countedPage' | 'count'>>;
-
 /** Yields all keys of a range at one revision, in order. Pages may be empty. */
 export async function* narrowPages(
-  whole: Pick<KeySource, 'page' | 'countedPage' | 'count' | 'at'>,
+  whole: Pick<KeySource, 'page'>,
   request: NarrowRequest,
 ): AsyncGenerator<NarrowPage> {
-  const source = (await whole.at?.(request.revision)) ?? whole;
-  if (source.countedPage !== undefined) {
-    yield* new Walk(source as CountingSource, request).read(boundsOf(request.range));
+  const source = isJoined(whole) ? await whole.at(request.revision) : whole;
+  if (isCounting(source)) {
+    yield* new Walk(source, request).read(boundsOf(request.range));
     return;
   }
   for await (const page of keyPages(whole, request)) yield { ...page, skipped: 0, total: 0 };

@@ -3,6 +3,7 @@ import { joinKeys } from '../../base/key-join.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import { hasDoubts } from './abilities.js';
 import { narrowPages } from './narrow-pages.js';
 import {
   deletionOf,
@@ -97,7 +98,7 @@ export function differenceText(key: Buffer): string {
 export async function isDoubted(states: readonly SourceState[], key: Buffer): Promise<boolean> {
   const range = { key, rangeEnd: Buffer.alloc(0) };
   for (const { source, revision } of states)
-    if (await source.doubts?.(range, revision)) return true;
+    if (await hasDoubts(source, range, revision)) return true;
   return false;
 }
 

@@ -13,8 +13,8 @@ import {
   restoreSnapshot,
   SnapshotChecksumError,
 } from '../files/snapshot-restore/snapshot-restore.js';
+import type { SourceDamage } from './completeness.js';
 import { ReadableDatabase } from './readable-database.js';
-import type { SourceDamage } from './source.js';
 
 const AUTH_ENABLED = Buffer.from('authEnabled');
 /** Number of rows that are deleted in one turn of the event loop. */

@@ -17,7 +17,7 @@ import { openKeyspace } from '../files/database/keyspace.js';
 import { DatabaseRowError } from '../files/database/row-error.js';
 import { outdatedPhrase } from '../files/members/outdated-database.js';
 import { salvageDatabase } from '../replay/examination/sound-pages.js';
-import type { SourceDamage } from './source.js';
+import type { SourceDamage } from './completeness.js';
 
 /** Maximum number of attempts to copy a database without a concurrent commit. */
 const MAX_COPIES = 5;

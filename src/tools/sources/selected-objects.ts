@@ -13,6 +13,7 @@ import {
 } from '../decoding/object-selector.js';
 import type { Resource } from '../decoding/resources.js';
 import type { SelectionMatches } from '../decoding/selection-matches.js';
+import { isJoined } from './abilities.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from './source.js';
 
 /** Number of keys that are read to find the next directories. */
@@ -81,7 +82,7 @@ export async function selectChanges(
   options: DecodeOptions,
 ): Promise<Pick<SelectedKeys, 'selector' | 'unknownKinds'>> {
   const past = revisions.map((revision) => ({ source, revision }));
-  const present = source.kind === 'cluster' && source.parts !== undefined ? [{ source }] : [];
+  const present = source.kind === 'cluster' && isJoined(source) ? [{ source }] : [];
   if (!hasCustomKinds(selection)) {
     const prefix = await findRegistryPrefix([...present, ...past], selection.registryPrefix);
     return { selector: new ObjectSelector(selection, prefix, []), unknownKinds: [] };

@@ -3,6 +3,7 @@ import { differenceOf, type Equality, joinKeys, type KeyDifference } from '../..
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
+import { extendTo } from './abilities.js';
 import { summaryOf } from './entry-summary.js';
 import { GapError, gapAround } from './gaps.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
@@ -114,7 +115,7 @@ async function contentsOf(
  * @throws ToolError if the revision cannot be read
  */
 export async function stateOf(source: KeySource, wanted: number | undefined): Promise<SourceState> {
-  if (wanted !== undefined) await source.extend?.(wanted);
+  if (wanted !== undefined) await extendTo(source, wanted);
   const revisions = await source.revisions();
   const { current, compacted } = revisions;
   const revision = wanted ?? current;

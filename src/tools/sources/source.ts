@@ -5,6 +5,7 @@ import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcds
 import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
+import type { CheckedSource } from './completeness.js';
 
 /**
  * A key and the end of the range that starts there, as in etcd's requests: an empty `rangeEnd`
@@ -166,79 +167,45 @@ export interface TimesRequest {
   readonly listed?: Partial<Record<'since' | 'until' | 'after', number | undefined>> | undefined;
 }
 
-/** A part of a source that could not be read. */
-export interface SourceDamage {
-  readonly file: string;
-  readonly offset: number | undefined;
-  readonly reason: string;
-}
-
-type SourceKind = 'cluster' | 'database';
-
-/**
- * Keys and their history, from a running cluster, a database file (a snapshot, or the database in a
- * data directory), a write-ahead log, or several of these and backups (`history/`). Nothing is read
- * before it is needed. A source never changes what it reads.
- *
- * With every kind of source, a read of an unavailable revision rejects with EtcdError Compacted or
- * FutureRev. Databases throw the errors of `readDatabase`.
- */
-export interface KeySource {
-  readonly kind: SourceKind;
-  /** The name that the user typed. Used in messages. */
-  readonly name: string;
+/** The keys as they were at a revision. */
+interface KeyStates {
   revisions(): Promise<SourceRevisions>;
   page(request: PageRequest): Promise<KeyPage>;
-  /** Like {@link page}, with the number of keys in the range. Only a cluster has this method. */
-  countedPage?(request: PageRequest): Promise<KeyPage & { readonly count: number }>;
-  /**
-   * Returns the keys of a page that are known so far, without values. Useful when {@link page} must
-   * first read the whole source. Only sources that are not sorted by key have this method.
-   */
-  pageSoFar?(request: PageRequest): Promise<KeyPage>;
   /** Counts the keys of a range. */
   count(range: SourceRange, revision?: number | undefined): Promise<number>;
   /** Yields the keys of a range at a revision, in order, with hashes instead of values. */
   summaries(range: SourceRange, revision?: number | undefined): AsyncIterable<LiveEntry>;
   /** Fetches the values for entries that {@link summaries} yielded at `revision`. */
   fetch(entries: readonly LiveEntry[], revision: number): Promise<KeyValue[]>;
-  /** Yields the changes of a range in batches, in revision order. */
-  changes(request: ChangesRequest): AsyncIterable<readonly SourceChange[]>;
   /** Returns the TTL that a lease was granted with, or undefined if the source lacks the lease. */
   leaseSeconds(id: bigint): Promise<number | undefined>;
-  /** Returns the request that made each revision of a range, as far as a log shows it. */
-  origins?(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>>;
-  /** Yields what is known about the times of the revisions, the best evidence first. */
-  times?(revisions: SourceRevisions, request: TimesRequest): AsyncIterable<TimeEvidence>;
-  /** Makes the history from a revision on readable (default: all), as far as logs or backups have it. */
-  extend?(revision?: number): Promise<void>;
-  identity?(): Promise<SourceIdentity | undefined>;
-  /** Whether some keys of a state may be missing or wrong. Only a source with a log has this method. */
-  doubts?(range: SourceRange, revision: number): Promise<boolean>;
-  /** Divides revisions by their places. This and the next three are only in a joined history. */
-  parts?(from: number, to: number): HistoryPart[];
-  /** Returns the single source that has a state, which may know a faster way to list it. */
-  at?(revision: number | undefined): Promise<KeySource>;
-  /**
-   * Returns what a change has replaced, if that is known.
-   * @param isNeeded whether it is an error if the backup with that value cannot be read
-   */
-  before?(change: SourceChange, isNeeded?: boolean): Promise<KeyValue | undefined>;
-  /** Says which backups of the named stores cannot be used. One sentence each. */
-  readonly problems?: readonly string[];
-  /** Says what the reads so far may have missed, because a log lacks it. One sentence each. */
-  readonly missing?: readonly string[];
-  /** Like {@link missing}, for what is seldom missing in fact, and so is only a warning. */
-  readonly caveat?: string | undefined;
   /** Makes all keys readable, if the source was opened for some only. */
-  liftScope?(): void;
-  /** The unreadable parts that have been found so far. */
-  readonly damage: readonly SourceDamage[];
-  /**
-   * Waits for the background check of the source to finish. That check may add entries to
-   * {@link damage}.
-   */
-  checked?(): Promise<void>;
+  liftScope(): void;
+}
+
+/** What has changed the keys, and when. */
+interface KeyChanges {
+  /** Yields the changes of a range in batches, in revision order. */
+  changes(request: ChangesRequest): AsyncIterable<readonly SourceChange[]>;
+  /** Yields what is known about the times of the revisions, the best evidence first. */
+  times(revisions: SourceRevisions, request: TimesRequest): AsyncIterable<TimeEvidence>;
+}
+
+/**
+ * Keys and their history, from a running cluster, a database file (a snapshot, or the database in a
+ * data directory), a write-ahead log, or several of these and backups (`history/`). Nothing is read
+ * before it is needed. A source never changes what it reads. What only some sources can do is in
+ * `abilities.ts`.
+ *
+ * With every kind of source, a read of an unavailable revision rejects with EtcdError Compacted or
+ * FutureRev. Databases throw the errors of `readDatabase`.
+ */
+export interface KeySource extends KeyStates, KeyChanges, CheckedSource {
+  /** Where the latest state is: in a running cluster, or in files. */
+  readonly kind: 'cluster' | 'database';
+  /** The name that the user typed. Used in messages. */
+  readonly name: string;
+  identity(): Promise<SourceIdentity>;
   close(): Promise<void>;
 }
 

@@ -1,4 +1,4 @@
-import { requireSound } from '../sources/source-damage.js';
+import { mayLackKeys, requireSound } from '../sources/completeness.js';
 import type { PlanBatch, WritePlan } from './apply-plan.js';
 import { deleteObjects } from './object-writes.js';
 import type { RevertPlan, RevertStep } from './revert-plan.js';
@@ -36,7 +36,7 @@ export function revertWrites(plan: RevertPlan): WritePlan {
       await writer.tell(leftOut(steps));
       if (restore) await writer.objects({ source: source.name, plan: restore });
       if (deletion) await deleteObjects(deletion.objects, deletion, writer);
-      writer.report.mayLackKeys = Boolean(source.missing?.length);
+      writer.report.mayLackKeys = mayLackKeys(source);
     },
   };
 }

@@ -9,9 +9,9 @@ import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../decoding/decode-value.js';
 import { valueAt } from '../decoding/object-fields.js';
+import { mayLackKeys, requireSound } from '../sources/completeness.js';
 import { narrowPages } from '../sources/narrow-pages.js';
 import { type KeySource, prefixRange } from '../sources/source.js';
-import { requireSound } from '../sources/source-damage.js';
 import type { ApplyOptions, PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { KeyOutcome, PlannedWrite } from './write-report.js';
 
@@ -122,7 +122,7 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
     async write(writer) {
       const { report } = writer;
       await writer.keys(batchesOf(pairs(), copyOf));
-      report.mayLackKeys = Boolean(source?.missing?.length);
+      report.mayLackKeys = source !== undefined && mayLackKeys(source);
       done.copied = report.count('written', 'unchanged');
       // In one cluster, the original of a key whose lease has ended is gone too.
       const isCopied = report.notWritten.every(({ result }) => !source && result === 'no-lease');

@@ -5,8 +5,9 @@ import type { DecodeOptions } from '../decoding/decode-value.js';
 import { BITMAPS } from '../kubernetes/objects/allocation-bitmap.js';
 import { RegistryWrites } from '../kubernetes/objects/registry-writes.js';
 import { type ObjectRestoreOptions, planRange } from '../kubernetes/objects/restore-objects.js';
+import { sourceAt } from '../sources/abilities.js';
+import { mayLackKeys, requireSound } from '../sources/completeness.js';
 import { eachKey, type KeySource, keyAt, type SourceRange } from '../sources/source.js';
-import { requireSound } from '../sources/source-damage.js';
 import type { SourceState } from '../sources/source-diff.js';
 import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { KeyOutcome } from './write-report.js';
@@ -107,7 +108,7 @@ export class KeyPlan implements WritePlan {
     await writer.keys(this.#batches(taken));
     for await (const planned of objects ? planRange(taken, range, objects) : [])
       await writer.objects(planned);
-    writer.report.mayLackKeys = Boolean(from.source.missing?.length);
+    writer.report.mayLackKeys = mayLackKeys(from.source);
   }
 
   /** Yields every key of the range that either side has, in order. */
@@ -151,7 +152,7 @@ export class KeyPlan implements WritePlan {
   /** A damaged file may still show keys that were deleted long ago, so all are read once. */
   async requireSound(): Promise<void> {
     const { from, range } = this.#options;
-    if (((await from.source.at?.(from.revision)) ?? from.source).kind === 'cluster') return;
+    if ((await sourceAt(from.source, from.revision)).kind === 'cluster') return;
     await from.source.count(range, from.revision);
     await requireSound(from.source);
   }

@@ -22,6 +22,7 @@ import {
   isSameObjectContent,
   type StoredObject,
 } from '../kubernetes/objects/stored-object.js';
+import { extendTo, partsIn } from '../sources/abilities.js';
 import { requireStates } from '../sources/gaps.js';
 import { type KeySource, keyAt } from '../sources/source.js';
 import { withoutChanges } from './merge-changes.js';
@@ -93,7 +94,7 @@ interface ObjectRevert {
  */
 export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
   const { source, into, runs } = options;
-  if (runs[0] !== undefined) await source.extend?.(runs[0].first - 1);
+  if (runs[0] !== undefined) await extendTo(source, runs[0].first - 1);
   const revisions = await source.revisions();
   const { current, compacted } = revisions;
   const [first = current + 1, last = 0] = [runs[0]?.first, runs.at(-1)?.last];
@@ -442,7 +443,7 @@ async function readKeys(
   const read = async ([revision, keys]: [number, string[]]): Promise<void> => {
     let unread = keys;
     // Backups find single keys sooner, and a log would leave out of a range what it does not know.
-    const isStored = source.parts?.(revision + 1, revision + 1)[0]?.isLive === false;
+    const isStored = partsIn(source, revision + 1, revision + 1)[0]?.isLive === false;
     if (keys.length >= MIN_RANGE_KEYS && !isStored) {
       const rangeEnd = Buffer.concat([keyBytes(keys.at(-1) ?? ''), FROM_KEY_END]);
       const range = { key: keyBytes(keys[0] ?? ''), rangeEnd };

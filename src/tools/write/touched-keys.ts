@@ -16,6 +16,7 @@ import {
 } from '../decoding/routine-changes.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
 import { Autoscalers } from '../read/autoscalers.js';
+import { partsIn } from '../sources/abilities.js';
 import { revisionBefore } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findRegistryPrefix, selectChanges } from '../sources/selected-objects.js';
@@ -155,7 +156,7 @@ class Search {
     const { source, runs, selection, decoding, signal } = this.#chosen;
     const { current } = revisions;
     const from = Math.min(runs[0]?.first ?? Infinity, current + 1);
-    source.liftScope?.();
+    source.liftScope();
     const selected =
       selection && (await selectChanges(source, [from - 1, current], selection, decoding));
     if (selected) requireKnownKinds(selected);
@@ -202,7 +203,7 @@ class Search {
   #skippedSpan(current: number): RevisionSpan | undefined {
     const { source, runs } = this.#chosen;
     const from = (runs.at(-1)?.last ?? current) + 1;
-    const stored = source.parts?.(from, current).filter(({ isLive }) => !isLive) ?? [];
+    const stored = partsIn(source, from, current).filter(({ isLive }) => !isLive);
     const to = stored.at(-1)?.to ?? 0;
     return to - from >= MAX_LATER_REVISIONS || stored.some(({ isGap }) => isGap)
       ? { from, to }

@@ -1,10 +1,12 @@
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import ContextSet from '../../../src/commands/context/set.js';
+import Cp from '../../../src/commands/cp.js';
 import Diff from '../../../src/commands/diff.js';
 import Get from '../../../src/commands/get.js';
 import Grep from '../../../src/commands/grep.js';
 import History from '../../../src/commands/history.js';
+import Holders from '../../../src/commands/holders.js';
 import Ls from '../../../src/commands/ls.js';
 import Revert from '../../../src/commands/revert.js';
 import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
@@ -16,10 +18,12 @@ import { output } from '../time/support.js';
 
 const COMMANDS = {
   context: ContextSet,
+  cp: Cp,
   diff: Diff,
   get: Get,
   grep: Grep,
   history: History,
+  holders: Holders,
   ls: Ls,
   revert: Revert,
   undelete: Undelete,

@@ -2,20 +2,23 @@ import { offerNativeCrc32c } from '../../../base/crc32c.js';
 import type { Flags } from '../../../base/flags/declaration.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { loadNativeCrc32c } from '../../../base/platform/process/native-crc32c.js';
+import type { Question } from '../../../tools/read/read.js';
 import { isEndpoint } from '../../../tools/sources/endpoint-text.js';
 import {
   type Source,
   type SourceRequest,
   withSource,
 } from '../../../tools/sources/open/open-source.js';
-import type { KeySource, SourceRange } from '../../../tools/sources/source.js';
+import type { SourceRange } from '../../../tools/sources/source.js';
 import { type Progress, withProgress } from '../../reading.js';
 import {
+  type AnswerPrinter,
   connectedRequest,
+  type KeysRequest,
   type KeysRequests,
+  printAnswer,
   type Reader,
   type SourcesOf,
-  tellDamage,
   withOpenKeys,
 } from '../../sources/open-keys.js';
 import type { Session } from '../connection/session.js';
@@ -39,7 +42,21 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
   }
 
   /**
-   * Runs `work` with the keys of sources.
+   * Answers a question from some sources, and prints the answer and what it may lack.
+   * @param requests undefined stands for the cluster of `--endpoints`, with the past of its context
+   */
+  protected answer<Part, Summary>(
+    requests: readonly [KeysRequest | undefined, ...KeysRequests],
+    question: Question<Part, Summary>,
+    printer: AnswerPrinter<Part, Summary>,
+  ): Promise<Summary> {
+    return this.withSession((session) =>
+      printAnswer(this.readerOf(session), requests, question, printer),
+    );
+  }
+
+  /**
+   * Runs `work` with the keys of sources, and then says what it may have missed.
    * @param requests undefined stands for the cluster of `--endpoints`, with the past of its context
    * @param scope the only keys that `work` reads
    * @param onProgress default: shows a progress line, except with `-w json`
@@ -50,8 +67,10 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     work: (sources: SourcesOf<Requests>, session: Session) => Promise<void>,
     onProgress?: Progress,
   ): Promise<void> {
+    const { changesCluster } = this.constructor as typeof SourceCommand;
+    const purpose = changesCluster ? 'write' : 'state';
     return this.withSession((session) =>
-      withOpenKeys(this.readerOf(session), requests, { scope, onProgress }, (keys) =>
+      withOpenKeys(this.readerOf(session), requests, { scope, purpose, onProgress }, (keys) =>
         work(keys, session),
       ),
     );
@@ -76,13 +95,5 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     return this.withSession(async (session) =>
       withSource(await connectedRequest(this.readerOf(session), request), work),
     );
-  }
-
-  /**
-   * Prints where a source is damaged.
-   * @throws CommandFailure without a message if there is damage
-   */
-  protected tellDamage(source: KeySource): Promise<void> {
-    return tellDamage(source, this.terminal);
   }
 }

@@ -112,7 +112,7 @@ export class RegistryWrites {
     const { past, witness } = this.#settings;
     const { source, revision } = witness;
     const range = prefixRange(Buffer.from(`${prefix}${NAMESPACES}/`));
-    past.source.liftScope?.();
+    past.source.liftScope();
     try {
       const page = await source.page({ range, revision, limit: 1, keysOnly: true });
       return page.keyValues.length > 0;

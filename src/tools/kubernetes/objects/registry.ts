@@ -6,6 +6,7 @@ import { DEFINITIONS_DIRECTORY, definedResource } from '../../decoding/definitio
 import { parseObjectKey } from '../../decoding/object-key.js';
 import type { Selection } from '../../decoding/object-selector.js';
 import { BUILT_IN_RESOURCES, pluralOf, type Resource } from '../../decoding/resources.js';
+import { extendTo } from '../../sources/abilities.js';
 import { GapError } from '../../sources/gaps.js';
 import { selectedObjects, selectKeys } from '../../sources/selected-objects.js';
 import { type KeySource, keyAt, keyPages, prefixRange } from '../../sources/source.js';
@@ -108,7 +109,7 @@ export class Registry {
     try {
       for (let left = MAX_TERMINATING_VERSIONS; version?.isTerminating; left--) {
         if (left === 0 || version.keyValue.version === 1) return undefined;
-        await this.source.extend?.(version.keyValue.modRevision - 1);
+        await extendTo(this.source, version.keyValue.modRevision - 1);
         version = await this.get(object.path, version.keyValue.modRevision - 1).catch(
           (error: unknown) => {
             if (!(error instanceof GapError)) throw error;

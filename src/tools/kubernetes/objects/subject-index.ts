@@ -1,3 +1,4 @@
+import { partsIn } from '../../sources/abilities.js';
 import { prefixRange } from '../../sources/source.js';
 import { lastVersions } from './last-deletions.js';
 import { addTo } from './object-set.js';
@@ -40,8 +41,8 @@ export class SubjectIndex {
   /** Returns those that were deleted before that state, as far as its own source goes back. */
   async deletedBefore(object: StoredObject): Promise<StoredObject[]> {
     const past = this.#past;
-    const from = past.source.parts?.(0, object.revision).at(-1)?.from;
-    const to = from && past.source.parts?.(from, Number.POSITIVE_INFINITY)[0]?.to;
+    const from = partsIn(past.source, 0, object.revision).at(-1)?.from;
+    const to = from && partsIn(past.source, from, Number.POSITIVE_INFINITY)[0]?.to;
     const deleted = await this.#find(object, `deleted ${from}`, async function* (directory) {
       yield* await lastVersions(past, prefixRange(past.keyOf(`${directory}/`)), () => true, {
         from,

@@ -6,6 +6,7 @@ import { backupError } from '../../backup/backup-error.js';
 import { type Chain, chainOf } from '../../backup/segments/chain.js';
 import { hashOf } from '../../files/keys/key-row.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
+import type { Shortfall } from '../completeness.js';
 import { summaryOf } from '../entry-summary.js';
 import {
   type ChangesRequest,
@@ -17,7 +18,6 @@ import {
   type PageRequest,
   type RevisionSpan,
   type SourceChange,
-  type SourceDamage,
   type SourceIdentity,
   type SourceRange,
   type SourceRevisions,
@@ -82,8 +82,6 @@ function contains(outer: RangeBounds, { start, end }: RangeBounds): boolean {
 /** A full backup with its stored changes. The caller asks only for revisions that it has. */
 export class ChainSource implements KeySource {
   readonly kind = 'database';
-  /** A damaged backup fails its hash, and is not read at all. */
-  readonly damage: readonly SourceDamage[] = [];
   readonly name: string;
   chain: Chain;
   readonly #cache: RowCache;
@@ -205,6 +203,16 @@ export class ChainSource implements KeySource {
   liftScope(): void {
     this.#cache.scope = EVERY_KEY;
   }
+
+  /** Yields nothing: the backups of a store are dated together, in `stored-pieces.ts`. */
+  async *times(): AsyncGenerator<TimeEvidence> {}
+
+  /** A damaged backup fails its hash, and is not read at all. */
+  shortfalls(): Shortfall[] {
+    return [];
+  }
+
+  async checked(): Promise<void> {}
 
   /** Does nothing: the rows belong to the cache. */
   async close(): Promise<void> {}

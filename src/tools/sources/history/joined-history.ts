@@ -5,6 +5,8 @@ import { CompactedError } from '../../../client/errors.js';
 import { etcdError, isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
+import { hasDoubts, type JoinedSource, originsOf } from '../abilities.js';
+import { Completeness, type Shortfall } from '../completeness.js';
 import {
   clipped,
   GapError,
@@ -25,7 +27,6 @@ import {
   type RequestOrigin,
   type RevisionSpan,
   type SourceChange,
-  type SourceDamage,
   type SourceIdentity,
   type SourceRange,
   type SourceRevisions,
@@ -35,7 +36,7 @@ import { type JoinOptions, KnownPieces } from './known-pieces.js';
 import { lastOf, type Piece, pieceAt, type Stretch } from './piece.js';
 
 /** All that some places know of one cluster, joined by revision. See DESIGN.md. */
-export class JoinedHistory implements KeySource {
+export class JoinedHistory implements JoinedSource {
   readonly kind: KeySource['kind'];
   readonly name: string;
   readonly #cluster: KeySource | undefined;
@@ -61,25 +62,15 @@ export class JoinedHistory implements KeySource {
     }
   }
 
-  get damage(): readonly SourceDamage[] {
-    return this.#known.sources.flatMap(({ damage }) => damage);
-  }
-
-  get missing(): readonly string[] {
-    return this.#known.sources.flatMap(({ missing = [] }) => missing);
-  }
-
-  /** With a cluster they are warnings, because what they hide shows as a gap. */
-  get problems(): readonly string[] {
-    return this.#cluster ? [] : this.#known.open.flatMap(({ group }) => group.problems ?? []);
-  }
-
-  get caveat(): string | undefined {
-    return this.#known.sources.find(({ caveat }) => caveat !== undefined)?.caveat;
+  shortfalls(): Shortfall[] {
+    const { sources, open } = this.#known;
+    // Beside a cluster an unusable backup is only a warning, because what it hides shows as a gap.
+    const ofStores = this.#cluster ? [] : open.flatMap(({ group }) => group.shortfalls);
+    return [...sources.flatMap((source) => source.shortfalls()), ...ofStores];
   }
 
   async checked(): Promise<void> {
-    for (const source of this.#known.sources) await source.checked?.();
+    for (const source of this.#known.sources) await source.checked();
   }
 
   async revisions(): Promise<SourceRevisions> {
@@ -87,8 +78,8 @@ export class JoinedHistory implements KeySource {
     return this.#known.revisions;
   }
 
-  async identity(): Promise<SourceIdentity | undefined> {
-    return (await this.at(undefined)).identity?.();
+  async identity(): Promise<SourceIdentity> {
+    return (await this.at(undefined)).identity();
   }
 
   extend(revision = 0): Promise<void> {
@@ -192,7 +183,7 @@ export class JoinedHistory implements KeySource {
     await this.#known.openAll('member');
     const origins = new Map<number, RequestOrigin>();
     for (const source of this.#known.sources) {
-      for (const entry of (await source.origins?.(range)) ?? []) origins.set(...entry);
+      for (const entry of await originsOf(source, range)) origins.set(...entry);
     }
     return origins;
   }
@@ -202,7 +193,7 @@ export class JoinedHistory implements KeySource {
     const known = this.#known;
     const { first: compacted = 0, last: current = 0 } = known.live ?? {};
     const estimates: TimeEvidence[] = [];
-    for await (const evidence of this.#cluster?.times?.({ current, compacted }, request) ?? []) {
+    for await (const evidence of this.#cluster?.times({ current, compacted }, request) ?? []) {
       if (evidence.spans.every(isVague)) estimates.push(evidence);
       else yield evidence;
     }
@@ -287,7 +278,7 @@ export class JoinedHistory implements KeySource {
 
   #keyAt(key: Buffer, revision: number): Promise<KeyValue | undefined> {
     return this.#reading(revision, async (piece) => {
-      const isDoubted = await piece.source.doubts?.({ key, rangeEnd: EMPTY_BYTES }, revision);
+      const isDoubted = await hasDoubts(piece.source, { key, rangeEnd: EMPTY_BYTES }, revision);
       return isDoubted ? this.#olderThan(piece, key, revision) : keyAt(piece.source, key, revision);
     });
   }
@@ -305,8 +296,9 @@ export class JoinedHistory implements KeySource {
       let count = 0;
       for await (const changes of log.source.changes(request)) count += changes.length;
       const found = await keyAt(backup.source, key, backup.last);
-      const mayHaveExpired = Boolean(found?.lease) && log.source.caveat !== undefined;
-      if (count === 0 && !log.source.missing?.length && !mayHaveExpired) return found;
+      const logged = Completeness.soFar(log.source);
+      const mayHaveExpired = Boolean(found?.lease) && logged.has('caveat');
+      if (count === 0 && !logged.has('missing-in-log') && !mayHaveExpired) return found;
     }
     throw new UnknownValueError(log.source, key, revision);
   }

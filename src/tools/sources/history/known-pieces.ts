@@ -2,6 +2,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import { backupError } from '../../backup/backup-error.js';
 import { SegmentDamage } from '../../backup/segments/continuation.js';
 import { SegmentRefusal } from '../../backup/segments/segment-store.js';
+import { extendTo } from '../abilities.js';
 import { OtherHistoryError } from '../net-changes.js';
 import type { KeySource, SourceRange, SourceRevisions } from '../source.js';
 import {
@@ -136,7 +137,7 @@ export class KnownPieces {
 
   liftScope(): void {
     this.#isLifted = true;
-    for (const source of this.sources) source.liftScope?.();
+    for (const source of this.sources) source.liftScope();
   }
 
   async close(): Promise<void> {
@@ -164,7 +165,7 @@ export class KnownPieces {
   }
 
   async #open(place: Place): Promise<void> {
-    const identity = await (this.#options.cluster ?? this.all[0]?.source)?.identity?.();
+    const identity = await (this.#options.cluster ?? this.all[0]?.source)?.identity();
     let group: PieceGroup | undefined;
     let refuted: Refutation[] = [];
     try {
@@ -172,10 +173,10 @@ export class KnownPieces {
       // The cluster is asked last, so that no place of its own history is ahead of it.
       await this.#askCluster();
       const opened = { place, group, pieces: group.pieces, losses: 0 };
-      for (const { source } of this.#isLifted ? group.pieces : []) source.liftScope?.();
+      for (const { source } of this.#isLifted ? group.pieces : []) source.liftScope();
       refuted = await this.#requireSameHistory(opened);
       this.open = [...this.open, opened];
-      for (const line of (this.live && group.problems) ?? []) this.#tell(`Warning: ${line}`);
+      for (const { text } of this.live ? group.shortfalls : []) this.#tell(`Warning: ${text}`);
     } catch (error) {
       await group?.close();
       this.warn(place, error, `${place.name} is left out`);
@@ -254,7 +255,7 @@ export class KnownPieces {
       if (source === undefined || this.#extended.has(source) || this.#isWhole(revision)) continue;
       this.#extended.add(source);
       try {
-        await source.extend?.();
+        await extendTo(source);
         owner.pieces = [await pieceOf(source)];
       } catch (error) {
         this.warn(owner.place, error, `the log of ${owner.place.name} is left out`);

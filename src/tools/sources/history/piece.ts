@@ -1,4 +1,6 @@
 import type { TimeEvidence } from '../../../base/time-span.js';
+import { hasLog } from '../abilities.js';
+import type { Shortfall } from '../completeness.js';
 import type { KeySource, RevisionSpan, TimesRequest } from '../source.js';
 
 /** The kinds of pieces, the best first. A log comes last, because it may leave doubts. */
@@ -18,8 +20,8 @@ export interface Piece {
 export interface PieceGroup {
   /** Never empty when it is opened. */
   readonly pieces: readonly Piece[];
-  /** Says what the place has, but cannot offer. One sentence each. */
-  readonly problems?: readonly string[];
+  /** Says what the place has, but cannot offer. */
+  readonly shortfalls: readonly Shortfall[];
   times(request: TimesRequest): AsyncIterable<TimeEvidence>;
   close(): Promise<void>;
 }
@@ -45,7 +47,7 @@ export interface Stretch extends RevisionSpan {
 
 export async function pieceOf(source: KeySource): Promise<Piece> {
   const { compacted: first, current: last } = await source.revisions();
-  return { kind: source.doubts === undefined ? source.kind : 'log', source, first, last };
+  return { kind: hasLog(source) ? 'log' : source.kind, source, first, last };
 }
 
 /** Of two equal pieces the one that reaches further is better, so that few are opened. */

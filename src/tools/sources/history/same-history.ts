@@ -32,15 +32,15 @@ export async function disagreement(
   const next = newer.filter(({ first }) => first > end).sort((a, b) => a.first - b.first)[0];
   const [early, late] = [pieceAt(older, end), pieceAt(newer, end) ?? next];
   if (early === undefined || late === undefined) return undefined;
-  const [before, after] = [await early.source.identity?.(), await late.source.identity?.()];
-  const hasIds = before?.clusterId !== undefined && after?.clusterId !== undefined;
+  const [before, after] = [await early.source.identity(), await late.source.identity()];
+  const hasIds = before.clusterId !== undefined && after.clusterId !== undefined;
   if (hasIds && before.clusterId !== after.clusterId) return 'their cluster ids differ';
   if (early.kind === 'cluster' && late.kind !== 'cluster' && lastOf(newer) > end)
     return `the cluster is at revision ${end}, and has not reached ${lastOf(newer)}`;
   const isApart = late.first > end;
   if (isApart && !hasIds && areStrangers(before, after)) return 'they have no member in common';
   if (isApart && hasNewLog(before, after)) return 'the cluster was restored in between';
-  late.source.liftScope?.();
+  late.source.liftScope();
   const compare = async (range: SourceRange): Promise<string | undefined> => {
     const state = { source: late.source, revision: Math.max(end, late.first) };
     const changes = isApart ? [] : await lastChanges(early, range);
@@ -56,14 +56,14 @@ export async function disagreement(
 }
 
 /** A database file does not name its cluster. */
-function areStrangers(one: SourceIdentity | undefined, other: SourceIdentity | undefined): boolean {
-  const [some = [], others = []] = [one?.members, other?.members];
+function areStrangers(one: SourceIdentity, other: SourceIdentity): boolean {
+  const [some = [], others = []] = [one.members, other.members];
   return some.length > 0 && others.length > 0 && !some.some((id) => others.includes(id));
 }
 
 /** A restore starts the Raft log again. Otherwise each revision takes an entry of it. */
-function hasNewLog(one: SourceIdentity | undefined, other: SourceIdentity | undefined): boolean {
-  const [before, after] = [one?.position, other?.position];
+function hasNewLog(one: SourceIdentity, other: SourceIdentity): boolean {
+  const [before, after] = [one.position, other.position];
   if (before === undefined || after === undefined || after.revision <= before.revision)
     return false;
   return (
@@ -115,7 +115,7 @@ async function differingKey(
   late: SourceState,
   range: SourceRange,
 ): Promise<Buffer | undefined> {
-  early.source.liftScope?.();
+  early.source.liftScope();
   const newest = (all: KeyValue[]): KeyValue[] =>
     all.sort((a, b) => b.modRevision - a.modRevision).slice(0, SAMPLE);
   let shared: KeyValue[] = [];

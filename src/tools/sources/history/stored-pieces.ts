@@ -30,7 +30,12 @@ export function storedPieces(
       ? [full, { kind: 'stored changes', source, first: revision, last, cutAt: source.cutAt }]
       : [full];
   });
-  return { pieces, times: (request) => storedTimes(sources, request), close: () => cache.close() };
+  return {
+    pieces,
+    shortfalls: [],
+    times: (request) => storedTimes(sources, request),
+    close: () => cache.close(),
+  };
 }
 
 /** Yields when each backup was made, and the exact times near those that the request names. */

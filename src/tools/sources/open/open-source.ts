@@ -300,7 +300,13 @@ class OpenedSource implements Source {
     const { others: _, past: __, state, ...shared } = this.#request;
     const backups = this.#backups ?? (await backupsAt(location));
     if (backups !== undefined) {
-      const chosen = { location, scope, clusterId, timeMillis: state?.timeMillis };
+      const chosen = {
+        location,
+        scope,
+        clusterId,
+        revision: state?.revision,
+        timeMillis: state?.timeMillis,
+      };
       const access = {
         decoding: shared.decoding,
         temporaryDirectory: () => this.temporaryDirectory(),

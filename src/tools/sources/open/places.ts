@@ -8,12 +8,15 @@ import type { StoreAccess } from '../history/chain-rows.js';
 import { type PieceGroup, pieceOf } from '../history/piece.js';
 import { storedPieces } from '../history/stored-pieces.js';
 import type { KeySource, SourceRange, TimesRequest } from '../source.js';
+import { storeShortfalls } from './store-shortfalls.js';
 
 interface StoreRequest extends Omit<StoreAccess, 'store'> {
   readonly location: string;
   readonly scope: SourceRange;
   /** Chooses among the backups of several clusters. */
   readonly clusterId?: bigint | undefined;
+  /** The last revision that will be read, if the caller has chosen one. */
+  readonly revision?: number | undefined;
   /** The history ends at this time, and may so be one from before a restore. */
   readonly timeMillis?: number | undefined;
 }
@@ -24,7 +27,7 @@ interface StoreRequest extends Omit<StoreAccess, 'store'> {
  */
 export async function piecesOfStore(
   targets: readonly BackupTarget[],
-  { location, scope, clusterId, timeMillis, ...access }: StoreRequest,
+  { location, scope, clusterId, revision, timeMillis, ...access }: StoreRequest,
 ): Promise<PieceGroup> {
   const all = targets[0]?.inventory?.chains ?? [];
   const own = all.filter(({ manifest }) => manifest.clusterId === clusterId?.toString(16));
@@ -45,19 +48,13 @@ export async function piecesOfStore(
       `left out the backups up to ${older.name}, because the cluster was restored after it; ${how} them`,
     );
   }
-  const problems = targets.flatMap(({ name, manifest }) =>
-    manifest instanceof Error ? `the backup ${name} is left out: ${manifest.message}` : [],
-  );
-  if (plan === undefined && last.cutOff !== undefined) {
-    const revisions = `${last.end.revision + 1} to ${last.cutOff.firstRevision - 1}`;
-    problems.push(`the segments with the revisions ${revisions} are missing`);
-  }
+  const shortfalls = storeShortfalls(targets, last, { revision, timeMillis });
   const group = storedPieces(lineage, { ...access, store }, scope);
   const end = plan?.revision ?? Number.POSITIVE_INFINITY;
   const pieces = group.pieces.flatMap((piece) =>
     piece.first > end ? [] : { ...piece, last: Math.min(piece.last, end) },
   );
-  return { ...group, pieces, problems };
+  return { ...group, pieces, shortfalls };
 }
 
 /** Returns a file, a data directory or another member as one piece. */
@@ -67,8 +64,9 @@ export async function piecesOfSource(
 ): Promise<PieceGroup> {
   return {
     pieces: [await pieceOf(source)],
+    shortfalls: [],
     async *times(request) {
-      yield* source.times?.(await source.revisions(), request) ?? [];
+      yield* source.times(await source.revisions(), request);
     },
     close,
   };

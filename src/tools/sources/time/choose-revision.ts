@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { EXACT_MILLIS } from '../../../base/time-span.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { isExtensible } from '../abilities.js';
 import type { KeySource, TimesRequest } from '../source.js';
 import { type Moment, timeText } from './moment.js';
 import { readTimeline } from './read-timeline.js';
@@ -53,8 +54,7 @@ export class RevisionChooser {
     this.timeline = timeline;
     this.#name = name;
     this.#compacted = compacted;
-    const now = nodeClock.wallMillis();
-    const skew = (timeline.nowMillis ?? now) - now;
+    const skew = timeline.clockOffsetMillis;
     this.#skewMillis = Math.abs(skew) > MAX_SKEW_MILLIS ? skew : 0;
     for (const note of timeline.notes) this.notes.add(note);
     if (this.#skewMillis === 0) return;
@@ -74,7 +74,7 @@ export class RevisionChooser {
     const request = { ...how, moments: moments.flatMap((moment) => moment?.millis ?? []) };
     let timeline = await readTimeline(source, request);
     let revisions = await source.revisions();
-    if (request.moments.length > 0 && source.extend !== undefined) {
+    if (request.moments.length > 0 && isExtensible(source)) {
       const before = revisions;
       await source.extend(timeline.revisionsAt(Math.min(...request.moments)).low);
       revisions = await source.revisions();

@@ -14,7 +14,7 @@ export async function readTimeline(
   const { current, compacted } = revisions;
   const used: TimeEvidence[] = [];
   let timeline = new Timeline(used, current);
-  for await (const evidence of source.times?.(revisions, request) ?? []) {
+  for await (const evidence of source.times(revisions, request)) {
     const known = timeline;
     const isNews = ({ first, last, notBefore, notAfter }: TimeSpan): boolean => {
       const [start, end] = [known.boundsOf(first), known.boundsOf(last)];

@@ -39,6 +39,8 @@ export class Timeline {
   readonly notes: readonly string[];
   /** The present time by the clock of a running cluster, if it tells that. */
   readonly nowMillis: number | undefined;
+  /** How far that clock is ahead of this machine's. */
+  readonly clockOffsetMillis: number;
   /** The last revision before which the clock was set back, or 0. */
   readonly setBackAt: number = 0;
   readonly current: number;
@@ -60,7 +62,9 @@ export class Timeline {
   ) {
     this.current = current;
     this.notes = evidence.flatMap(({ notes = [] }) => notes);
-    this.nowMillis = evidence.find(({ nowMillis }) => nowMillis !== undefined)?.nowMillis;
+    const running = evidence.find(({ nowMillis }) => nowMillis !== undefined);
+    this.nowMillis = running?.nowMillis;
+    this.clockOffsetMillis = running?.clockOffsetMillis ?? 0;
     const isUseful = ({ first, notBefore }: TimeSpan) => first <= current && notBefore > 0;
     this.evidence = evidence.filter(({ spans }) => spans.some(isUseful)).map(({ name }) => name);
     const spans = evidence.flatMap((each) => each.spans).filter(({ first }) => first <= current);

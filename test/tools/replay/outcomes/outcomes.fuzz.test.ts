@@ -15,6 +15,7 @@ import {
 import { startEtcd } from '../../../../src/testing.js';
 import { MemberLog } from '../../../../src/tools/replay/outcomes/member-log.js';
 import type { Outcome } from '../../../../src/tools/replay/outcomes/outcome.js';
+import { Completeness } from '../../../../src/tools/sources/completeness.js';
 import { withSource } from '../../../../src/tools/sources/open/open-source.js';
 import { ALL_KEYS, keyPages } from '../../../../src/tools/sources/source.js';
 import { recutLog } from '../../../support/aged/recut-log.js';
@@ -233,7 +234,7 @@ async function checkKeys(directory: string, { states }: Life, random: Random, wh
       for await (const page of keyPages(keys, { range: ALL_KEYS, revision })) {
         found.push(...pairsOf(page.keyValues));
       }
-      const missing = keys.missing ?? [];
+      const missing = Completeness.soFar(keys).texts('missing-in-log');
       if (missing.some((line) => line.includes('for certain'))) return;
       const expected = states.get(revision) ?? [];
       const isPartial = missing.length > 0;

@@ -10,15 +10,17 @@ import {
   SelectionMatches,
 } from '../decoding/selection-matches.js';
 import { findMatches, selectKeys } from '../sources/selected-objects.js';
-import { prefixRange } from '../sources/source.js';
+import { prefixRange, type SourceRange } from '../sources/source.js';
 import {
   type ContentDifference,
   type SourceState,
   sourceDifferences,
 } from '../sources/source-diff.js';
+import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
+import type { Question } from './read.js';
 
 /** The progress counts differences. Its total is not known, and therefore 0. */
-export interface DiffOptions extends OperationOptions {
+interface DiffOptions extends OperationOptions {
   /** Default: all keys. */
   readonly prefix?: Buffer | undefined;
   /** Whether `prefix` is the only key. Default: false. */
@@ -30,14 +32,46 @@ export interface DiffOptions extends OperationOptions {
   readonly decoding?: DecodeOptions | undefined;
 }
 
+interface DiffQuestionOptions extends DiffOptions, Pick<TimeOptions, 'onNotice'> {
+  readonly scope: SourceRange;
+  /** The state of the first source. */
+  readonly before: WantedState;
+  /** The state of the second source, or of the first if there is only one. */
+  readonly after: WantedState;
+}
+
+/** The number of keys that differ in each way. */
+export type DiffSummary = Readonly<Record<ContentDifference['kind'], number>>;
+
+/** Asks which keys differ between two states. */
+export function diffQuestion(
+  options: DiffQuestionOptions,
+): Question<readonly ContentDifference[], DiffSummary> {
+  const { scope, selection, decoding, onNotice } = options;
+  const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice };
+  return {
+    scope,
+    async *answer([first, second = first]) {
+      const before = await chosenStateOf(first, options.before, times);
+      const after = await chosenStateOf(second, options.after, times);
+      const counts = { added: 0, removed: 0, changed: 0 };
+      for await (const batch of diffStates(before, after, options)) {
+        for (const { kind } of batch) counts[kind]++;
+        yield batch;
+      }
+      return counts;
+    },
+  };
+}
+
 /**
  * Yields the keys whose value or lease differs between two states, in batches.
  * @throws ToolError if a part of the selection matches nothing in both states
  */
-export async function* diffStates(
+async function* diffStates(
   before: SourceState,
   after: SourceState,
-  options: DiffOptions = {},
+  options: DiffOptions,
 ): AsyncGenerator<ContentDifference[]> {
   const { prefix = EMPTY_BYTES, selection, decoding = {}, isOneKey, signal, onProgress } = options;
   const equality: Equality = options.comparesRevisions ? 'revisions' : 'lease';

@@ -1,0 +1,112 @@
+import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
+import { readGoInteger } from '../../base/go-numbers.js';
+import type { Selection } from '../../tools/decoding/object-selector.js';
+import type { SourceRange } from '../../tools/sources/source.js';
+import { DECODE_FLAGS } from '../decoding/decode-flags.js';
+import { keyRange } from '../etcdctl/kv/key-range.js';
+import { badArguments } from '../exit.js';
+import type { ParsedArguments } from '../frame/args/flag-set.js';
+import {
+  type Period,
+  periodOf,
+  requireAtMostOne,
+  sinceFlag,
+  timeFlag,
+} from '../frame/args/time-flags.js';
+import { OBJECT_FLAGS, selectionOf } from '../kubernetes/selection-flags.js';
+import { LOG_FLAGS } from '../logs/log-flags.js';
+import { type ChosenState, chosenState, FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
+import { sourceNames } from '../sources/state-request.js';
+
+export const HISTORY_FLAGS = {
+  prefix: boolFlag('show the changes of all keys with this prefix'),
+  ...FROM_FLAG,
+  'start-rev': valueFlag('uint', '0', 'first revision to show'),
+  'end-rev': valueFlag('uint', '0', 'last revision to show (default: the current one)', {
+    aliases: ['to'],
+  }),
+  since: sinceFlag('show the changes after this time'),
+  until: timeFlag('show no changes after this time'),
+  limit: valueFlag('uint', '0', 'show only this many changes, the latest ones (0 to show all)'),
+  summary: boolFlag('show only one line for each change, without values'),
+  fields: boolFlag(
+    'show one line for each change, with its time, author and changed fields (default with --since or --until, except for one key)',
+  ),
+  all: boolFlag('with times: also show heartbeats and the bookkeeping of Kubernetes'),
+  ...OBJECT_FLAGS,
+  ...DECODE_FLAGS,
+  ...SOURCE_FLAGS,
+  ...LOG_FLAGS,
+};
+
+export type HistoryInput = ParsedArguments<typeof HISTORY_FLAGS>;
+
+/** What the command line of `history` asks for. */
+export interface HistoryArguments {
+  /** None for the cluster of `--endpoints`. */
+  readonly names: readonly string[];
+  readonly range: SourceRange;
+  readonly selection: Selection | undefined;
+  /** The first revision, or 0. */
+  readonly first: number;
+  /** The last state. */
+  readonly end: ChosenState;
+  /** Set if times are shown. Both of its ends may be open. */
+  readonly period: Period | undefined;
+}
+
+/** @throws CommandFailure */
+export function historyArguments({ flags, positionals, given }: HistoryInput): HistoryArguments {
+  const selection = selectionOf(flags);
+  requireAtMostOne(
+    given,
+    ['since', 'start-rev'],
+    ['until', 'time'],
+    ['until', 'rev'],
+    ['until', 'end-rev'],
+  );
+  const period = periodOf(flags);
+  const showsTimes = (period.since ?? period.until) !== undefined || flags.fields;
+  const isAll = showsTimes && positionals.length === 0 && !flags.prefix;
+  const hasKey = (selection === undefined && !isAll) || flags.prefix;
+  const [key, argument, surplus] = hasKey ? positionals : ['', ...positionals];
+  if (key === undefined || surplus !== undefined) {
+    throw badArguments(
+      hasKey
+        ? 'history needs a key and an optional snapshot, data directory or endpoint'
+        : 'with --namespace, --kind or --name, history takes no key, only an optional source',
+      {
+        hint:
+          key === undefined ? '--since 10m or --fields shows the changes of all keys' : undefined,
+      },
+    );
+  }
+  const range = keyRange(key, undefined, { prefix: flags.prefix || !hasKey, 'from-key': false });
+  return {
+    ...sourceAndStart(flags, argument),
+    range,
+    selection,
+    end: chosenState(flags, Number(flags['end-rev'])),
+    period: showsTimes ? period : undefined,
+  };
+}
+
+/**
+ * Returns the sources to read and the first revision. `--from NUMBER` is the earlier spelling of
+ * `--start-rev`.
+ * @throws CommandFailure
+ */
+function sourceAndStart(
+  { from, 'start-rev': start }: FlagValues<typeof HISTORY_FLAGS>,
+  argument: string | undefined,
+): { readonly names: readonly string[]; readonly first: number } {
+  const revisionOf = (text: string) => readGoInteger(text, false, 0);
+  const revision = from.map(revisionOf).findLast((each) => each !== undefined) ?? start;
+  const names = sourceNames(
+    from.filter((text) => revisionOf(text) === undefined),
+    argument,
+  );
+  if (start === 0n || start === revision) return { names, first: Number(revision) };
+  const hint = `for a source whose name is a number, write ./${revision}`;
+  throw badArguments(`two first revisions are given: ${revision} and ${start}`, { hint });
+}

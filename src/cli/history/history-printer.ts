@@ -1,0 +1,158 @@
+import { plainObject } from '../../base/plain-value.js';
+import { isLatest } from '../../tools/backup/recovery-target.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import type { HistoryBatch, HistorySummary } from '../../tools/read/history-question.js';
+import type { ReadResult } from '../../tools/read/read.js';
+import type { OriginalChange } from '../../tools/sources/change-origins.js';
+import { namesCluster } from '../../tools/sources/endpoint-text.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
+import { changeRecord, changeText } from '../output/change-text.js';
+import { type RecordFormat, recordText } from '../output/key-records.js';
+import { mapped, writeOutput } from '../output/output.js';
+import type { TimedView } from '../read/timed-view.js';
+import type { AnswerPrinter } from '../sources/open-keys.js';
+import { sourceWords } from '../sources/source-words.js';
+import { type DeletionReport, deletionReports } from '../write/deletion-report.js';
+import { clusterFlags, connectionFlags } from '../write/undo-command.js';
+import type { HistoryArguments, HistoryInput } from './history-arguments.js';
+
+interface HistoryPrinterOptions extends HistoryArguments {
+  readonly input: HistoryInput;
+  readonly terminal: Terminal;
+  /** Undefined for text. */
+  readonly format: RecordFormat | undefined;
+  readonly decoding: DecodeOptions;
+  /** Whether the changes come with a timeline. */
+  readonly hasTimes: boolean;
+}
+
+/** Prints the answer of `history`. */
+export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummary> {
+  readonly purpose = 'changes';
+  readonly #options: HistoryPrinterOptions;
+  readonly #isOneKey: boolean;
+  #view: TimedView | undefined;
+  /** With `--limit`, the last changes so far. Only those that stay are turned into text. */
+  #latest: readonly (() => string)[] = [];
+
+  private constructor(options: HistoryPrinterOptions) {
+    this.#options = options;
+    this.#isOneKey = options.range.rangeEnd.length === 0;
+  }
+
+  static async create(options: HistoryPrinterOptions): Promise<HistoryPrinter> {
+    const printer = new HistoryPrinter(options);
+    if (options.hasTimes) printer.#view = await printer.#timedView();
+    return printer;
+  }
+
+  async part(batch: HistoryBatch): Promise<void> {
+    const { terminal, input } = this.#options;
+    const limit = Number(input.flags.limit);
+    const entries =
+      this.#view?.entries(batch) ?? batch.changes.map((change) => () => this.#textOf(change));
+    if (limit > 0) this.#latest = [...this.#latest, ...entries].slice(-limit);
+    else
+      await writeOutput(
+        terminal,
+        mapped(entries, (text) => text()),
+      );
+  }
+
+  async end(result: ReadResult<HistorySummary>): Promise<void> {
+    const { terminal, input, names, format } = this.#options;
+    const { summary } = result;
+    await writeOutput(
+      terminal,
+      mapped(this.#latest, (text) => text()),
+    );
+    const deletions = await deletionReports(summary.deletedNamespaces, input, names, this.#isToEnd);
+    if (format !== undefined) return writeOutput(terminal, [endRecord(summary, deletions, format)]);
+    const text = endText(summary, deletions, this.#noChanges(result));
+    await writeOutput(terminal, [text + (this.#view?.endText() ?? '')]);
+    for (const hint of this.#hints(summary)) terminal.error(`${hint}\n`);
+  }
+
+  get #isToEnd(): boolean {
+    const { end, period } = this.#options;
+    return isLatest(end) && period?.until === undefined;
+  }
+
+  async #timedView(): Promise<TimedView> {
+    const { TimedView } = await import('../read/timed-view.js');
+    const { input, names, decoding, format } = this.#options;
+    const { flags, given } = input;
+    const isMany = !this.#isOneKey;
+    const hasLines = flags.summary || (given.has('fields') ? flags.fields : isMany);
+    const hasTarget = connectionFlags(input).length > 0 && !names.some(namesCluster);
+    const knowsCluster = names.length === 0 || hasTarget;
+    return new TimedView({
+      decoding,
+      format,
+      layout: hasLines ? 'lines' : 'values',
+      showsKey: isMany,
+      folds: isMany && !flags.all,
+      connection: knowsCluster ? [...sourceWords(input, names), ...clusterFlags(input)] : undefined,
+    });
+  }
+
+  #textOf(change: OriginalChange): string {
+    const { decoding, format, input } = this.#options;
+    const options = { ...decoding, showsKey: !this.#isOneKey };
+    if (format !== undefined) return changeRecord(change, format, options);
+    return `${changeText(change, { ...options, showsValues: !input.flags.summary })}\n`;
+  }
+
+  /** Returns the words for an empty list, which claim no more than the sources prove. */
+  #noChanges({ summary, completeness }: ReadResult<HistorySummary>): string {
+    const isPartial = completeness.has('stale-end', 'missing-in-log', 'caveat', 'lost-changes');
+    // Of one key, the value from before a compaction or a gap would have been listed.
+    const isDisproved =
+      this.#isOneKey &&
+      this.#options.period === undefined &&
+      !summary.gaps.some(({ hasDeletion }) => hasDeletion);
+    return isPartial && !isDisproved ? 'no change is known' : 'no changes';
+  }
+
+  *#hints({ count, hasUnreadLog }: HistorySummary): Generator<string> {
+    const { first, period } = this.#options;
+    if (count === 0 && this.#isOneKey && first === 0 && this.#isToEnd) {
+      const source = period ? ', and --from names a source without a key' : '';
+      yield `--prefix shows all keys that begin with this one${source}`;
+    }
+    if (hasUnreadLog) yield '--start-rev 1 and --since also read what only the log has';
+  }
+}
+
+function endRecord(
+  { count, revision, compacted, gaps }: HistorySummary,
+  deletions: readonly DeletionReport[],
+  format: RecordFormat,
+): string {
+  const missing = gaps.map(({ from, to, hasDeletion }) =>
+    plainObject([['from', from], ['to', to], ...(hasDeletion ? [['deleted', true] as const] : [])]),
+  );
+  const summary = {
+    changes: count,
+    revision,
+    compacted,
+    ...(gaps.length > 0 && { gaps: missing }),
+    ...(deletions.length > 0 && { deleted_namespaces: deletions.map(({ record }) => record) }),
+  };
+  return recordText({ summary }, format);
+}
+
+function endText(
+  { count, revision, compacted, gaps }: HistorySummary,
+  deletions: readonly DeletionReport[],
+  none: string,
+): string {
+  const gapLines = gaps.map(({ from, to, hasDeletion }) => {
+    const which = from === to ? `revision ${from} is` : `revisions ${from} to ${to} are`;
+    return `${which} in no backup${hasDeletion ? '; the key was deleted then' : ''}\n`;
+  });
+  const changes = count === 0 ? none : `${count} ${count === 1 ? 'change' : 'changes'}`;
+  const gone = compacted === 0 ? '' : `; those before revision ${compacted} are compacted`;
+  const namespaces = deletions.map(({ text }) => text).join('');
+  return `${gapLines.join('')}${changes} up to revision ${revision}${gone}\n${namespaces}`;
+}

@@ -1,0 +1,78 @@
+import { isDeepStrictEqual } from 'node:util';
+import { nodeFs } from '../../base/platform/files/node-fs.js';
+import { needsUnpacking } from '../../tools/sources/open/source-kind.js';
+import { isMoment } from '../../tools/sources/time/moment.js';
+import { badArguments } from '../exit.js';
+import { periodOf } from '../frame/args/time-flags.js';
+import { type ChosenState, chosenState, type StateFlags } from '../sources/source-flags.js';
+
+/** Matches a revision, which may follow the name of a source: `backup.db@17`. */
+const AT_REVISION = /^(?:(.*[^@])?@)?(\d+)$/s;
+
+/** The sources that the user named, and one of their states. */
+export interface Side {
+  /** None for the cluster of `--endpoints`. */
+  readonly names: readonly string[];
+  readonly state: ChosenState;
+}
+
+interface SideFlags extends StateFlags {
+  readonly from: readonly string[];
+  readonly to: string;
+  readonly since: string;
+  readonly until: string;
+}
+
+/** Whether both states are read from one open source. */
+export async function shareSource(left: Side, right: Side): Promise<boolean> {
+  const [name, other] = left.names;
+  // Two states in a directory of backups may come from two backups, even from two histories.
+  const isStore = name !== undefined && other === undefined && (await needsUnpacking(name));
+  return !isStore && isDeepStrictEqual(left.names, right.names);
+}
+
+/**
+ * Returns the two states that the command line of `diff` names.
+ * @param states the arguments that name states, in place of `--from` and `--to`
+ * @throws CommandFailure
+ */
+export async function sidesOf(flags: SideFlags, states: readonly string[]): Promise<[Side, Side]> {
+  const { since } = periodOf(flags);
+  const { from, to, rev, until } = flags;
+  const time = flags.since || flags.time;
+  if (since !== undefined && states.length > 1)
+    throw badArguments('with --since, diff takes only one source');
+  const places = Number(from.length > 0) + Number(to !== '') + states.length;
+  if ((places === 0 && time === '' && rev === 0) || places > 2) {
+    throw badArguments('diff needs one or two states to compare', {
+      hint: '--since, --time, --rev or --from choose the first one',
+    });
+  }
+  const [before, after = to || undefined] = from.length > 0 ? [from.at(-1), ...states] : states;
+  const last = await sideOf(before, { rev, time });
+  const left = { ...last, names: [...from.slice(0, -1), ...last.names] };
+  const right = await sideOf(after, { rev: 0, time: until });
+  const isSameSource =
+    right.names.length === 0 &&
+    (since !== undefined || to !== '' || (from.length > 0 && until !== ''));
+  return [left, isSameSource ? { ...right, names: left.names } : right];
+}
+
+/** @throws CommandFailure */
+async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side> {
+  const namesOf = (name: string | undefined): string[] => (name ? [name] : []);
+  const [, name, revision] = AT_REVISION.exec(text ?? '') ?? [];
+  if (revision !== undefined) {
+    return {
+      names: namesOf(name),
+      state: { ...chosenState(flags, Number(revision)), revision: Number(revision) },
+    };
+  }
+  const [, place, time = ''] = /^(.*?)@(@?[^@]*)$/s.exec(text ?? '') ?? [];
+  // The name of a file may contain a time, too.
+  if (!isMoment(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
+    return { names: namesOf(text), state: chosenState(flags) };
+  }
+  if (flags.time !== '') throw badArguments('@TIME excludes --time, --since and --until');
+  return { names: namesOf(place), state: chosenState({ ...flags, time }) };
+}

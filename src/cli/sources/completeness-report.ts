@@ -1,0 +1,60 @@
+import type { Completeness, ShortfallKind } from '../../tools/sources/completeness.js';
+import { CommandFailure } from '../exit.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
+
+/** What a command reads for: one state, a list of changes, a search, a comparison, or a write. */
+export type ReadPurpose = 'state' | 'changes' | 'search' | 'diff' | 'write';
+
+/**
+ * An exit code, or how a command that succeeds mentions the shortfall: as a warning, as a plain
+ * note, or not at all, because its own summary says it.
+ */
+type Consequence = number | 'warn' | 'note' | 'own';
+
+/** Scripts rely on these codes. grep and diff exit with 2, because their 1 is an answer. */
+const CONSEQUENCES: Record<ShortfallKind, Record<ReadPurpose, Consequence>> = {
+  'damaged-file': { state: 1, changes: 1, search: 2, diff: 2, write: 1 },
+  'stale-end': { state: 1, changes: 1, search: 2, diff: 2, write: 7 },
+  'unusable-backup': { state: 'warn', changes: 1, search: 2, diff: 'warn', write: 'warn' },
+  'missing-in-log': { state: 7, changes: 7, search: 2, diff: 2, write: 7 },
+  caveat: { state: 'warn', changes: 'warn', search: 'warn', diff: 'warn', write: 'warn' },
+  'lost-changes': { state: 'note', changes: 'own', search: 'note', diff: 'note', write: 'note' },
+};
+
+/**
+ * Prints on stderr what an answer may lack.
+ * @param said what the command prints anyway, such as the message of its error
+ */
+export function printShortfalls(
+  { shortfalls }: Completeness,
+  purpose: ReadPurpose,
+  terminal: Terminal,
+  said = '',
+): void {
+  for (const { kind, text } of shortfalls) {
+    const consequence = CONSEQUENCES[kind][purpose];
+    if (consequence === 'own' || said.includes(text)) continue;
+    terminal.error(`${consequence === 'warn' ? 'Warning: ' : ''}${text}\n`);
+  }
+}
+
+/** @throws CommandFailure with the exit code of the gravest shortfall that has one */
+export function requireComplete({ shortfalls }: Completeness, purpose: ReadPurpose): void {
+  for (const { kind } of shortfalls) {
+    const consequence = CONSEQUENCES[kind][purpose];
+    if (typeof consequence === 'number') throw new CommandFailure(consequence, verdictOf(kind));
+  }
+}
+
+function verdictOf(kind: ShortfallKind): string {
+  switch (kind) {
+    case 'damaged-file':
+      return 'the result may be incomplete or wrong, or contain deleted keys';
+    case 'stale-end':
+      return 'the result may be out of date, because the newest backups cannot be used';
+    case 'unusable-backup':
+      return 'the result may be incomplete';
+    default:
+      return 'the result is incomplete';
+  }
+}

@@ -1,0 +1,83 @@
+import { hasLog, isJoined } from '../sources/abilities.js';
+import type { OriginalChange } from '../sources/change-origins.js';
+import { spanText } from '../sources/gaps.js';
+import type { KeySource, SourceRange } from '../sources/source.js';
+import type { Timeline } from '../sources/time/timeline.js';
+import { type HistoryOptions, HistoryReader } from './history.js';
+import type { HistoryPeriod } from './history-period.js';
+import type { ObjectHistory } from './object-history.js';
+import type { Question } from './read.js';
+
+interface HistoryQuestionOptions extends HistoryOptions {
+  /** Default: `range`. */
+  readonly scope?: SourceRange | undefined;
+  /** The first revision. Default: the oldest one that is left. */
+  readonly from?: number | undefined;
+  /** The last revision. Default: the current one. */
+  readonly to?: number | undefined;
+  /** Set if the changes are wanted with their times, or are chosen by them. */
+  readonly period?: HistoryPeriod | undefined;
+}
+
+/** Some changes, in order. Each has the value that it replaced. */
+export interface HistoryBatch {
+  readonly changes: readonly OriginalChange[];
+  /** Set if a period was asked for. */
+  readonly timeline: Timeline | undefined;
+}
+
+export interface HistorySummary
+  extends Readonly<Pick<HistoryReader, 'count' | 'revision' | 'compacted' | 'gaps'>> {
+  readonly deletedNamespaces: ObjectHistory['deletions'];
+  /** Whether the source has a log with older changes, which were not asked for. */
+  readonly hasUnreadLog: boolean;
+  /** @throws ToolError if a part of the selection has matched nothing */
+  requireMatch(sourceName: string): void;
+}
+
+/** Asks what has changed a key, a range of keys or some Kubernetes objects. */
+export function historyQuestion(
+  options: HistoryQuestionOptions,
+): Question<HistoryBatch, HistorySummary> {
+  const { range, scope = range, from = 0, to, period } = options;
+  return {
+    scope,
+    async *answer([source], report) {
+      const { timeline, ...span } = period
+        ? await (await import('./history-period.js')).revisionsOf(period, source, { from, to })
+        : { from, to, timeline: undefined };
+      const reader = new HistoryReader(options);
+      for await (const changes of reader.changes(source, span)) yield { changes, timeline };
+      for (const text of await lostChanges(source, reader, span.from))
+        report({ kind: 'lost-changes', text });
+      const { count, revision, compacted, gaps, objects } = reader;
+      return {
+        count,
+        revision,
+        compacted,
+        gaps,
+        deletedNamespaces: objects?.deletions ?? [],
+        hasUnreadLog: hasLog(source) && span.from === 0 && compacted > 0,
+        requireMatch: (sourceName) => objects?.requireMatch(sourceName, compacted),
+      };
+    },
+  };
+}
+
+/** Says which of the revisions from `from` on no source has. */
+async function lostChanges(
+  source: KeySource,
+  { compacted, gaps }: HistoryReader,
+  from: number,
+): Promise<string[]> {
+  const lines = gaps.map((gap) => `the changes of ${spanText(gap)} are in no backup`);
+  // Revision 1 is the empty store.
+  if (Math.max(2, from) <= compacted)
+    lines.unshift(`the changes up to revision ${compacted} are compacted`);
+  // The cluster has gone on after its last backup.
+  if (source.kind !== 'cluster' && isJoined(source)) {
+    const { current } = await source.revisions();
+    if (from > current) lines.push(`the backups end with revision ${current}`);
+  }
+  return lines;
+}

@@ -1,0 +1,109 @@
+import { isEtcdError } from '../../protocol/proto/errors.js';
+import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import type { Selection } from '../decoding/object-selector.js';
+import { requireKnownKinds } from '../decoding/selection-matches.js';
+import { hasDoubts, isJoined } from '../sources/abilities.js';
+import { UnknownValueError } from '../sources/gaps.js';
+import { selectedObjects, selectKeys } from '../sources/selected-objects.js';
+import { eachKey, type KeySource, type SourceRange } from '../sources/source.js';
+import { type SourceState, stateOf } from '../sources/source-diff.js';
+import type { Moment } from '../sources/time/moment.js';
+import { type TimeOptions, TimeReport } from '../sources/time/time-report.js';
+import type { Question } from './read.js';
+import { answerRange, passesFilters } from './read-range.js';
+
+/** The calls to the source's cluster, if it has one. */
+export interface RangeServer {
+  header(): Promise<RangeResponse['header']>;
+  /** @param expectsCompaction whether a compacted revision is no failure worth a line in a log */
+  range(request: RangeRequest, expectsCompaction: boolean): Promise<RangeResponse>;
+}
+
+interface RangeQuestionOptions extends Pick<TimeOptions, 'onNotice'> {
+  readonly scope: SourceRange;
+  readonly request: RangeRequest;
+  /** Takes the place of the request's range, within `prefix`. */
+  readonly selection: Selection | undefined;
+  readonly prefix: Buffer;
+  /** The time of the state. */
+  readonly moment: Moment | undefined;
+  /** The period of the keys' last changes. */
+  readonly since: Moment | undefined;
+  readonly until: Moment | undefined;
+  readonly decoding: DecodeOptions;
+  readonly server: RangeServer;
+}
+
+/** Asks what a server would answer to a range request. The only part is that response. */
+export function rangeQuestion(options: RangeQuestionOptions): Question<RangeResponse, void> {
+  const { scope, selection, server } = options;
+  return {
+    scope,
+    async *answer([source]) {
+      const request = await timedRequest(source, options);
+      const isLive = source.kind === 'cluster';
+      const header = isLive ? await server.header() : await headerOfFile(source);
+      const served = isLive && !selection ? await serve(server, source, request) : undefined;
+      const state = { source, revision: request.revision || (header?.revision ?? 0) };
+      yield served ?? { header, ...(await answerRange(keysOf(state, request, options), request)) };
+    },
+  };
+}
+
+async function headerOfFile(source: KeySource): Promise<RangeResponse['header']> {
+  return { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: (await source.revisions()).current };
+}
+
+/** Returns undefined if the revision is compacted, and the source has other places to look in. */
+async function serve(
+  server: RangeServer,
+  source: KeySource,
+  request: RangeRequest,
+): Promise<RangeResponse | undefined> {
+  try {
+    return await server.range(request, isJoined(source));
+  } catch (error) {
+    if (isJoined(source) && isEtcdError(error, 'Compacted')) return undefined;
+    throw error;
+  }
+}
+
+/** Returns the request, with revisions in place of the times. */
+async function timedRequest(
+  source: KeySource,
+  options: RangeQuestionOptions,
+): Promise<RangeRequest> {
+  const { moment, since, until, decoding, selection, onNotice } = options;
+  const request = { ...options.request };
+  if (!(moment ?? since ?? until)) return request;
+  const how = { decoding, registryPrefix: selection?.registryPrefix, onNotice };
+  const times = await TimeReport.of(source, how, moment, since, until);
+  if (moment) request.revision = times.state(moment);
+  if (since) request.minModRevision = times.around(since, '--since').low + 1;
+  if (until) request.maxModRevision = times.around(until, '--until').high;
+  return request;
+}
+
+async function* keysOf(
+  state: SourceState,
+  request: RangeRequest,
+  { selection, prefix, decoding }: RangeQuestionOptions,
+): AsyncGenerator<KeyValue> {
+  const { source, revision } = state;
+  // A cluster refuses a revision in its own words, and may still have a key as it was.
+  if (source.kind !== 'cluster') await stateOf(source, revision);
+  const range = { key: request.key, rangeEnd: request.rangeEnd };
+  if (selection === undefined) {
+    if (range.rangeEnd.length === 0 && (await hasDoubts(source, range, revision)))
+      throw new UnknownValueError(source, range.key, revision);
+    return yield* eachKey(source, { range, revision });
+  }
+  const keys = await selectKeys([state], selection, decoding);
+  requireKnownKinds(keys);
+  for await (const { keyValue } of selectedObjects(state, keys)) {
+    const hasPrefix = keyValue.key.subarray(0, prefix.length).equals(prefix);
+    if (hasPrefix && passesFilters(keyValue, request)) yield keyValue;
+  }
+}

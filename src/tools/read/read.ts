@@ -1,0 +1,46 @@
+import { Completeness, type Shortfall } from '../sources/completeness.js';
+import type { KeySource, SourceRange } from '../sources/source.js';
+
+/** Most questions read one source. A comparison may read two. */
+export type Sources = readonly [KeySource, ...KeySource[]];
+
+/** What somebody wants to know. Its answer may be long, so it comes in parts and a summary. */
+export interface Question<Part, Summary> {
+  /** The only keys that are read. A source that is opened for fewer keys is faster. */
+  readonly scope: SourceRange;
+  /** @param report takes what the answer lacks although the sources are sound, such as a gap */
+  answer(sources: Sources, report: (shortfall: Shortfall) => void): AsyncGenerator<Part, Summary>;
+}
+
+export interface ReadResult<Summary> {
+  readonly summary: Summary;
+  readonly completeness: Completeness;
+}
+
+/** An answer that is being read. Its parts can be iterated once. */
+export interface Reading<Part, Summary> extends AsyncIterable<Part> {
+  /** Call it after the last part. It waits for the checks of the sources. */
+  result(): Promise<ReadResult<Summary>>;
+}
+
+/**
+ * Answers a question from open sources. A source reads on past damage, so the summary comes only
+ * together with how complete the answer is.
+ */
+export function read<Part, Summary>(
+  sources: Sources,
+  question: Question<Part, Summary>,
+): Reading<Part, Summary> {
+  const reported: Shortfall[] = [];
+  let end: { readonly summary: Summary } | undefined;
+  return {
+    async *[Symbol.asyncIterator]() {
+      end = { summary: yield* question.answer(sources, (each) => reported.push(each)) };
+    },
+    async result() {
+      if (end === undefined) throw new Error('the answer was not read to its end');
+      const { shortfalls } = await Completeness.of(...sources);
+      return { ...end, completeness: new Completeness([...shortfalls, ...reported]) };
+    },
+  };
+}

@@ -1,0 +1,102 @@
+import { matchesContent } from '../decoding/content-match.js';
+import type { Selection } from '../decoding/object-selector.js';
+import { requireKnownKinds } from '../decoding/selection-matches.js';
+import { isJoined } from '../sources/abilities.js';
+import { gapsIn, spanText } from '../sources/gaps.js';
+import { selectKeys } from '../sources/selected-objects.js';
+import {
+  type KeySource,
+  prefixRange,
+  type SourceRange,
+  type SourceRevisions,
+} from '../sources/source.js';
+import type { Moment } from '../sources/time/moment.js';
+import {
+  firstRevision,
+  pastRevision,
+  type TimeOptions,
+  type WantedState,
+} from '../sources/time/time-report.js';
+import { compilePattern } from './bounded-pattern.js';
+import type { Question } from './read.js';
+import { type SearchMatch, type SearchOptions, searchKeys } from './search-keys.js';
+
+interface SearchQuestionOptions
+  extends Omit<SearchOptions, 'revision' | 'history' | 'isWanted'>,
+    Pick<TimeOptions, 'onNotice'> {
+  readonly range: SourceRange;
+  readonly selection?: Selection | undefined;
+  readonly wanted: WantedState;
+  /** Limits the search to what was written after this time. */
+  readonly since?: Moment | undefined;
+  /** Whether earlier versions and deleted keys are searched, too. */
+  readonly searchesHistory: boolean;
+}
+
+export interface SearchSummary {
+  readonly matches: number;
+}
+
+/**
+ * Asks which keys and values match a pattern.
+ * @throws ToolError for an invalid pattern, before any source is opened
+ */
+export function searchQuestion(
+  options: SearchQuestionOptions,
+): Question<readonly SearchMatch[], SearchSummary> {
+  const { range, selection, wanted, since, searchesHistory, decoding, onNotice } = options;
+  const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice };
+  compilePattern(options);
+  return {
+    scope: range,
+    async *answer([source], report) {
+      // The end of a history may lie in a gap, or after the last backup.
+      const end = searchesHistory && isJoined(source) ? wanted.state.revision : undefined;
+      const revision = end ?? (await pastRevision(source, wanted, times));
+      const from = await firstRevision(source, since, times);
+      const whole = { ...options, revision, history: searchesHistory ? { from } : undefined };
+      let matches = 0;
+      for (const each of selection ? await searchesOf(source, selection, whole) : [whole]) {
+        for await (const all of searchKeys(source, each)) {
+          const recent = all.filter(({ keyValue }) => keyValue.modRevision >= from);
+          matches += recent.length;
+          yield recent;
+        }
+      }
+      const lost = searchesHistory ? lostVersions(await source.revisions(), from, revision) : [];
+      for (const text of lost) report({ kind: 'lost-changes', text });
+      return { matches };
+    },
+  };
+}
+
+function lostVersions(revisions: SourceRevisions, from: number, to = revisions.current): string[] {
+  const { compacted } = revisions;
+  const gaps = gapsIn(revisions, from, to).map(
+    (gap) => `versions that began and ended within ${spanText(gap)} are in no backup`,
+  );
+  if (compacted <= from) return gaps;
+  return [`versions that ended before revision ${compacted} are compacted`, ...gaps];
+}
+
+/** Narrows a search to some Kubernetes objects. */
+async function searchesOf(
+  source: KeySource,
+  selection: Selection,
+  whole: SearchOptions,
+): Promise<SearchOptions[]> {
+  const { revision, history, decoding = {} } = whole;
+  const keys = await selectKeys(
+    [{ source, revision: history ? undefined : revision }],
+    selection,
+    decoding,
+  );
+  requireKnownKinds(keys);
+  const { selector } = keys;
+  const isWanted: SearchOptions['isWanted'] = (keyValue) =>
+    selector.select(keyValue.key) !== undefined && matchesContent(selection, keyValue, decoding);
+  // The objects of a history may lie in directories that are empty now.
+  const ranges = history ? [prefixRange(Buffer.from(selector.prefix))] : keys.ranges;
+  const pinned = revision ?? (await source.revisions()).current;
+  return ranges.map((range) => ({ ...whole, range, revision: pinned, isWanted }));
+}

@@ -1,0 +1,95 @@
+import { ToolError } from '../../base/tool-error.js';
+
+/** The reasons for which an answer may be incomplete, the gravest first. */
+const SHORTFALL_KINDS = [
+  // A database is read past its damage, and may then lack keys or have outdated ones.
+  'damaged-file',
+  // The newest backups or stored changes cannot be used, so the latest state is an older one.
+  'stale-end',
+  // A backup cannot be used. Changes may be missing, but the states that are read are right.
+  'unusable-backup',
+  // A log lacks changes, or does not prove them.
+  'missing-in-log',
+  // A log cannot rule out something that is seldom the case.
+  'caveat',
+  // Some of the revisions that were asked for are compacted, or are in no backup.
+  'lost-changes',
+] as const;
+
+export type ShortfallKind = (typeof SHORTFALL_KINDS)[number];
+
+/** One reason for which an answer may be incomplete or wrong. */
+export interface Shortfall {
+  readonly kind: ShortfallKind;
+  /** One sentence for the user. */
+  readonly text: string;
+}
+
+/** A source that reads on after a loss, and tells about it. */
+export interface CheckedSource {
+  /** Returns what the reads so far may have missed. */
+  shortfalls(): readonly Shortfall[];
+  /** Waits for the check that runs beside the reads. It may find further shortfalls. */
+  checked(): Promise<void>;
+}
+
+/** How complete an answer is. */
+export class Completeness {
+  /** The gravest first, and each only once. Empty if the answer is complete. */
+  readonly shortfalls: readonly Shortfall[];
+
+  constructor(shortfalls: readonly Shortfall[]) {
+    const distinct = new Map(shortfalls.map((each) => [`${each.kind} ${each.text}`, each]));
+    const rank = ({ kind }: Shortfall): number => SHORTFALL_KINDS.indexOf(kind);
+    this.shortfalls = [...distinct.values()].sort((a, b) => rank(a) - rank(b));
+  }
+
+  /** Waits for the checks of some sources, and covers all that has been read from them. */
+  static async of(...sources: readonly CheckedSource[]): Promise<Completeness> {
+    for (const source of sources) await source.checked();
+    return Completeness.soFar(...sources);
+  }
+
+  /** Like {@link of}, without what a running check may still find. */
+  static soFar(...sources: readonly CheckedSource[]): Completeness {
+    return new Completeness(sources.flatMap((source) => source.shortfalls()));
+  }
+
+  has(...kinds: readonly ShortfallKind[]): boolean {
+    return this.texts(...kinds).length > 0;
+  }
+
+  texts(...kinds: readonly ShortfallKind[]): string[] {
+    return this.shortfalls.flatMap(({ kind, text }) => (kinds.includes(kind) ? text : []));
+  }
+
+  /** @throws ToolError with the shortfalls of these kinds, if there are any */
+  refuse(...kinds: readonly ShortfallKind[]): void {
+    if (this.has(...kinds)) throw new ToolError('failed', this.texts(...kinds).join('\n'));
+  }
+}
+
+/** A part of a file that could not be read. */
+export interface SourceDamage {
+  readonly file: string;
+  readonly offset: number | undefined;
+  readonly reason: string;
+}
+
+export function damageShortfall({ file, offset, reason }: SourceDamage): Shortfall {
+  const place = offset === undefined ? '' : ` (offset ${offset})`;
+  return { kind: 'damaged-file', text: `${file} is damaged: ${reason}${place}` };
+}
+
+/**
+ * Call this after reading, and before writing what was read.
+ * @throws ToolError if a file of the source is damaged
+ */
+export async function requireSound(source: CheckedSource): Promise<void> {
+  (await Completeness.of(source)).refuse('damaged-file');
+}
+
+/** Whether what was read is right, but may not be all. */
+export function mayLackKeys(source: CheckedSource): boolean {
+  return Completeness.soFar(source).has('stale-end', 'missing-in-log');
+}

@@ -1,0 +1,43 @@
+import type { BackupTarget } from '../../backup/backup-location.js';
+import { laterOrphan } from '../../backup/inventory.js';
+import type { RecoveryTarget } from '../../backup/recovery-target.js';
+import type { Chain } from '../../backup/segments/chain.js';
+import { millisOfName } from '../../backup/segments/segment.js';
+import type { Shortfall } from '../completeness.js';
+
+/**
+ * Says what a store has of a history, but cannot offer. A loss after the last usable backup makes
+ * the latest state stale, unless the caller has chosen a state before it.
+ * @param targets all backups of the store, oldest first
+ * @param last the last usable backup of the history
+ */
+export function storeShortfalls(
+  targets: readonly BackupTarget[],
+  last: Chain,
+  { revision = Infinity, timeMillis = Infinity }: RecoveryTarget,
+): Shortfall[] {
+  const readsEnd = revision > last.end.revision && timeMillis > last.untilMillis;
+  const lastAt = targets.findIndex(({ manifest }) => manifest === last.manifest);
+  const found: Shortfall[] = [];
+  const add = (hidesEnd: boolean, text: string): void => {
+    found.push({ kind: readsEnd && hidesEnd ? 'stale-end' : 'unusable-backup', text });
+  };
+  for (const [at, { name, manifest }] of targets.entries()) {
+    if (!(manifest instanceof Error)) continue;
+    const isAfterChosenTime = millisOfName(name) > timeMillis;
+    add(at > lastAt && !isAfterChosenTime, `the backup ${name} is left out: ${manifest.message}`);
+  }
+  if (timeMillis <= last.untilMillis) return found;
+  if (last.cutOff !== undefined) {
+    const revisions = `${last.end.revision + 1} to ${last.cutOff.firstRevision - 1}`;
+    add(true, `the segments with the revisions ${revisions} are missing`);
+  }
+  const inventory = targets[0]?.inventory;
+  const orphan = inventory && laterOrphan(inventory, last);
+  const isNamedAbove = targets.some(({ name }) => name === orphan?.backup);
+  if (orphan !== undefined && !isNamedAbove && readsEnd && timeMillis === Infinity) {
+    const stored = `changes up to revision ${orphan.end.revision} are stored`;
+    add(true, `${stored}, but their backup ${orphan.backup} is missing`);
+  }
+  return found;
+}

@@ -1,0 +1,115 @@
+import type { RecoveryTarget } from '../../backup/recovery-target.js';
+import type { KeySource, TimesRequest } from '../source.js';
+import { type SourceState, stateOf } from '../source-diff.js';
+import type { RevisionChoice, RevisionChooser } from './choose-revision.js';
+import { type Moment, timeText } from './moment.js';
+
+/** A state that the user has chosen, divided between opening a source and reading it. */
+export interface WantedState {
+  /** For `openSource`. */
+  readonly state: RecoveryTarget;
+  /** The time, unless it chooses among backups. */
+  readonly moment?: Moment | undefined;
+}
+
+export interface TimeOptions extends TimesRequest {
+  /** Gets lines for the user: which times are estimates, and what is wrong with the clocks. */
+  readonly onNotice?: ((line: string) => void) | undefined;
+  /** Whether the caller writes, and so always says which revision it has chosen. */
+  readonly writes?: boolean | undefined;
+}
+
+/**
+ * Returns the chosen state of an open source.
+ * @throws ToolError
+ */
+export async function chosenStateOf(
+  source: KeySource,
+  { state, moment }: WantedState,
+  options: TimeOptions,
+): Promise<SourceState> {
+  if (moment === undefined) return stateOf(source, state.revision);
+  const times = await TimeReport.of(source, options, moment);
+  return stateOf(source, times.state(moment));
+}
+
+/**
+ * Returns the revision that the user has chosen, or undefined for the current one, which then takes
+ * no request.
+ * @throws ToolError
+ */
+export async function pastRevision(
+  source: KeySource,
+  wanted: WantedState,
+  options: TimeOptions,
+): Promise<number | undefined> {
+  if (wanted.state.revision === undefined && wanted.moment === undefined) return undefined;
+  return (await chosenStateOf(source, wanted, options)).revision;
+}
+
+/** Returns the first revision that may have been made after the time of `--since`, or else 0. */
+export async function firstRevision(
+  source: KeySource,
+  since: Moment | undefined,
+  options: TimeOptions,
+): Promise<number> {
+  if (since === undefined) return 0;
+  return (await TimeReport.of(source, options, since)).around(since, '--since').low + 1;
+}
+
+/** Turns times into revisions, and tells the user what is uncertain about them. */
+export class TimeReport {
+  readonly chooser: RevisionChooser;
+  readonly #options: TimeOptions;
+  readonly #told = new Set<string>();
+
+  private constructor(chooser: RevisionChooser, options: TimeOptions) {
+    this.chooser = chooser;
+    this.#options = options;
+  }
+
+  /** @param moments the times that will be asked for */
+  static async of(
+    source: KeySource,
+    options: TimeOptions,
+    ...moments: readonly (Moment | undefined)[]
+  ): Promise<TimeReport> {
+    const { RevisionChooser } = await import('./choose-revision.js');
+    return new TimeReport(await RevisionChooser.of(source, options, ...moments), options);
+  }
+
+  /** Returns the last revision that was certainly made by a time. @throws ToolError */
+  state(moment: Moment): number {
+    const { millis, low, estimate } = this.#choose(() => this.chooser.state(moment));
+    const chosen = `revision ${low} for ${timeText(millis)}`;
+    if (estimate !== undefined) this.#tell(`Estimate: taking ${chosen}; ${estimate}`);
+    else if (this.#options.writes) this.#tell(`Taking ${chosen}`);
+    return low;
+  }
+
+  /** Returns the bounds of the revision at one end of a listing, which includes all in doubt. */
+  around(moment: Moment, flag: string): RevisionChoice {
+    const choice = this.#choose(() => this.chooser.around(moment));
+    const { millis, estimate } = choice;
+    if (estimate !== undefined)
+      this.#tell(`Estimate: ${flag} ${timeText(millis)} includes what is in doubt; ${estimate}`);
+    return choice;
+  }
+
+  tellNotes(): void {
+    for (const note of this.chooser.notes) this.#tell(`Warning: ${note}`);
+  }
+
+  #choose(choose: () => RevisionChoice): RevisionChoice {
+    try {
+      return choose();
+    } finally {
+      this.tellNotes();
+    }
+  }
+
+  #tell(line: string): void {
+    if (!this.#told.has(line)) this.#options.onNotice?.(line);
+    this.#told.add(line);
+  }
+}

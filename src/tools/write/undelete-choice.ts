@@ -1,0 +1,106 @@
+import { ToolError } from '../../base/tool-error.js';
+import { isLatest } from '../backup/recovery-target.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import type { Selection } from '../decoding/object-selector.js';
+import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
+import { hasLog } from '../sources/abilities.js';
+import { gapAround } from '../sources/gaps.js';
+import type { KeySource, SourceRange } from '../sources/source.js';
+import type { SourceState } from '../sources/source-diff.js';
+import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
+import { findLastChange, lastChange } from './last-change.js';
+import { runsBetween, type SpanEnds } from './runs-between.js';
+import type { ChosenChanges } from './touched-keys.js';
+
+interface UndeleteRequest extends Pick<TimeOptions, 'onNotice'> {
+  readonly source: KeySource;
+  /**
+   * `own`: the source is the history of the cluster that is written to. `single`: the user has named
+   * one source, which stands for its latest state. `other`: any other history.
+   */
+  readonly origin: 'own' | 'single' | 'other';
+  readonly range: SourceRange;
+  /** Whether the user has not said if the key is a prefix. */
+  readonly isBare: boolean;
+  readonly selection: Selection | undefined;
+  readonly wanted: WantedState;
+  /** Chooses the deletions of a period, if it has a start. */
+  readonly period: Pick<SpanEnds, 'since' | 'until'>;
+  readonly decoding: DecodeOptions;
+}
+
+/** What is brought back. */
+type Undeletion =
+  /** What some revisions have deleted. */
+  | ({ readonly kind: 'deletions' } & Pick<ChosenChanges, 'range' | 'runs'>)
+  /** The keys of a state. */
+  | { readonly kind: 'keys'; readonly state: SourceState }
+  /** Kubernetes objects. Without a revision, each as it was before its last deletion. */
+  | {
+      readonly kind: 'objects';
+      readonly selection: Selection;
+      readonly revision: number | undefined;
+    };
+
+/**
+ * Reads a source to find out what `undelete` brings back.
+ * @throws ToolError if there is no such deletion or state
+ */
+export async function chooseUndeletion(request: UndeleteRequest): Promise<Undeletion> {
+  const { source, range, selection, wanted, period, decoding, onNotice } = request;
+  const times = { decoding, registryPrefix: selection?.registryPrefix, onNotice, writes: true };
+  if (period.since)
+    return { kind: 'deletions', range, runs: await runsBetween(source, period, times) };
+  const isStateChosen = !isLatest(wanted.state) || wanted.moment !== undefined;
+  const last = selection || isStateChosen ? undefined : await lastDeletion(request);
+  if (last) return { kind: 'deletions', ...last };
+  const state = await chosenStateOf(source, wanted, times);
+  if (selection === undefined) {
+    for (const line of await doubtsAbout(state, range)) onNotice?.(line);
+    return { kind: 'keys', state };
+  }
+  const isRelease = (selection.content?.releases.length ?? 0) > 0 && !isStateChosen;
+  const uninstall = isRelease ? await lastUninstall(source, selection, decoding) : undefined;
+  if (uninstall)
+    return { kind: 'objects', selection: uninstall.selection, revision: uninstall.first - 1 };
+  if (isRelease && request.origin === 'own') {
+    throw new ToolError('failed', 'the history has no uninstall of this release', {
+      hint: '--rev and --time take a state that had its objects, and --from a backup',
+    });
+  }
+  const revision = wanted.moment ? state.revision : wanted.state.revision;
+  return { kind: 'objects', selection, revision };
+}
+
+/** Returns undefined if the latest state of the source is meant. */
+async function lastDeletion(request: UndeleteRequest): ReturnType<typeof findLastChange> {
+  const { source, range, isBare, decoding, origin } = request;
+  const search = { source, range, isBare, decoding, onlyDeletions: true };
+  if (origin !== 'single') return lastChange(search);
+  // The latest state of a member with a log is that after the deletion.
+  const isGone = hasLog(source) && (await source.count(range)) === 0;
+  return isGone ? findLastChange(search) : undefined;
+}
+
+/** Returns the signs that the user has meant an earlier state. */
+async function doubtsAbout(
+  { source, revision }: SourceState,
+  range: SourceRange,
+): Promise<string[]> {
+  const lines: string[] = [];
+  const count = await source.count(range, revision);
+  const revisions = await source.revisions();
+  const hasEarlier =
+    revision > Math.max(1, revisions.compacted) && !gapAround(revisions, revision - 1);
+  if (hasEarlier && (await source.count(range, revision - 1)) > count) {
+    lines.push(
+      `Warning: revision ${revision} has itself deleted keys, and its state lacks them; --rev ${revision - 1} brings them back`,
+    );
+  }
+  if (count === 0) {
+    lines.push(
+      `${source.name} has none of these keys at revision ${revision}; "etcdkit history" shows when they were deleted, and --rev takes the revision before; --since takes the deletions of a period`,
+    );
+  }
+  return lines;
+}
