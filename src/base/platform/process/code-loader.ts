@@ -86,6 +86,10 @@ export class CodeLoader {
   readonly #codeStart: number = 0;
   readonly #loaded = new Map<string, LoadedFile>();
   readonly #nodeRequire: NodeJS.Require;
+  /** The files that may be loaded at the first use of an export; see {@link defer}. */
+  #deferrable: RegExp | undefined;
+  /** The stand-ins for the exports of these files, by path. */
+  readonly #deferred = new Map<string, DeferredExports>();
   #isOutdated = false;
   #hasSaved = false;
 
@@ -132,13 +136,31 @@ export class CodeLoader {
   }
 
   /**
+   * From now on, loads the files with matching names only when one of their exports is first read.
+   * A command imports about twice the code that it uses. Such a file must have no side effects, and
+   * nobody may list its exports.
+   */
+  defer(names: RegExp): void {
+    this.#deferrable = names;
+  }
+
+  /** Loads the files that {@link defer} has put off, and puts off no others. */
+  loadDeferred(): void {
+    this.#deferrable = undefined;
+    for (const { load } of this.#deferred.values()) load();
+  }
+
+  /**
    * Saves the code that has been compiled so far, unless the cache already covers this kind of
    * run. V8 compiles a function when it first runs, so each new kind of run adds to the cache.
    * A process saves at most once.
    */
   keepCompiled(run: string): void {
     const runs = this.#isOutdated ? [] : this.#index.runs;
-    if (this.#cache === 'unusable' || this.#hasSaved || runs.includes(run)) return;
+    const isCovered =
+      runs.includes(run) &&
+      [...this.#loaded].every(([path, { script }]) => !script || this.#index.files[path]?.code);
+    if (this.#cache === 'unusable' || this.#hasSaved || isCovered) return;
     this.#hasSaved = true;
     writeWhole(this.#cachePath, () => {
       const files: CacheIndex['files'] = {};
@@ -151,7 +173,7 @@ export class CodeLoader {
         return code ?? [];
       });
       const index = Buffer.from(
-        JSON.stringify({ entry: this.#entry, runs: [...runs, run], files }),
+        JSON.stringify({ entry: this.#entry, runs: [...new Set([...runs, run])], files }),
       );
       const length = Buffer.alloc(LENGTH_BYTES);
       length.writeUInt32LE(index.length);
@@ -220,6 +242,15 @@ export class CodeLoader {
     return module.exports;
   }
 
+  #loadLater(path: string): object {
+    let deferred = this.#deferred.get(path);
+    if (deferred === undefined) {
+      deferred = deferredExports(() => this.#load(path) as object);
+      this.#deferred.set(path, deferred);
+    }
+    return deferred.exports;
+  }
+
   #requireIn(parent: string, { paths }: CachedFile): Require {
     const directory = dirname(parent);
     const resolve = (name: string): string => {
@@ -236,6 +267,7 @@ export class CodeLoader {
     };
     const load = (name: string): unknown => {
       if (!isPath(name) && isBuiltin(name)) return this.#nodeRequire(name);
+      if (this.#deferrable?.test(name)) return this.#loadLater(resolve(name));
       const isCached =
         !parent.startsWith(this.#root) ||
         isPath(name) ||
@@ -246,6 +278,29 @@ export class CodeLoader {
       this.#onDemand.includes(name) ? loadedOnDemand(() => load(name) as object) : load(name);
     return Object.assign(require, { resolve });
   }
+}
+
+interface DeferredExports {
+  readonly exports: object;
+  readonly load: () => void;
+}
+
+/**
+ * Returns an empty object that is filled with the exports of a module when one of them is first
+ * read. Unlike {@link loadedOnDemand}, it is a plain object from then on, as hot code needs.
+ */
+function deferredExports(loadModule: () => object): DeferredExports {
+  const load = (): void => {
+    const loaded = loadModule();
+    Object.assign(Object.setPrototypeOf(exports, Object.prototype), loaded);
+  };
+  // Reading a property that an object lacks asks its prototype.
+  const loadAndGet = (_: object, name: string | symbol): unknown => {
+    load();
+    return Reflect.get(exports, name);
+  };
+  const exports: object = Object.create(new Proxy({}, { get: loadAndGet }));
+  return { exports, load };
 }
 
 /** Returns a read-only view of the exports of a module, which loads the module at its first use. */

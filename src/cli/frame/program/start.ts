@@ -30,6 +30,14 @@ const SELDOM_USED = [
   'node:zlib',
 ];
 
+/** The files in which the build puts code that several commands import. */
+const SHARED_CHUNK = /-chunk-\w+\.cjs$/;
+/**
+ * A command that runs for longer than this loads all that it has imported, because an update of the
+ * package may remove those files.
+ */
+const DEFERRAL_MILLIS = 10_000;
+
 /** The commands that compress or decompress whole databases. */
 const PACKING_COMMANDS = /^(backup|snapshot):/;
 
@@ -64,8 +72,6 @@ export async function start(program: ProgramName): Promise<void> {
   const id = likelyCommand(ids, argv);
   if (PACKING_COMMANDS.test(id)) widenThreadPool();
   let loader: CodeLoader;
-  const loaderOf = (name: string): CodeLoader =>
-    new CodeLoader(join(__dirname, name), dirname(__dirname), ['@oclif/core'], SELDOM_USED);
   process.once('exit', (code) => {
     if (!isServer) loader?.keepCompiled(code === 0 ? id : `${id} failed`);
   });
@@ -76,6 +82,21 @@ export async function start(program: ProgramName): Promise<void> {
   loader = loaderOf('oclif-program.cjs');
   skipSystemProbes(loader.require);
   return (loader.load() as typeof oclifProgram).runWithOclif(program, argv, plugins);
+}
+
+function loaderOf(name: string): CodeLoader {
+  const entry = join(__dirname, name);
+  const loader = new CodeLoader(entry, dirname(__dirname), ['@oclif/core'], SELDOM_USED);
+  loader.defer(SHARED_CHUNK);
+  const loadRest = (): void => {
+    try {
+      loader.loadDeferred();
+    } catch {
+      // The command may never need the file that failed. If it does, it gets the error then.
+    }
+  };
+  setTimeout(loadRest, DEFERRAL_MILLIS).unref();
+  return loader;
 }
 
 /** Loads the server, with the compiled code of an earlier start. */

@@ -72,6 +72,29 @@ describe('CodeLoader', () => {
     expect(state).toEqual({ loads: 1 });
   });
 
+  it('loads a deferred file at the first use of an export, or when it is told to', () => {
+    write(
+      'dist/code.cjs',
+      "exports.a = require('./a-late.cjs'); exports.b = require('./b-late.cjs');",
+    );
+    write('dist/state.cjs', 'exports.loaded = [];');
+    for (const name of ['a', 'b']) {
+      const code = `require('./state.cjs').loaded.push('${name}'); exports.name = '${name}';`;
+      write(`dist/${name}-late.cjs`, code);
+    }
+    const loader = new CodeLoader(join(directory, 'code.cjs'), directory);
+    loader.defer(/-late/);
+    const { a, b } = loader.load() as { a: Record<string, string>; b: Record<string, string> };
+    const { loaded } = loader.require('./state.cjs') as { loaded: string[] };
+    expect(loaded).toEqual([]);
+    expect([a.name, a.name, a.missing]).toEqual(['a', 'a', undefined]);
+    expect(loaded).toEqual(['a']);
+    loader.loadDeferred();
+    rmSync(join(directory, 'b-late.cjs'));
+    expect(b.name).toBe('b');
+    expect(loaded).toEqual(['a', 'b']);
+  });
+
   it('does not let a copy of the program load the packages of the original', () => {
     write('dist/code.cjs', "exports.answer = () => require('cached');");
     write('node_modules/cached/index.js', 'module.exports = 44;');
