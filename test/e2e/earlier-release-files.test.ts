@@ -115,7 +115,7 @@ function useRelease(name: string) {
   return { answers, path, succeeds, expectSameFields };
 }
 
-describe.each(['49d086c7', '4cc9200d', 'ff49025a'])('release %s:', (name) => {
+describe.each(['49d086c7', '4cc9200d', 'ff49025a', 'c77abb3e'])('release %s:', (name) => {
   const { answers, path, succeeds, expectSameFields } = useRelease(name);
   const { routes } = JSON.parse(readFileSync(fixturePath(`etcdkit-${name}.json`), 'utf8'));
 

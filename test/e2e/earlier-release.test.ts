@@ -16,13 +16,15 @@ const recorded = (name: string) =>
 const first = recorded('0.1.0');
 const second = recorded('49d086c7');
 const third = recorded('4cc9200d');
-const latest = recorded('ff49025a');
+const fourth = recorded('ff49025a');
+const latest = recorded('c77abb3e');
 
 const RELEASES = [
   { name: '0.1.0', offered: first, archive: 'etcdkit-0.1.0.data-dir.tar.gz' },
   { name: '49d086c7', offered: second, archive: 'etcdkit-49d086c7.tar.gz' },
   { name: '4cc9200d', offered: third, archive: 'etcdkit-4cc9200d.tar.gz' },
-  { name: 'ff49025a', offered: latest, archive: 'etcdkit-ff49025a.tar.gz' },
+  { name: 'ff49025a', offered: fourth, archive: 'etcdkit-ff49025a.tar.gz' },
+  { name: 'c77abb3e', offered: latest, archive: 'etcdkit-c77abb3e.tar.gz' },
 ];
 
 function expectMembers(object: unknown, names: readonly string[]): void {
@@ -109,7 +111,7 @@ it('servers and clusters for tests have the methods of earlier releases', async 
   onTestFinished(() => etcd.stop());
   const cluster = await testing.startCluster();
   onTestFinished(() => cluster.stop());
-  for (const { testing: offered } of [second, third, latest]) {
+  for (const { testing: offered } of [second, third, fourth, latest]) {
     expectMembers(etcd, offered.etcd);
     expectMembers(cluster, offered.cluster);
     expectMembers(cluster.members[0], offered.member);
@@ -142,9 +144,10 @@ describe('the commands and flags of earlier releases', () => {
   const lines = Object.keys({
     ...second.commandLines,
     ...third.commandLines,
+    ...fourth.commandLines,
     ...latest.commandLines,
   }).map((command) => {
-    const words = [second, third, latest].flatMap(
+    const words = [second, third, fourth, latest].flatMap(
       ({ commandLines }) => commandLines[command]?.split(' ') ?? [],
     );
     return [command, [...new Set(words)].join(' ')];
