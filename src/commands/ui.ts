@@ -197,8 +197,8 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     kind: Overview['kind'],
   ): Promise<TakeBackCommands> {
     const { fromFile, inCluster } = await import('../cli/ui/take-back.js');
-    const files = FILE_FLAGS.filter((flag) => given.has(flag)).map(
-      (flag) => `--${flag}=${resolve(flags[flag])}`,
+    const files = FILE_FLAGS.filter((flag) => given.has(flag)).flatMap((flag) =>
+      [flags[flag]].flat().map((path) => `--${flag}=${resolve(path)}`),
     );
     const isCluster = kind === 'cluster';
     const [name] = positionals;

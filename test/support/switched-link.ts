@@ -9,6 +9,8 @@ export interface SwitchedLink {
   switchTo(target: string | undefined): void;
   /** Decides about each chunk from the server, given the bytes of its connection so far. */
   onChunk: (bytes: number) => 'pass' | 'stall' | 'cut';
+  /** Stalls all open connections now. */
+  pause(): void;
   /** Lets stalled connections continue. */
   resume(): void;
   close(): void;
@@ -46,6 +48,9 @@ export async function startSwitchedLink(first: string): Promise<SwitchedLink> {
       sockets.clear();
     },
     onChunk: () => 'pass',
+    pause() {
+      for (const socket of sockets) socket.pause();
+    },
     resume() {
       for (const socket of sockets) socket.resume();
     },

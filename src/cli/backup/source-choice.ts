@@ -21,6 +21,7 @@ export async function chooseSource(session: Session): Promise<SnapshotSource> {
     connect: (endpoint) => session.client([endpoint]),
     callOptions: () => session.deadline(),
     clock: nodeClock,
+    http: { tls: session.tls, environment: nodeEnvironment },
   });
   if ('source' in choice) {
     const { endpoint, source } = choice;

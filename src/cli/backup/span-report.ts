@@ -1,12 +1,12 @@
 import { isoText, lengthText, type Period, totalMillis } from '../../tools/backup/period.js';
 import type { WindowCheck } from '../../tools/backup/restore/check-backups.js';
-import { gapText, type Span } from '../../tools/backup/spans.js';
+import { gapText, keySpans, type Span } from '../../tools/backup/spans.js';
 
 const COLUMNS = ['RESTORABLE FROM', 'UNTIL', 'REVISIONS', 'GAP BEFORE'];
 /** Number of periods without times that are named. JSON has all. */
 const SHOWN_UNTIMED = 5;
 
-export function spanJson(span: Span): object {
+export function spanJson(span: Span, nowMillis = span.untilMillis): object {
   const periodJson = ({ fromMillis, untilMillis }: Period) => ({
     from: isoText(fromMillis),
     until: isoText(untilMillis),
@@ -18,21 +18,40 @@ export function spanJson(span: Span): object {
     to_revision: span.toRevision,
     untimed: span.untimed.map(periodJson),
     backups: span.chains.map(({ manifest }) => manifest.name),
+    keys: keySpans(span, nowMillis).map((part) => ({
+      key: part.key,
+      key_ids: part.chains[0]?.manifest.key_ids ?? [],
+      ...periodJson(part),
+      from_revision: part.fromRevision,
+      to_revision: part.toRevision,
+    })),
   };
 }
 
 export function spansText(
   spans: readonly Span[],
+  nowMillis: number,
   layout: (heads: string[], rows: string[][]) => string,
 ): string {
   if (spans.length === 0) return 'Nothing can be restored.\n';
-  const rows = spans.map((span, at) => {
-    const { fromMillis, untilMillis, fromRevision, toRevision } = span;
+  const hasKeys = spans.some(({ chains }) => chains.some(({ manifest }) => manifest.key_ids));
+  const rows = spans.flatMap((span, at) => {
     const before = spans[at - 1];
     const gap = before === undefined ? '' : gapText(before, span);
-    return [isoText(fromMillis), isoText(untilMillis), `${fromRevision} to ${toRevision}`, gap];
+    if (!hasKeys) return [[...cells(span), gap]];
+    // A span gets a line for each key that it needs.
+    return keySpans(span, nowMillis).map((part, n) => [
+      ...cells(part),
+      n === 0 ? gap : '',
+      part.key,
+    ]);
   });
-  return layout(COLUMNS, rows) + untimedText(spans.flatMap(({ untimed }) => untimed));
+  const table = layout(hasKeys ? [...COLUMNS, 'KEY'] : COLUMNS, rows);
+  return table + untimedText(spans.flatMap(({ untimed }) => untimed));
+}
+
+function cells({ fromMillis, untilMillis, fromRevision, toRevision }: Span): string[] {
+  return [isoText(fromMillis), isoText(untilMillis), `${fromRevision} to ${toRevision}`];
 }
 
 function untimedText(untimed: readonly Period[]): string {

@@ -31,9 +31,10 @@ export const ENCRYPTION_FLAGS = {
 /** Flags of the commands that read backups. */
 export const DECRYPTION_FLAGS = {
   identity: valueFlag(
-    'string',
+    // A path may have a comma, so a value is not split.
+    { kind: 'strings', repeats: true, read: (path) => (path === '' ? [] : [path]) },
     '',
-    'file with the age identity or private SSH key for which the backup is encrypted',
+    'file with the age identity or private SSH key for which the backup is encrypted; can be repeated',
     { mayBeEmpty: false },
   ),
   'passphrase-file': valueFlag(

@@ -138,9 +138,10 @@ export async function connectedRequest(
   const isContext = typeof location === 'string' && contextNameIn(location) !== undefined;
   const { context = {} } = isContext ? await session.at(location) : session;
   const setting = (name: string): string => String(context[name] ?? '');
-  const named = flags.identity || flags['passphrase-file'] ? flags : context;
+  const paths = (value: unknown): string[] => [value ?? []].flat().map(String);
+  const named = paths(flags.identity).length > 0 || flags['passphrase-file'] ? flags : context;
   const keyFiles = {
-    identity: String(named.identity ?? ''),
+    identity: paths(named.identity),
     'passphrase-file': String(named['passphrase-file'] ?? ''),
   };
   const readKeys = () => {

@@ -48,7 +48,7 @@ const FLAGS = {
 export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stores all changes of a cluster, to restore it as of any time';
   static override description =
-    'Watches the cluster and adds all changes to the last full backup, until it is stopped. backup restore --time and --rev then restore any state. Makes a full backup each day, if there is none or it is lost, when users or roles change, after a compaction or a long pause that left a gap, and when the changes take more space than the last one. Goes on after failures of the cluster and of the store, and exits with an error if they last longer than --give-up-after.';
+    'Watches the cluster and adds all changes to the last full backup, until it is stopped. backup restore --time and --rev then restore any state. Makes a full backup each day, if there is none or it is lost, when users, roles or members change, after a compaction or a long pause that left a gap, and when the changes take more space than the last one. Goes on after failures of the cluster and of the store, and exits with an error if they last longer than --give-up-after. On SIGTERM it stores what it has received, for at most 25 seconds.';
   static override knownAs = ['backup watch|stream|continuous [DIR] => --to DIR'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'backup follow --to <directory or bucket URL>';
@@ -78,15 +78,19 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     const { callFailure } = await import('../../cli/frame/connection/session.js');
     const { GaveUpError } = await import('../../tools/backup/segments/outage.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
+    const { followedClient } = await import('../../cli/backup/followed-client.js');
     const metrics = new OutcomeRecorder(flags['metrics-file'], (problem) => this.#log(problem));
     await this.withSession(async (session) => {
       try {
         const keys = await encryptionKeysOf(flags, this.terminal);
         const store = await openStore(flags.to);
-        const client = await session.client();
+        const { client, chooseMember } = await followedClient(session, (warning) =>
+          this.#log(`Warning: ${warning}`),
+        );
         requireAllRevisions((await client.maintenance.status(session.deadline())).follow);
         await followBackups({
           client,
+          chooseMember,
           store,
           clock: nodeClock,
           keys,
@@ -134,6 +138,9 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
       this.terminal.out(savedText(store, event.manifest));
     } else if (event.kind === 'following') {
       this.terminal.out(`Storing all changes after revision ${event.revision}\n`);
+    } else if (event.kind === 'pruned') {
+      const what = event.action === 'remove' ? 'the backup' : 'the changes after';
+      this.terminal.out(`Removed ${what} ${event.backup}: ${event.reason}\n`);
     }
   }
 }

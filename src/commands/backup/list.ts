@@ -7,7 +7,7 @@ import { OfflineCommand } from '../../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { columns } from '../../cli/output/columns.js';
 import type { CatalogEntry } from '../../tools/backup/catalog.js';
-import { problemOf } from '../../tools/backup/manifest.js';
+import { keyText, problemOf } from '../../tools/backup/manifest.js';
 import type { Chain } from '../../tools/backup/segments/chain.js';
 
 const FLAGS = {
@@ -29,7 +29,7 @@ const AGE_UNITS = [
 export default class BackupList extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Lists backups with their age, size and last check';
   static override description =
-    'Lists the backups in a directory or bucket, oldest first: how old and how large they are, what they contain, and when they last passed a check (backup verify) or a drill (backup verify --drill). If backup follow has stored changes, also shows the spans of revisions and times that can be restored, and the gaps between them. Warns where the cluster has lost its data, was restored or was emptied, and names the last backup before that. Reads only the manifests.';
+    'Lists the backups in a directory or bucket, oldest first: how old and how large they are, what they contain, and when they last passed a check (backup verify) or a drill (backup verify --drill). If backup follow has stored changes, also shows the spans of revisions and times that can be restored, the gaps between them, and the key that each needs. Warns where the cluster has lost its data, was restored or was emptied, and names the last backup before that. Reads only the manifests.';
   static override knownAs = [
     'backups|snapshots',
     'snapshots|backups [-r|--repo=DIR] => DIR',
@@ -56,6 +56,7 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
     const { changesOf } = await import('../../tools/backup/segments/stored-changes.js');
     const { spanJson, spansText } = await import('../../cli/backup/span-report.js');
     const { changeText, historyChanges } = await import('../../tools/backup/history-change.js');
+    const { clustersWarning } = await import('../../tools/backup/succession.js');
     const read = async () => {
       const store = await openStore(path);
       const inventory = await readInventory(store);
@@ -68,6 +69,7 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
       const breaks = historyChanges(inventory.chains);
       for (const text of [
         ...breaks.map((each) => changeText(store, each)),
+        clustersWarning(inventory.chains),
         clockWarning(inventory),
       ]) {
         if (text !== undefined) this.terminal.error(`Warning: ${text}\n`);
@@ -89,7 +91,9 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
         const restorable = byName.get(entry.name)?.restorable !== undefined;
         return { ...jsonOf(entry), changes: changesAfter(entry), history_change, restorable };
       };
-      for (const json of flags.spans ? spans.map(spanJson) : entries.map(entryJson)) {
+      for (const json of flags.spans
+        ? spans.map((span) => spanJson(span, nowMillis))
+        : entries.map(entryJson)) {
         await this.write(`${JSON.stringify(json)}\n`);
       }
       return;
@@ -97,14 +101,21 @@ export default class BackupList extends OfflineCommand<typeof FLAGS> {
     const { table } = await import('../../cli/output/table-printer.js');
     const layout = (heads: string[], rows: string[][]): string =>
       format === 'table' ? table(heads, rows).toString() : columns([heads, ...rows]);
-    if (flags.spans) return this.write(spansText(spans, layout));
+    if (flags.spans) return this.write(spansText(spans, nowMillis, layout));
     const isFollowed = chains.some(({ stored }) => stored.length > 0);
+    const hasKeys = chains.some(({ manifest }) => manifest.key_ids !== undefined);
     const rows = entries.map((entry) => [
       ...cells(entry, byName.get(entry.name), nowMillis),
       ...(isFollowed ? [changesAfter(entry)?.until ?? ''] : []),
+      ...(hasKeys ? [entry.manifest instanceof Error ? '' : keyText(entry.manifest)] : []),
     ]);
-    await this.write(layout(isFollowed ? [...COLUMNS, CHANGES_COLUMN] : COLUMNS, rows));
-    if (isFollowed) await this.write(`\n${spansText(spans, layout)}`);
+    const heads = [
+      ...COLUMNS,
+      ...(isFollowed ? [CHANGES_COLUMN] : []),
+      ...(hasKeys ? ['KEY'] : []),
+    ];
+    await this.write(layout(heads, rows));
+    if (isFollowed) await this.write(`\n${spansText(spans, nowMillis, layout)}`);
   }
 }
 

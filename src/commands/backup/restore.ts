@@ -103,7 +103,12 @@ export default class BackupRestore extends RestoreCommand {
     isDisposable: boolean,
   ): Promise<void> {
     await this.prepareBackup(snapshot);
-    const flags = await bumped(snapshot, given);
+    const { withKnownMembers } = await import('../../cli/backup/restored-members.js');
+    const { flags, notices } = await withKnownMembers(
+      snapshot,
+      await bumped(snapshot, given),
+      names,
+    );
     const { restoreCluster } = await import('../../tools/backup/restore/data-directories.js');
     const listed = names.has('initial-cluster') ? flags['initial-cluster'] : undefined;
     const restored = flags['all-members']
@@ -125,6 +130,7 @@ export default class BackupRestore extends RestoreCommand {
       isWholeCluster: flags['all-members'],
       alarms: await this.tellAlarms(restored[0]?.directory ?? snapshot.path),
     };
+    for (const notice of notices) this.terminal.error(`${notice}\n`);
     if (!isDisposable) await this.tellLaterChanges(snapshot.path);
     await this.write(isJson(this.format) ? reportJson(report) : reportText(report));
   }

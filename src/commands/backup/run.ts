@@ -230,7 +230,10 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     const keys = await encryptionKeysOf(flags, this.terminal);
     const { packedSnapshot } = await import('../../tools/backup/snapshot-stream.js');
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
+    const { v2Warning } = await import('../../tools/backup/v2-keys.js');
     const source = await chooseSource(session);
+    const omitted = v2Warning({ omits_v2_keys: source.hasV2Keys || undefined });
+    if (omitted !== undefined) this.terminal.error(`Warning: ${omitted}\n`);
     if (source.warning !== undefined) this.terminal.error(`Warning: ${source.warning}\n`);
     const format = this.requireFormat();
     await withProgress(this.terminal, format, 'fetching snapshot', async (onProgress) => {

@@ -82,12 +82,16 @@ export async function encryptionKeys(
   return passphrase === undefined ? undefined : { passphrase };
 }
 
+export function isSshRecipient(text: string): boolean {
+  return SSH_RECIPIENT.test(text);
+}
+
 /**
  * Returns a recipient in the form that the age library takes.
  * @internal users do not have the library's types
  */
 export async function ageRecipient(text: string): Promise<string | Recipient> {
-  return SSH_RECIPIENT.test(text) ? (await import('./ssh-key.js')).sshRecipient(text) : text;
+  return isSshRecipient(text) ? (await import('./ssh-key.js')).sshRecipient(text) : text;
 }
 
 /**
@@ -100,7 +104,7 @@ export async function ageIdentity(text: string): Promise<string | Identity> {
 
 /** The settings from which {@link decryptionKeys} takes the keys. Empty values are ignored. */
 export interface DecryptionSettings {
-  readonly identityFile: string;
+  readonly identityFile: string | readonly string[];
   readonly passphraseFile: string;
   /** The passphrase from an environment variable. It is used only without a passphrase file. */
   readonly passphrase: string | undefined;
@@ -119,8 +123,10 @@ export async function decryptionKeys(
     passphraseFile === ''
       ? { passphrase: passphrase || undefined }
       : await readPassphrase(fs, passphraseFile);
-  const identities =
-    identityFile === '' ? [] : await readIdentities(fs, identityFile, phrases.passphrase);
+  const identities: string[] = [];
+  for (const path of [identityFile].flat()) {
+    if (path !== '') identities.push(...(await readIdentities(fs, path, phrases.passphrase)));
+  }
   return { identities, ...phrases };
 }
 

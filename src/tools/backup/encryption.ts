@@ -1,6 +1,6 @@
 import type { Decrypter } from 'age-encryption';
 import { errorMessage } from '../../base/errors.js';
-import { startingWith } from './chunks.js';
+import { oneByOne, startingWith } from './chunks.js';
 import { BackupDamage } from './damage.js';
 import {
   ageIdentity,
@@ -22,6 +22,8 @@ const WRONG_IDENTITY = 'it is encrypted for another age recipient';
 const WRONG_PASSPHRASE = 'the passphrase is wrong';
 const MISSING_PASSPHRASE = 'it is encrypted with a passphrase, and none was given';
 const MISSING_IDENTITY = 'it is encrypted for an age recipient, and no identity was given';
+
+const NO_KEYS: DecryptionKeys = { identities: [], passphrase: undefined };
 
 /** Encrypts as a stream. The program `age` can decrypt the result, too. */
 export async function* encrypted(
@@ -47,7 +49,7 @@ export async function* encrypted(
  */
 export async function* decrypted(
   chunks: AsyncIterable<Uint8Array>,
-  keys: DecryptionKeys = { identities: [], passphrase: undefined },
+  keys: DecryptionKeys = NO_KEYS,
 ): AsyncGenerator<Uint8Array> {
   const failures: unknown[] = [];
   let hasPassphrase = false;
@@ -57,14 +59,31 @@ export async function* decrypted(
     yield* await (await decrypterFor(keys, hasPassphrase)).decrypt(streamOf(all));
   } catch (error) {
     if (failures.length > 0) throw failures[0];
-    if (error instanceof BackupKeyError || error instanceof BackupDamage) throw error;
-    const reason = errorMessage(error);
-    if (reason.includes(NO_MATCH)) {
-      const message = hasPassphrase ? WRONG_PASSPHRASE : WRONG_IDENTITY;
-      throw new BackupKeyError(message, { cause: error });
-    }
-    throw new BackupDamage(`it cannot be decrypted: ${reason}`, { cause: error });
+    throw decryptionError(error, hasPassphrase);
   }
+}
+
+/**
+ * Checks that keys open a file, without decrypting its content.
+ * @param head the start of the file
+ * @throws BackupKeyError, BackupDamage
+ */
+export async function checkFileKey(head: Uint8Array, keys = NO_KEYS): Promise<void> {
+  const { header, bytes } = await readHeader(oneByOne([head]));
+  const hasPassphrase = PASSPHRASE_STANZA.test(header);
+  try {
+    await (await decrypterFor(keys, hasPassphrase)).decryptHeader(head.subarray(0, bytes));
+  } catch (error) {
+    throw decryptionError(error, hasPassphrase);
+  }
+}
+
+function decryptionError(error: unknown, hasPassphrase: boolean): Error {
+  if (error instanceof BackupKeyError || error instanceof BackupDamage) return error;
+  const reason = errorMessage(error);
+  return reason.includes(NO_MATCH)
+    ? new BackupKeyError(hasPassphrase ? WRONG_PASSPHRASE : WRONG_IDENTITY, { cause: error })
+    : new BackupDamage(`it cannot be decrypted: ${reason}`, { cause: error });
 }
 
 /** @throws BackupKeyError if there is no key of the right kind */
@@ -86,10 +105,12 @@ async function decrypterFor(
   return decrypter;
 }
 
-/** Reads to the end of the header. `all` yields the whole file. */
-async function readHeader(
-  chunks: AsyncGenerator<Uint8Array>,
-): Promise<{ readonly header: string; readonly all: AsyncGenerator<Uint8Array> }> {
+/** Reads to the end of the header, which has `bytes` bytes. `all` yields the whole file. */
+async function readHeader(chunks: AsyncGenerator<Uint8Array>): Promise<{
+  readonly header: string;
+  readonly bytes: number;
+  readonly all: AsyncGenerator<Uint8Array>;
+}> {
   let head = Buffer.alloc(0);
   while (head.length < MAX_HEADER_BYTES) {
     const next = await chunks.next();
@@ -97,7 +118,9 @@ async function readHeader(
     head = Buffer.concat([head, next.value]);
     const text = head.toString('latin1', 0, MAX_HEADER_BYTES);
     const end = HEADER_END.exec(text);
-    if (end !== null) return { header: text.slice(0, end.index), all: startingWith(head, chunks) };
+    if (end === null) continue;
+    const bytes = end.index + end[0].length;
+    return { header: text.slice(0, end.index), bytes, all: startingWith(head, chunks) };
   }
   throw new BackupDamage('it cannot be decrypted: its header is damaged');
 }

@@ -1,19 +1,26 @@
+import { once } from 'node:events';
 import { errorMessage } from '../../base/errors.js';
+import { pause } from '../../base/platform/time/pause.js';
+import { backupOutcome } from './backup-metrics.js';
 import { applyRetention, type BackupEvent, type BackupJob, makeBackup } from './make-backup.js';
 import type { Manifest } from './manifest.js';
 import type { OutcomeRecorder } from './outcome-recorder.js';
+import type { Pruned } from './prune.js';
 import { NO_WINDOW_WARNING } from './retention.js';
 import { encryptionWarning } from './run-backup.js';
 import { Follower } from './segments/follower.js';
 import type { FollowerOptions } from './segments/follower-options.js';
+import { StoreError } from './store.js';
 
 /** A warning is not repeated while it is among this many of the latest. */
 const REMEMBERED_WARNINGS = 16;
+/** How long the work may go on after the signal. Kubernetes kills a pod 30 s after SIGTERM. */
+const STOP_MILLIS = 25_000;
 
 export interface FollowJob
   extends Omit<
       FollowerOptions,
-      'backUp' | 'windowMillis' | 'onOutcome' | 'onRestorable' | 'onAdopted'
+      'backUp' | 'windowMillis' | 'onOutcome' | 'onRestorable' | 'onAdopted' | 'onResumed'
     >,
     Pick<BackupJob, 'compression' | 'retention' | 'environment'> {
   /** Connects to a member for one full backup. */
@@ -23,7 +30,7 @@ export interface FollowJob
 
 /**
  * Stores all changes of a cluster until the signal is aborted, with full backups, retention and
- * metrics.
+ * metrics. Returns at most {@link STOP_MILLIS} after the signal, even if requests are still open.
  * @throws the errors of {@link Follower.run}
  */
 export async function followBackups(job: FollowJob): Promise<void> {
@@ -40,9 +47,12 @@ export async function followBackups(job: FollowJob): Promise<void> {
   const report = (error: unknown): void => {
     if (!job.signal.aborted) job.onEvent({ kind: 'problem', problem: errorMessage(error) });
   };
-  await store.prepare();
-  warn(await encryptionWarning(store, keys));
-  if (retention !== undefined && retention.withinMillis === undefined) warn(NO_WINDOW_WARNING);
+  const tellPruned = (outcomes: readonly Pruned[]): void => {
+    for (const { name: backup, action, reason } of outcomes) {
+      if (action === 'remove' || action === 'remove-changes')
+        job.onEvent({ kind: 'pruned', backup, action, reason });
+    }
+  };
   // Old backups are removed in the background, one run at a time, because changes must not wait.
   let pruning = Promise.resolve();
   let due: Manifest | undefined;
@@ -51,11 +61,13 @@ export async function followBackups(job: FollowJob): Promise<void> {
       pruning = pruning.then(() => {
         const manifest = due ?? latest;
         due = undefined;
-        return applyRetention({ store, retention, onEvent }, manifest).catch(report);
+        return applyRetention({ store, retention, onEvent }, manifest).then(tellPruned, report);
       });
     }
     due = latest;
   };
+  /** The last backup whose outcome is in the metrics. */
+  let recorded: string | undefined;
   const follower = new Follower({
     ...job,
     windowMillis: retention?.withinMillis,
@@ -71,17 +83,50 @@ export async function followBackups(job: FollowJob): Promise<void> {
         onEvent,
         record: (outcome) => metrics.record('backup', outcome),
       }).finally(close);
+      recorded = manifest.name;
       laterFailures.forEach(report);
       prune(manifest);
       return manifest;
     },
     // If another program makes all full backups, the window must move on all the same.
     onAdopted: retention?.withinMillis === undefined ? undefined : prune,
+    // The program that has made the backup may write no metrics, or other ones.
+    onResumed(manifest) {
+      if (manifest.name !== recorded) metrics.record('backup', backupOutcome(manifest));
+      recorded = manifest.name;
+    },
     onRestorable: (period) => metrics.setRestorable(period),
     onOutcome(isSuccess) {
       const times = { endedAt: clock.wallMillis(), durationMillis: undefined };
       metrics.record('follow', { ...times, isSuccess, bytes: undefined });
     },
   });
-  await follower.run().finally(() => pruning);
+  const follow = async (): Promise<void> => {
+    await store.prepare();
+    warn(await encryptionWarning(store, keys));
+    if (retention !== undefined && retention.withinMillis === undefined) warn(NO_WINDOW_WARNING);
+    await follower.run().finally(() => pruning);
+  };
+  const hasEnded = await endsInTime(follow(), job).catch((error: unknown) => {
+    const lost = follower.unstoredText;
+    if (lost !== undefined) job.onEvent({ kind: 'problem', problem: lost });
+    throw error;
+  });
+  if (hasEnded) return;
+  const late = `${STOP_MILLIS / 1000} s after the signal`;
+  const lost = follower.unstoredText;
+  if (lost !== undefined)
+    throw new StoreError(`${lost}: the store has not taken them ${late}`, undefined);
+  warn(`stopped ${late} while a request was open; all changes that were received are stored`);
+}
+
+/** Waits for work, but after the signal only for {@link STOP_MILLIS}. Returns whether it has ended. */
+async function endsInTime(work: Promise<void>, { clock, signal }: FollowJob): Promise<boolean> {
+  const ended = new AbortController();
+  const timeUp = async (): Promise<boolean> => {
+    if (!signal.aborted) await once(signal, 'abort', { signal: ended.signal });
+    await pause(STOP_MILLIS, { clock, signal: ended.signal });
+    return false;
+  };
+  return Promise.race([work.then(() => true), timeUp()]).finally(() => ended.abort());
 }

@@ -194,7 +194,9 @@ export function changeText(store: BackupStore, change: HistoryChange): string {
   const what = {
     'went-back': 'the cluster has lost its data or was restored',
     emptied: 'all keys were deleted',
-    'other-cluster': 'the cluster has another id',
+    'other-cluster': after.succeeds?.includes(before.clusterId)
+      ? 'the cluster was restored, and has another id'
+      : 'the cluster has another id',
   }[kind];
   const state = ({ revision, keys }: Manifest): string =>
     `revision ${revision} and ${keys} ${keys === 1 ? 'key' : 'keys'}`;

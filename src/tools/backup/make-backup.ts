@@ -10,15 +10,16 @@ import type { EncryptionKeys } from './encryption-keys.js';
 import { changeText, historyChanges, newestState, unrecoveredChange } from './history-change.js';
 import { readInventory } from './inventory.js';
 import { machineSecret, machineSecretPath } from './machine-secret.js';
-import type { Manifest } from './manifest.js';
+import { keyText, type Manifest } from './manifest.js';
 import { snapshotPath } from './open-store.js';
-import { removeExpired } from './prune.js';
+import { type Pruned, removeExpired } from './prune.js';
 import { NO_WINDOW_WARNING, type Retention } from './retention.js';
 import { type RunBackupOptions, runBackup } from './run-backup.js';
 import { backupSince } from './schedule.js';
 import { type Chain, chainOf } from './segments/chain.js';
 import type { SnapshotSource } from './snapshot-source.js';
 import { type BackupStore, isFileRefusal, unlessRefused } from './store.js';
+import { v2Warning } from './v2-keys.js';
 
 /** A new backup is compared with this many of the latest, each of which costs a request. */
 const COMPARED_BACKUPS = 32;
@@ -85,6 +86,9 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   onEvent({ kind: 'saved', manifest });
   const change = unrecoveredChange(historyChanges([...earlier, chainOf(manifest, [])]), manifest);
   if (change !== undefined) onEvent({ kind: 'warning', warning: changeText(store, change) });
+  for (const warning of [newKeyWarning(earlier, manifest), v2Warning(manifest)]) {
+    if (warning !== undefined) onEvent({ kind: 'warning', warning });
+  }
   const ahead = earlier.at(-1)?.manifest;
   if (ahead && isInFuture(Date.parse(ahead.startedAt), Date.parse(manifest.startedAt))) {
     const warning = `the previous backup, ${ahead.name}, is dated after this one: a clock is or was wrong`;
@@ -97,13 +101,14 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
 
 /**
  * Removes the backups that have expired with a new one, and tells what went and what is locked.
+ * @returns what became of each backup
  * @throws StoreError
  */
 export async function applyRetention(
   { store, retention, onEvent }: Pick<BackupJob, 'store' | 'retention' | 'onEvent'>,
   latest: Manifest,
-): Promise<void> {
-  if (retention === undefined) return;
+): Promise<readonly Pruned[]> {
+  if (retention === undefined) return [];
   const { rules, withinMillis } = retention;
   const outcomes = await removeExpired(store, rules, latest, withinMillis);
   const removed = outcomes.filter(({ action }) => action === 'remove');
@@ -112,10 +117,19 @@ export async function applyRetention(
     onEvent({ kind: 'warning', warning: NO_WINDOW_WARNING });
   }
   const [locked, ...others] = outcomes.filter(({ action }) => action === 'locked');
-  if (locked === undefined) return;
+  if (locked === undefined) return outcomes;
   const more = others.length === 0 ? 'is' : `and ${others.length} more are`;
   const warning = `the old backup ${locked.name} ${more} locked, and will be removed later: ${locked.reason}`;
   onEvent({ kind: 'warning', warning });
+  return outcomes;
+}
+
+/** Returns a warning for the first backup with a key, if earlier backups have another. */
+function newKeyWarning(earlier: readonly Chain[], latest: Manifest): string | undefined {
+  const known = earlier.flatMap(({ manifest }) => (manifest.key_ids ? keyText(manifest) : []));
+  if (latest.key_ids === undefined || known.length === 0) return undefined;
+  if (known.includes(keyText(latest))) return undefined;
+  return `this backup needs the key ${keyText(latest)}, but the one before needs ${known.at(-1)}; keep both`;
 }
 
 /** `earlier` has the backups before a new one. It is absent if no backup was due. */
@@ -155,6 +169,7 @@ async function dueBackup(
       clock: nodeClock,
       source,
       newest: await newestState(histories, source, job.leftBackup),
+      earlier: chains,
       store,
       compression: job.compression,
       keys,

@@ -94,6 +94,16 @@ export interface Manifest {
   readonly quota_bytes?: number | undefined;
   /** What encrypts the backup, and so its stored changes. */
   readonly key_kind?: 'passphrase' | 'recipients' | undefined;
+  /** Any of these keys opens the backup; see `key-ids.ts`. */
+  readonly key_ids?: readonly string[] | undefined;
+  /** Changes with the names and peer URLs of the voting members. */
+  readonly members_digest?: string | undefined;
+  /** Describes a few rows, by which a cluster with this data is recognized; see `row-sample.ts`. */
+  readonly row_sample?: string | undefined;
+  /** The ids that the cluster had before it was restored under this one. */
+  readonly succeeds?: readonly string[] | undefined;
+  /** Set if the member served keys of the v2 API, which no snapshot has. */
+  readonly omits_v2_keys?: true | undefined;
   readonly verification: Verification;
 }
 
@@ -145,6 +155,12 @@ export function backupOf(file: string): string | undefined {
 
 export function keyKindOf(keys: EncryptionKeys | undefined): Manifest['key_kind'] {
   return keys && ('passphrase' in keys ? 'passphrase' : 'recipients');
+}
+
+/** Says which key a backup needs. Earlier releases did not record that. */
+export function keyText({ key_ids, key_kind, file }: Manifest): string {
+  if (!file.encodings.includes('age')) return 'none';
+  return key_ids?.join(' or ') ?? `${key_kind === 'passphrase' ? 'passphrase' : 'key'}:unknown`;
 }
 
 /** Returns what is known to be wrong with a backup. */

@@ -6,6 +6,7 @@ import { type Manifest, problemOf } from './manifest.js';
 import { DAY, HOUR, lengthText, MINUTE, parseLength, WEEK } from './period.js';
 import { chainsWithin, followedWindow } from './recovery-window.js';
 import { type Chain, completeMillis } from './segments/chain.js';
+import { clustersOf } from './succession.js';
 
 /** Without a window, every state stays for this long if changes are stored. */
 const DEFAULT_WINDOW_MILLIS = DAY;
@@ -107,16 +108,22 @@ function singleBackups(
     [lastWith('drilledAt'), 'it is the last that passed a drill'],
   ]);
   for (const { intervalOf, count, text } of rules.toReversed()) {
-    const covered = new Set<number>();
+    const covered = new Map<number, Manifest[]>();
     for (const manifest of manifests.toReversed()) {
       const interval = intervalOf(new Date(manifest.startedAt));
-      if (covered.has(interval)) continue;
-      if (covered.size === count) break;
-      covered.add(interval);
+      const later = covered.get(interval) ?? [];
+      if (later.some((other) => canReplace(other, manifest))) continue;
+      if (later.length === 0 && covered.size === count) break;
+      covered.set(interval, [...later, manifest]);
       kept.set(manifest, `the rule ${text} keeps it`);
     }
   }
   return kept;
+}
+
+/** A backup for somebody else's key must not displace the one that a key is known to open. */
+function canReplace({ key_ids: later }: Manifest, { key_ids = [] }: Manifest): boolean {
+  return later === undefined || key_ids.every((id) => later.includes(id));
 }
 
 /**
@@ -128,7 +135,7 @@ export function judgeBackups(inventory: Backups, retention: Retention, made?: Ma
   const { entries, chains, nowMillis } = inventory;
   const { rules, withinMillis } = retention;
   const latest = made ?? chains.findLast(isSound)?.manifest;
-  const own = chains.filter(({ manifest }) => manifest.clusterId === latest?.clusterId);
+  const own = clusterOf(chains, latest);
   const sound = own.filter(isSound);
   const givenMillis = withinMillis ?? followedWindow(sound, nowMillis);
   const windowMillis = withinMillis ?? Math.max(givenMillis, DEFAULT_WINDOW_MILLIS);
@@ -166,6 +173,15 @@ export function judgeBackups(inventory: Backups, retention: Retention, made?: Ma
   ];
 }
 
+/** Returns the backups of the same cluster as one, also those from before it got its id. */
+function clusterOf(chains: readonly Chain[], backup: Manifest | undefined): readonly Chain[] {
+  const clusters = clustersOf(chains);
+  const having = (field: 'name' | 'clusterId') =>
+    clusters.findLast((each) => each.some(({ manifest }) => manifest[field] === backup?.[field]));
+  // Another program may have removed the backup by now.
+  return having('name') ?? having('clusterId') ?? [];
+}
+
 /**
  * Returns a function that says why a backup stays with all its changes, whatever the rules say.
  * @param own the backups of the cluster of `latest`
@@ -177,10 +193,11 @@ function guardOf(
   const around = backupsAroundChanges(historyChanges(own));
   const [last, followed] = [own.findLast(isSound), own.findLast(hasChanges)];
   const readable = own.findLast(({ restorable }) => restorable?.segments.length);
+  const isOwn = new Set(own);
   return (chain) => {
-    const { name, clusterId, keys } = chain.manifest;
+    const { name, keys } = chain.manifest;
     if (!isSound(chain)) return `it is damaged: ${problemOf(chain.manifest)}`;
-    if (clusterId !== latest?.clusterId)
+    if (latest === undefined || !isOwn.has(chain))
       return 'it belongs to another cluster than the latest backup';
     if (chain === last || name === latest.name) return 'it is the latest';
     if (chain === followed) return 'it is the last that backup follow has extended';

@@ -1,3 +1,4 @@
+import type { Fs } from '../../base/platform/files/fs.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
 import { FileGrowth } from '../../storage/file-growth.js';
@@ -7,14 +8,20 @@ import { writeManifest } from './catalog.js';
 import { claimName } from './claims.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 import type { NewestState } from './history-change.js';
+import { OwnKeys } from './key-ids.js';
 import { keyKindOf, type Manifest } from './manifest.js';
+import { predecessorsOf } from './predecessors.js';
+import type { Chain } from './segments/chain.js';
 import type { BackupStore } from './store.js';
 import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
+import { membersDigest, storedMembers } from './stored-members.js';
 
 export interface RunBackupOptions extends StoreSnapshotOptions {
   readonly clock: Clock;
   /** Read before the source was known to be up to date, so a lower revision shows a loss. */
   readonly newest?: NewestState | undefined;
+  /** The latest backups of the store, oldest first. */
+  readonly earlier?: readonly Chain[] | undefined;
   /** Where the uncompressed, unencrypted snapshot is kept until the backup is complete. */
   readonly temporaryPath: string;
   /** Called with the text of {@link encryptionWarning}, if there is one. */
@@ -45,9 +52,10 @@ export async function encryptionWarning(
  * @throws what snapshotFacts throws if the member's database is damaged
  */
 export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
-  const { fs, clock, source, store, temporaryPath, signal, newest } = options;
+  const { fs, clock, source, store, temporaryPath, signal, newest, earlier = [] } = options;
   const warning = options.onWarning && (await encryptionWarning(store, options.keys));
   if (warning !== undefined) options.onWarning?.(warning);
+  const keyIds = await new OwnKeys(store, options.keys).ids(earlier.map((each) => each.manifest));
   const files = await store.list();
   // Both clocks are read together, because the start plus the duration must give the end.
   const [startedWallMillis, startedMillis] = [clock.wallMillis(), clock.monotonicMillis()];
@@ -64,7 +72,7 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   try {
     const stored = await storeSnapshot(name, { file: snapshot, growth }, options);
     const hasDiverged = newest && (newest.isLeft || stored.revision < newest.revision);
-    const manifest: Manifest = {
+    const described: Manifest = {
       name,
       startedAt: startedAt.toISOString(),
       durationMillis: Math.round(clock.monotonicMillis() - startedMillis),
@@ -75,13 +83,18 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       ...stored,
       ...(options.keys === undefined
         ? {}
-        : { hashKv: undefined, key_kind: keyKindOf(options.keys) }),
+        : { hashKv: undefined, key_kind: keyKindOf(options.keys), key_ids: keyIds }),
       raftTerm: stored.raftTerm || source.raftTerm,
       ...(hasDiverged && { diverged: true, diverged_from: newest.backup }),
       made_after: laterNames(files, startedAt.getTime()),
       ...(source.quotaBytes && { quota_bytes: source.quotaBytes }),
+      ...(await membersField(fs, snapshot.partPath)),
+      ...(source.hasV2Keys && { omits_v2_keys: true }),
       verification: {},
     };
+    const backup = { manifest: described, fs, snapshot: snapshot.partPath, source };
+    const succeeds = await predecessorsOf(backup, earlier);
+    const manifest = succeeds.length === 0 ? described : { ...described, succeeds };
     await writeManifest(store, manifest);
     // If the release fails, the claim expires later. A leftover claim does not affect a complete
     // backup.
@@ -96,5 +109,15 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
     throw error;
   } finally {
     await snapshot.discard();
+  }
+}
+
+/** The keys must be saved even if the row of a member cannot be read. */
+async function membersField(fs: Fs, snapshot: string): Promise<Pick<Manifest, 'members_digest'>> {
+  try {
+    return { members_digest: membersDigest(await storedMembers(fs, snapshot)) };
+  } catch (error) {
+    if (error instanceof SyntaxError) return {};
+    throw error;
   }
 }

@@ -17,6 +17,7 @@ import { scanSnapshot } from '../files/snapshots/scan-snapshot.js';
 import { snapshotStatus } from '../files/snapshots/snapshot-status.js';
 import type { ContentHash } from './content-hash.js';
 import type { Manifest } from './manifest.js';
+import { type RowSample, SAMPLED_ROWS } from './row-sample.js';
 
 /** A row of the bucket `key` has an element in its page, and a revision as its key. */
 const MIN_ROW_BYTES = ELEMENT_BYTES + REVISION_KEY_BYTES;
@@ -53,6 +54,8 @@ export type SnapshotFacts = Pick<
 export interface FactsOptions {
   /** Gets all rows, which saves it a pass of its own. */
   readonly content?: ContentHash | undefined;
+  /** Gets some of the rows of the keys that exist. */
+  readonly sample?: RowSample | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -105,20 +108,21 @@ async function readMarks(fs: Fs, path: string): Promise<Omit<SnapshotFacts, 'has
 
 /**
  * Counts the keys and computes HashKV, by the rules of `KeyValueHasher`. After a compaction, that
- * hash leaves out old rows that later ones have replaced, so it needs a second pass.
+ * hash leaves out old rows that later ones have replaced, so it needs a second pass. So does a sample.
  */
 async function readKeys(
   file: BboltFile,
   compactRevision: number,
-  { content, signal }: FactsOptions,
+  { content, sample, signal }: FactsOptions,
 ): Promise<Pick<SnapshotFacts, 'hashKv' | 'keys'>> {
   let hashKv = crc32c(Buffer.from('key'));
   const hashed = new ByteBatch((bytes) => {
     hashKv = crc32c(bytes, hashKv);
   });
   const isCompacted = compactRevision >= 0;
-  const live = new RowSet(isCompacted ? file.bytes : 0);
-  const count = new LiveKeyCount(undefined, isCompacted ? live.add : undefined);
+  const hasSecondPass = isCompacted || sample !== undefined;
+  const live = new RowSet(hasSecondPass ? file.bytes : 0);
+  const count = new LiveKeyCount(undefined, hasSecondPass ? live.add : undefined);
   const keys = await scanSnapshot(file, count, (name) => {
     content?.addBucket(name);
     const isHashed = name === 'key' && !isCompacted;
@@ -130,7 +134,6 @@ async function readKeys(
   });
   let row = 0;
   const hashVisible = ({ bytes, count: rows, places }: LeafPlaces): void => {
-    signal?.throwIfAborted();
     let from = places[0] as number;
     for (let index = 0; index < 2 * rows; index += 2, row++) {
       const keyAt = places[index] as number;
@@ -144,8 +147,28 @@ async function readKeys(
     }
     hashed.add(bytes, from, places[2 * rows]);
   };
-  const bucket = isCompacted ? await file.bucket('key') : undefined;
-  if (bucket !== undefined) await file.eachLeaf(bucket, undefined, hashVisible);
+  const takeSample = sample && sampling(sample, live, keys);
+  const bucket = hasSecondPass ? await file.bucket('key') : undefined;
+  if (bucket !== undefined) {
+    await file.eachLeaf(bucket, undefined, (leaf) => {
+      signal?.throwIfAborted();
+      if (isCompacted) hashVisible(leaf);
+      takeSample?.(leaf);
+    });
+  }
   hashed.flush();
   return { hashKv, keys };
+}
+
+/** Returns a function for the leaves of the bucket `key` that samples the live rows evenly. */
+function sampling(sample: RowSample, live: RowSet, keys: number): (leaf: LeafPlaces) => void {
+  const step = Math.ceil(keys / SAMPLED_ROWS);
+  let [row, liveRows] = [0, 0];
+  return ({ bytes, count, places }) => {
+    for (let index = 0; index < 2 * count; index += 2, row++) {
+      if (!live.has(row) || ++liveRows % step !== 0) continue;
+      const [keyAt, valueAt, end] = [places[index], places[index + 1], places[index + 2]];
+      sample.add(bytes.subarray(keyAt, valueAt), bytes.subarray(valueAt, end));
+    }
+  };
 }

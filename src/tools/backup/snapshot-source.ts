@@ -2,8 +2,10 @@ import { ToolError } from '../../base/tool-error.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { errorText } from '../../client/errors.js';
+import type { HttpServer } from '../../client/http-request.js';
 import { type ClusterChoiceOptions, chooseCluster } from '../../client/one-cluster.js';
 import { isEtcdError, RpcError } from '../../protocol/proto/errors.js';
+import { servesV2Keys } from './v2-keys.js';
 
 /** A part of a snapshot. */
 export interface SnapshotPart {
@@ -21,6 +23,8 @@ export interface SnapshotSource {
   readonly revision?: number | undefined;
   /** Negative if the member has no quota; undefined if it does not tell. */
   readonly quotaBytes?: number | undefined;
+  /** Whether the member serves keys of the v2 API. */
+  readonly hasV2Keys?: boolean | undefined;
   /** What the user must know about a backup from this member. */
   readonly warning?: string | undefined;
   /** Returns HashKV at a revision, or undefined if the member was compacted or cannot tell cheaply. */
@@ -37,6 +41,8 @@ const PROBE_KEY = Buffer.from('health');
 
 export interface SourceChoiceOptions extends ClusterChoiceOptions {
   readonly connect: (endpoint: string) => Promise<Client>;
+  /** The clients' settings, for requests that are not gRPC. */
+  readonly http: Omit<HttpServer, 'endpoint'>;
 }
 
 /** The member to back up, or why each endpoint cannot be used. */
@@ -77,7 +83,8 @@ export async function chooseMember(options: SourceChoiceOptions): Promise<Source
       }
       const warnings = [cluster.strayWarning, cluster.silenceWarning, source.warning];
       const warning = warnings.filter((text) => text !== undefined).join('; ') || undefined;
-      return { endpoint, source: { ...source, warning } };
+      const hasV2Keys = await servesV2Keys({ ...options.http, endpoint }, source.serverVersion);
+      return { endpoint, source: { ...source, warning, hasV2Keys } };
     } catch (error) {
       failures.push({ endpoint, error });
     }

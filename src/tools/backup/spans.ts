@@ -1,4 +1,5 @@
 import { isInFuture } from './backup-order.js';
+import { keyText } from './manifest.js';
 import { HOUR, isoText, lengthText, type Period, totalMillis, without } from './period.js';
 import { type Chain, completeMillis, firstRevisionOf, lastMillis } from './segments/chain.js';
 
@@ -40,6 +41,39 @@ export function spansOf(histories: readonly (readonly Chain[])[], nowMillis: num
       );
     });
   });
+}
+
+/** The states of a span that one key restores. */
+export interface KeySpan extends Span {
+  /** See {@link keyText}. */
+  readonly key: string;
+}
+
+/**
+ * Returns the parts of a span by the key that each needs, oldest first. A part whose states another
+ * part has too is left out, so a single backup for another key does not make that key necessary.
+ */
+export function keySpans({ chains }: Span, nowMillis: number): KeySpan[] {
+  const keys = new Set(chains.map(({ manifest }) => keyText(manifest)));
+  const parts = [...keys].flatMap((key) => {
+    const own = chains.filter(({ manifest }) => keyText(manifest) === key);
+    return spansOf([own], nowMillis).map((span) => ({ ...span, key }));
+  });
+  // Of two equal parts, the first stays.
+  const isNeedless = (part: Span, at: number): boolean =>
+    parts.some(
+      (other, otherAt) => includes(other, part) && (otherAt < at || !includes(part, other)),
+    );
+  return parts
+    .filter((part, at) => !isNeedless(part, at))
+    .sort((a, b) => a.fromMillis - b.fromMillis);
+}
+
+/** Whether a span has all revisions and times of another. */
+function includes(outer: Span, inner: Span): boolean {
+  if (outer.fromRevision > inner.fromRevision || outer.toRevision < inner.toRevision) return false;
+  const timed = without(outer, outer.untimed);
+  return without(inner, [...inner.untimed, ...timed]).length === 0;
 }
 
 /** Groups the chains between which no revision is missing. */

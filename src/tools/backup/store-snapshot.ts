@@ -9,6 +9,7 @@ import type { Compression } from './compression-kind.js';
 import { ContentHash, fingerprintOf } from './content-hash.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 import { type BackupFile, type Manifest, snapshotFile } from './manifest.js';
+import { RowSample } from './row-sample.js';
 import { type SnapshotFacts, snapshotFacts } from './snapshot-facts.js';
 import type { SnapshotSource } from './snapshot-source.js';
 import { packed } from './snapshot-stream.js';
@@ -36,7 +37,8 @@ export interface StoreSnapshotOptions {
 }
 
 /** What the stored file contains. */
-export type StoredSnapshot = SnapshotFacts & Pick<Manifest, 'snapshotBytes' | 'file' | 'content'>;
+export type StoredSnapshot = SnapshotFacts &
+  Pick<Manifest, 'snapshotBytes' | 'file' | 'content' | 'row_sample'>;
 
 /** The temporary file for a snapshot. */
 export interface Download {
@@ -76,9 +78,14 @@ export async function storeSnapshot(
     const hashing = steps.start(checkHash(download));
     await steps.start(fetchSnapshot(download, options, steps.signal));
     const rows = new ContentHash();
-    const reading = snapshotFacts(fs, file.partPath, { content: rows, signal: steps.signal });
+    const sample = new RowSample(keys !== undefined);
+    const reading = snapshotFacts(fs, file.partPath, {
+      content: rows,
+      sample,
+      signal: steps.signal,
+    });
     // A wrong hash is the better report: the damage may have happened on the way.
-    const facts = await reading.finally(() => hashing);
+    const facts = { ...(await reading.finally(() => hashing)), row_sample: sample.text };
     const content = fingerprintOf(rows.digest(), keys, secret);
     const isSame = packing === undefined && latest !== undefined && latest.content === content;
     if (isSame && (await store.duplicate(latest.file, fileName))) {

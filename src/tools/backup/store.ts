@@ -111,6 +111,22 @@ export function unlessRefused(error: unknown): undefined {
   throw error;
 }
 
+/**
+ * Handles the failure to write a file whose name says what it has. A store that replaces no file
+ * refuses it if another writer, or an attempt whose answer was lost, has stored it already.
+ * @throws the error, unless the store has that file
+ */
+export async function listedInstead(
+  store: BackupStore,
+  name: string,
+  error: unknown,
+): Promise<StoredFile> {
+  const isLocked = isFileRefusal(error) && error.refusal === 'locked';
+  const file = isLocked ? (await store.list()).find((each) => each.name === name) : undefined;
+  if (file === undefined) throw error;
+  return file;
+}
+
 /** Number of small requests that are sent to a store at once. */
 export const PARALLEL_REQUESTS = 16;
 

@@ -68,6 +68,7 @@ export async function makeBackup(
       },
       callOptions: deadlines(cluster, signal),
       clock: nodeClock,
+      http: { tls: cluster.tls, environment: cluster.environment ?? {} },
     });
     if ('source' in choice) return choice.source;
     throw choice.failures[0]?.error ?? new ToolError('invalid-argument', 'there are no endpoints');

@@ -12,8 +12,9 @@ import { restorablePeriod } from '../backup-metrics.js';
 import { BackupDamage } from '../damage.js';
 import type { DrillOptions } from '../drill.js';
 import { BackupKeyError } from '../encryption-keys.js';
-import { type Inventory, laterOrphan, readInventory } from '../inventory.js';
-import { backupOf } from '../manifest.js';
+import { type Inventory, inventoryOf, laterOrphan, readInventory } from '../inventory.js';
+import { KeyTrial } from '../key-ids.js';
+import { backupOf, keyText } from '../manifest.js';
 import { updateMetricsFile } from '../metrics-file.js';
 import type { Period } from '../period.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
@@ -26,7 +27,9 @@ import { SegmentRefusal } from '../segments/segment-store.js';
 import { verifyChanges } from '../segments/stored-changes.js';
 import { type SnapshotFacts, snapshotFacts } from '../snapshot-facts.js';
 import { type Span, type WindowDemand, windowProblems } from '../spans.js';
-import { isFileRefusal, StoreError } from '../store.js';
+import { type BackupStore, isFileRefusal, StoreError } from '../store.js';
+import { clustersWarning } from '../succession.js';
+import { v2Warning } from '../v2-keys.js';
 import { recordVerification, verifyBackup } from '../verify-backup.js';
 import { requireLatest, storedChains, type UnpackSettings } from './recovered-snapshot.js';
 
@@ -121,7 +124,7 @@ export async function* checkBackups(
     const after = last.inventory && (await readInventory(last.store, { index: 'rebuild', lost }));
     if (demand !== undefined && after !== undefined) {
       const problems = windowProblems(after.spans, demand, after.nowMillis);
-      const needed = neededChains(after, demand);
+      const needed = neededChains(await withoutOtherKeys(last.store, after, options), demand);
       const listed = needed.some(({ manifest }) => unread.has(manifest.name))
         ? 'unreadable'
         : 'sound';
@@ -141,8 +144,9 @@ export async function* checkBackups(
 
 async function chosenTargets(
   location: string,
-  { all, state = {}, keys, demand }: CheckOptions,
+  options: CheckOptions,
 ): Promise<readonly BackupTarget[]> {
+  const { all, state = {}, keys, demand, onNotice } = options;
   const targets = await backupTargets(location, 'ignore');
   const { store, inventory, isNamed } = targets[0] as BackupTarget;
   if (demand !== undefined && (inventory === undefined || isNamed)) {
@@ -150,14 +154,57 @@ async function chosenTargets(
     throw new ToolError('invalid-argument', message);
   }
   if (inventory === undefined) requireLatest(location, state);
+  const ambiguity = inventory && !isNamed && clustersWarning(inventory.chains);
+  if (ambiguity) onNotice?.(`Warning: ${ambiguity}`);
   if (all || inventory === undefined) return targets;
   if (!isLatest(state)) {
     const chains = await storedChains(location, targets, state);
     const plan = await planRecovery(store, chains, state, keys);
     return targets.filter(({ manifest }) => manifest === plan.manifest);
   }
-  const needed = new Set(neededChains(inventory, demand).map(({ manifest }) => manifest.name));
-  return targets.filter((target) => target === targets.at(-1) || needed.has(target.name));
+  if (isNamed) return targets;
+  const neededIn = (some: Inventory): Set<string | undefined> =>
+    new Set([
+      ...neededChains(some, demand).map((at) => at.manifest.name),
+      some.entries.at(-1)?.name,
+    ]);
+  const own = await withoutOtherKeys(store, inventory, options);
+  for (const name of neededIn(inventory)) {
+    if (own.entries.some((entry) => entry.name === name)) continue;
+    onNotice?.(`Warning: the backup ${name} is for another key, and is not checked`);
+  }
+  const needed = neededIn(own);
+  return targets.filter(({ name }) => needed.has(name));
+}
+
+/**
+ * Leaves out the backups that the keys do not open, if the others have all that is asked for.
+ * @throws StoreError
+ */
+async function withoutOtherKeys(
+  store: BackupStore,
+  inventory: Inventory,
+  { keys, demand }: CheckOptions,
+): Promise<Inventory> {
+  const { chains, entries, files, spans, nowMillis } = inventory;
+  const known = chains.map(({ manifest }) => manifest).filter(({ key_ids }) => key_ids);
+  if (new Set(known.map(keyText)).size < 2) return inventory;
+  const trial = new KeyTrial(store, keys);
+  const locked = new Set<string>();
+  for (const manifest of known)
+    if ((await trial.opens(manifest)) === false) locked.add(manifest.name);
+  const own = inventoryOf(
+    entries.filter(({ name }) => !locked.has(name)),
+    files,
+    nowMillis,
+  );
+  const [newest, ownNewest] = [spans.at(-1), own.spans.at(-1)];
+  const hasNewestState =
+    ownNewest?.toRevision === newest?.toRevision &&
+    newest?.chains.some(({ manifest }) => manifest === ownNewest?.chains.at(-1)?.manifest);
+  const meetsDemand =
+    demand === undefined || windowProblems(own.spans, demand, nowMillis).length === 0;
+  return hasNewestState && meetsDemand ? own : inventory;
 }
 
 /** Returns the backups that have the newest state, and those of the window. */
@@ -215,6 +262,8 @@ async function* checkTarget(
     if (!(found instanceof BackupKeyError)) lost.add(file);
     yield { name, part: 'snapshot', ...stateOf(found) };
   } else {
+    const omitted = chain && v2Warning(chain.manifest);
+    if (omitted !== undefined) options.onNotice?.(`Warning: ${omitted}`);
     yield { name, part: 'snapshot', state: 'sound', revision: found.revision, keys: found.keys };
   }
   if (changes instanceof SegmentDamage || changes instanceof SegmentRefusal) {

@@ -12,9 +12,7 @@ import {
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ToolError, type ToolErrorKind } from '../../../base/tool-error.js';
 import { planCluster } from '../../../member/bootstrap/new-member.js';
-import { decodeMember } from '../../../member/membership/member.js';
 import { parseInitialCluster, parseUrlList } from '../../../protocol/net/urls.js';
-import { findBucket, openDatabase } from '../../files/database/database.js';
 import {
   BboltError,
   RestoreError,
@@ -22,6 +20,7 @@ import {
   SnapshotChecksumError,
   type SnapshotRestoreOptions,
 } from '../../files/snapshot-restore/snapshot-restore.js';
+import { storedMembers } from '../stored-members.js';
 
 export interface DirectoryOptions
   extends OperationOptions,
@@ -163,19 +162,7 @@ async function verify(member: MemberTarget, { logger }: DirectoryOptions): Promi
  * @throws ToolError if there are no members, or a member has no name
  */
 async function membersIn(snapshot: string): Promise<readonly MemberSettings[]> {
-  const database = await openDatabase(nodeFs, snapshot);
-  const members: MemberSettings[] = [];
-  try {
-    const bucket = await findBucket(database, 'members');
-    for await (const rows of bucket?.rows() ?? []) {
-      for (const [, value] of rows) {
-        const { name, peerUrls, isLearner } = decodeMember(value.toString());
-        if (!isLearner) members.push({ name, peerUrls });
-      }
-    }
-  } finally {
-    await database.close();
-  }
+  const members = await storedMembers(nodeFs, snapshot);
   if (members.length > 0 && members.every(({ name }) => name !== '')) return members;
   const message = 'the backup does not name all members: list them with --initial-cluster';
   throw new ToolError('invalid-argument', message);

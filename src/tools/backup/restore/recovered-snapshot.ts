@@ -11,6 +11,7 @@ import { type BackupTarget, backupTargets } from '../backup-location.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../encryption-keys.js';
 import { historiesOf } from '../history-change.js';
+import { KeyTrial } from '../key-ids.js';
 import { type Manifest, manifestFile } from '../manifest.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
 import { type Chain, furthestOf } from '../segments/chain.js';
@@ -22,11 +23,13 @@ import type { BackupStore } from '../store.js';
 import { unpackBackup } from '../unpack.js';
 import {
   choiceWarnings,
+  hasOtherMembers,
   hasOtherUsers,
   isLostFile,
   requireNoLaterChanges,
   requireOneCluster,
   withAdvice,
+  withKeyAdvice,
 } from './restore-advice.js';
 
 const UNPACKED = 'snapshot.db';
@@ -49,6 +52,8 @@ export interface RecoveredSnapshot {
   readonly isChosen: boolean;
   /** Whether the cluster may have had other users or roles at that revision than the snapshot. */
   readonly hasOtherUsers: boolean;
+  /** The same for its members. */
+  readonly hasOtherMembers: boolean;
 }
 
 export interface UnpackSettings extends OperationOptions {
@@ -104,9 +109,12 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
   const history = historiesOf(chains).find((each) => chainOfPlan(each, first)) ?? [];
   if (isLatest(wanted)) requireNoLaterChanges(inventory, history);
   const others = plansFor(history, first.revision).filter((at) => at.manifest !== first.manifest);
-  const { plan, path } = await unpackAny(store, first, others, options).catch((error: unknown) => {
-    throw isLatest(wanted) ? withAdvice(error, store, inventory, first.manifest.name) : error;
-  });
+  const { plan, path } = await unpackAny(store, first, others, options).catch(
+    async (failure: unknown) => {
+      const error = await withKeyAdvice(failure, new KeyTrial(store, keys), history, first);
+      throw isLatest(wanted) ? withAdvice(error, store, inventory, first.manifest.name) : error;
+    },
+  );
   const chosen = chainOfPlan(history, plan) as Chain;
   const { manifest, revision } = plan;
   for (const warning of choiceWarnings({ store, inventory, chosen, revision, state, isNamed })) {
@@ -123,6 +131,7 @@ export async function recoverSnapshot(options: RecoverOptions): Promise<Recovere
     knownMillis: known.untilMillis,
     isChosen: !isNamed,
     hasOtherUsers: named === undefined && hasOtherUsers(history, chosen, revision),
+    hasOtherMembers: named === undefined && hasOtherMembers(history, chosen, revision),
   };
 }
 
@@ -147,7 +156,9 @@ async function unpackAny(
       }
       return { plan, path };
     } catch (error) {
-      if (!isLostFile(error)) throw error;
+      // The first plan has the best key, so another one may be for somebody else.
+      const isForOtherKey = error instanceof ToolError && error.cause instanceof BackupKeyError;
+      if (!isLostFile(error) && !(isForOtherKey && plan !== first)) throw error;
       failures.push(error);
       for (const directory of [options.directory, options.keptDirectory ?? options.directory]) {
         for (const name of [UNPACKED, REBUILT])
@@ -204,6 +215,7 @@ const NO_MANIFEST = {
   knownMillis: undefined,
   isChosen: false,
   hasOtherUsers: false,
+  hasOtherMembers: false,
 };
 
 async function unpack(

@@ -1,16 +1,20 @@
 import { shellWord } from '../../../base/shell-word.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { BackupDamage } from '../damage.js';
+import { BackupKeyError } from '../encryption-keys.js';
 import { changeText, historyChanges, unrecoveredChange } from '../history-change.js';
 import { clockWarning, type Inventory, laterOrphan } from '../inventory.js';
-import type { Manifest } from '../manifest.js';
+import type { KeyTrial } from '../key-ids.js';
+import { keyText, type Manifest } from '../manifest.js';
 import { isoText } from '../period.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
 import { type Chain, furthestOf } from '../segments/chain.js';
 import { rivalOf } from '../segments/history-plan.js';
-import { plansFor } from '../segments/recovery-plan.js';
+import { plansFor, type RecoveryPlan } from '../segments/recovery-plan.js';
 import { coveredTimes } from '../spans.js';
 import { type BackupStore, isFileRefusal } from '../store.js';
+import { clusterIdOf, clustersOf } from '../succession.js';
+import { v2Warning } from '../v2-keys.js';
 
 /** Which state of a store is restored. */
 interface Choice {
@@ -29,6 +33,8 @@ export function* choiceWarnings(choice: Choice): Generator<string> {
   const { store, inventory, chosen, revision, state } = choice;
   const { chains, entries } = inventory;
   const { manifest, end, untilMillis } = chosen.restorable ?? chosen;
+  const omitted = v2Warning(manifest);
+  if (omitted !== undefined) yield omitted;
   if (choice.isNamed) {
     if (!isLatest(state) || end.revision === revision) return;
     yield `this file has revision ${revision}; add --rev=${end.revision} for the changes that are stored after it, until ${isoText(untilMillis)}`;
@@ -59,6 +65,46 @@ export function hasOtherUsers(history: readonly Chain[], chosen: Chain, revision
     own.auth_revision !== undefined &&
     (other.auth_revision !== own.auth_revision || other.auth_enabled !== own.auth_enabled);
   return revision >= usersChangedAt || differs(closest ?? own);
+}
+
+/** Whether the members are known to have changed between a backup and a revision. */
+export function hasOtherMembers(
+  history: readonly Chain[],
+  chosen: Chain,
+  revision: number,
+): boolean {
+  const own = chosen.manifest.members_digest;
+  const closest = history.findLast(({ manifest }) => manifest.revision <= revision)?.manifest;
+  const differs = own !== undefined && (closest?.members_digest ?? own) !== own;
+  return revision >= chosen.membersChangedAt || differs;
+}
+
+/**
+ * Adds to the failure of a backup for another key which key it needs, and what the given keys can
+ * restore instead.
+ * @throws StoreError
+ */
+export async function withKeyAdvice(
+  error: unknown,
+  trial: KeyTrial,
+  history: readonly Chain[],
+  { manifest, revision }: RecoveryPlan,
+): Promise<unknown> {
+  if (!(error instanceof ToolError && error.cause instanceof BackupKeyError)) return error;
+  if (manifest.key_ids === undefined) return error;
+  const earlier = history
+    .flatMap(({ restorable }) =>
+      restorable && restorable.end.revision < revision ? restorable : [],
+    )
+    .sort((a, b) => b.end.revision - a.end.revision);
+  const other = await trial.preferred(earlier, (chain) => chain.manifest);
+  const hint = [
+    `it needs the key ${keyText(manifest)}; --identity can be repeated`,
+    ...(other !== undefined && (await trial.opens(other.manifest))
+      ? [`the newest earlier state that needs no further key is --rev=${other.end.revision}`]
+      : []),
+  ].join('\n');
+  return new ToolError(error.kind, error.message, { cause: error.cause, hint });
 }
 
 /** Whether a restore has failed for a file that another backup does not need. */
@@ -101,8 +147,8 @@ export function requireOneCluster(
   { chains, spans }: Inventory,
   { revision, timeMillis }: RecoveryTarget,
 ): void {
-  const clusters = new Set(chains.map(({ manifest }) => manifest.clusterId));
-  if (clusters.size < 2) return;
+  if (clustersOf(chains).length < 2) return;
+  const clusters = new Set(chains.map(clusterIdOf));
   const choiceIn = (some: readonly Chain[]): string | undefined => {
     if (revision !== undefined) return fileWord(store, plansFor(some, revision)[0]);
     if (timeMillis === undefined) return argumentsFor(store, furthestOf(some) as Chain);

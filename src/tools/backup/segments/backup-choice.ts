@@ -7,14 +7,15 @@ import { BackupDamage } from '../damage.js';
 import { BackupKeyError } from '../encryption-keys.js';
 import { historyOf } from '../history-change.js';
 import { type Inventory, readInventory } from '../inventory.js';
+import { OwnKeys } from '../key-ids.js';
 import { keyKindOf, type Manifest } from '../manifest.js';
 import { DAY } from '../period.js';
-import { isFileRefusal, writeStored } from '../store.js';
 import { type Chain, chainOf, completeMillis, furthestOf, lastMillis } from './chain.js';
 import { JUMP_MILLIS } from './chain-clock.js';
 import type { FollowerOptions } from './follower-options.js';
 import { HistoryLostError } from './history-watch.js';
-import { markFile } from './marks.js';
+import { markFile, type Unwatched, writeMark } from './marks.js';
+import { MembersWatch } from './members-watch.js';
 import { isEmptySegment, type Position, type Segment } from './segment.js';
 import { hashRow } from './segment-content.js';
 import { KEY_SUFFIX, keyFiles } from './segment-keys.js';
@@ -35,12 +36,18 @@ const SEARCH_MILLIS = 60_000;
 const MIN_OUTGROWN_BYTES = 1024 * 1024;
 /** Age at which a full backup is replaced. A window can only move on by whole backups. */
 const MAX_AGE_MILLIS = DAY;
-/** Minimum interval at which users are compared. Each question is an entry in the cluster's log. */
-const USERS_MILLIS = 5000;
-/** Minimum interval of full backups for changed users, and of comparisons that read all users. */
-const USERS_BACKUP_MILLIS = 60_000;
-/** Time limit of the full backup for changed users at the end. Kubernetes waits for 30 s. */
+/**
+ * Minimum interval at which users and members are compared. Each question for the users is an entry
+ * in the cluster's log.
+ */
+const COMPARE_MILLIS = 5000;
+/** The same if the comparison has to read all users. */
+const COSTLY_COMPARE_MILLIS = 60_000;
+/** Minimum interval of full backups for changed users or members. */
+const CHANGED_BACKUP_MILLIS = 60_000;
+/** Time limit of such a backup at the end. Kubernetes waits for 30 s. */
 const LAST_BACKUP_MILLIS = 20_000;
+const UNWATCHED: readonly Unwatched[] = ['users', 'members'];
 /** Pause after a failed full backup. Segments are still written during the pause. */
 const RETRY_MILLIS = 5 * 60 * 1000;
 /** Time limit for hashing a large database. */
@@ -57,15 +64,17 @@ export interface FollowedBackup {
   readonly idleFile: string | undefined;
   /** Whether it is of the same history as the backup that this process has extended before. */
   readonly isContinued?: boolean;
-  /** Up to this revision the cluster had the users of the backup. */
-  usersRevision: number;
-  hasOtherUsers: boolean;
+  /** Up to these revisions the cluster had the users and the members of the backup. */
+  readonly sameUntil: Record<Unwatched, number>;
+  /** What is known to differ from the backup. */
+  readonly changed: Set<Unwatched>;
 }
 
 /** Chooses the full backup to extend, and makes new ones. */
 export class BackupChoice {
   readonly #options: FollowerOptions;
-  readonly #users: UsersWatch;
+  readonly #watches: { readonly users: UsersWatch; readonly members: MembersWatch };
+  readonly #keys: OwnKeys;
   /** A backup of the cluster's current history, as long as the watch has not been interrupted. */
   #trusted: string | undefined;
   /** The names of the backups in the last listing. */
@@ -76,8 +85,8 @@ export class BackupChoice {
   #left: string | undefined;
   /** The start of the span that the followed backup belongs to. */
   #fromMillis: number | undefined;
-  #usersMillis = Number.NEGATIVE_INFINITY;
-  #usersBackupMillis = Number.NEGATIVE_INFINITY;
+  readonly #comparedMillis = { users: Number.NEGATIVE_INFINITY, members: Number.NEGATIVE_INFINITY };
+  #changedBackupMillis = Number.NEGATIVE_INFINITY;
   /** The latest time of the wall clock since the last full backup of this process. */
   #highestMillis = Number.POSITIVE_INFINITY;
   /** The last segment of this process that has changes. The name of an encrypted segment lacks its hash. */
@@ -90,7 +99,8 @@ export class BackupChoice {
 
   constructor(options: FollowerOptions) {
     this.#options = options;
-    this.#users = new UsersWatch(options);
+    this.#watches = { users: new UsersWatch(options), members: new MembersWatch(options) };
+    this.#keys = new OwnKeys(options.store, options.keys);
   }
 
   /**
@@ -104,7 +114,10 @@ export class BackupChoice {
     await this.#making;
     this.#successor = undefined;
     const inventory = await this.#list('update');
-    const { header } = await client.kv.range({ key: FROM_KEY_END, keysOnly: true }, callOptions());
+    const { header } = await client.kv.range(
+      { key: FROM_KEY_END, keysOnly: true },
+      { ...callOptions(), requireLeader: true, expected: 'any' },
+    );
     const { clusterId = 0n, revision = 0, raftTerm = 0 } = header ?? {};
     const history = historyOf(inventory.histories, clusterId.toString(16));
     const newest = furthestOf(history);
@@ -113,12 +126,11 @@ export class BackupChoice {
       this.#lost = new Set(this.#listed);
       onEvent({ kind: 'problem', problem: `the cluster has gone back to revision ${revision}` });
     }
-    const chains = history.filter(
-      // A restored cluster starts again with a low term, so skip backups with a higher term.
-      (chain) => this.#isExtensible(chain) && chain.manifest.raftTerm <= Number(raftTerm),
-    );
-    const latest = chains.at(-1);
-    const followed = chains.findLast(({ segments }) => segments.length > 0);
+    // A restored cluster starts again with a low term, so skip backups with a higher term.
+    const chains = history.filter(({ manifest }) => manifest.raftTerm <= Number(raftTerm));
+    const recent = chains.filter((chain) => !this.#isTooOld(chain));
+    const latest = await this.#lastExtensible(recent);
+    const followed = await this.#lastExtensible(recent.filter(({ segments }) => segments.length));
     const isReached = (latest?.manifest.revision ?? 0) <= (followed?.end.revision ?? 0);
     const isContinued = history.some(({ manifest }) => manifest.name === this.#lastOwn?.backup);
     if (!isContinued) this.#lastOwn = undefined;
@@ -127,6 +139,7 @@ export class BackupChoice {
       if (resumed === undefined) continue;
       await this.#markWindow(inventory, resumed.manifest);
       this.#noteSpan(inventory, resumed.manifest);
+      if (chain === history.at(-1)) this.#options.onResumed?.(resumed.manifest);
       return { ...resumed, isContinued };
     }
     const manifest = await this.#backUp(signal);
@@ -140,27 +153,27 @@ export class BackupChoice {
   async #markWindow({ files }: Inventory, { name: backup }: Manifest): Promise<void> {
     const { store, windowMillis: millis } = this.#options;
     if (millis === undefined) return;
-    const file = markFile({ backup, kind: 'window', millis });
-    if (files.some(({ name }) => name === file)) return;
-    await writeStored(store, file).catch((error: unknown) => {
-      // Another follower has just written it.
-      if (!isFileRefusal(error) || error.refusal !== 'locked') throw error;
-    });
+    const mark = { backup, kind: 'window', millis } as const;
+    const file = markFile(mark);
+    if (!files.some(({ name }) => name === file)) await writeMark(store, mark);
   }
 
-  #isExtensible(chain: Chain): boolean {
-    const { name, file, key_kind } = chain.manifest;
-    return (
-      !this.#lost.has(name) &&
-      chain.restorable?.end.revision === chain.end.revision &&
-      (key_kind === undefined || key_kind === keyKindOf(this.#options.keys)) &&
-      file.encodings.includes('age') === (this.#options.keys !== undefined)
-    );
+  /** Changes for another key than that of their backup could not be restored with either key. */
+  async #lastExtensible(chains: readonly Chain[]): Promise<Chain | undefined> {
+    for (const chain of chains.toReversed()) {
+      const { manifest, restorable, end } = chain;
+      const isWhole = !this.#lost.has(manifest.name) && restorable?.end.revision === end.revision;
+      if (isWhole && (await this.#keys.match(manifest))) return chain;
+    }
+    return undefined;
   }
 
-  /** Returns undefined if a chain is too old, or if nothing proves that the cluster continues it. */
+  #isTooOld(chain: Chain): boolean {
+    return this.#options.clock.wallMillis() - lastMillis(chain) > LONG_PAUSE_MILLIS;
+  }
+
+  /** Returns undefined if nothing proves that the cluster continues a chain. */
   async #resume(chain: Chain): Promise<FollowedBackup | undefined> {
-    if (this.#options.clock.wallMillis() - lastMillis(chain) > LONG_PAUSE_MILLIS) return undefined;
     const { manifest, end } = chain;
     const followed = followedOf(chain);
     const own = this.#lastOwn;
@@ -235,15 +248,18 @@ export class BackupChoice {
     const { clock, signal } = this.#options;
     if (signal.aborted) return;
     const now = clock.monotonicMillis();
-    if (now - this.#searchedMillis >= SEARCH_MILLIS) await this.#search(followed);
-    const pause = this.#users.isCostly ? USERS_BACKUP_MILLIS : USERS_MILLIS;
-    if (now - this.#usersMillis >= pause) await this.#compareUsers(followed);
-    const hasNewUsers =
-      followed.hasOtherUsers && now - this.#usersBackupMillis >= USERS_BACKUP_MILLIS;
-    if (!this.#isOutdated(followed) && !hasNewUsers) return;
+    if (now - this.#searchedMillis >= SEARCH_MILLIS) await this.search(followed);
+    for (const kind of UNWATCHED) {
+      const isCostly = kind === 'users' && this.#watches.users.isCostly;
+      const pause = isCostly ? COSTLY_COMPARE_MILLIS : COMPARE_MILLIS;
+      if (now - this.#comparedMillis[kind] >= pause) await this.#compare(followed, kind);
+    }
+    const hasChanged =
+      followed.changed.size > 0 && now - this.#changedBackupMillis >= CHANGED_BACKUP_MILLIS;
+    if (!this.#isOutdated(followed) && !hasChanged) return;
     if (this.#successor !== undefined || this.#making !== undefined) return;
     if (now < this.#retryMillis) return;
-    if (hasNewUsers) this.#usersBackupMillis = now;
+    if (hasChanged) this.#changedBackupMillis = now;
     // Segments of the old backup are still written until they reach the new backup's revision.
     this.#making = this.#backUp(signal).then(
       (made) => {
@@ -271,34 +287,35 @@ export class BackupChoice {
     );
   }
 
-  /** Marks the backup if the cluster has other users, so that a restore from it can say so. */
-  async #compareUsers(followed: FollowedBackup): Promise<void> {
+  /** Marks the backup if the cluster has other users or members, so that a restore can say so. */
+  async #compare(followed: FollowedBackup, kind: Unwatched): Promise<void> {
     const { clock, store } = this.#options;
-    const { manifest, end, usersRevision: revision } = followed;
-    if (followed.hasOtherUsers) return;
-    this.#usersMillis = clock.monotonicMillis();
-    const differ = await this.#users.differFrom(manifest);
-    if (differ === false) followed.usersRevision = end.revision;
+    const { manifest, end, sameUntil, changed } = followed;
+    if (changed.has(kind)) return;
+    this.#comparedMillis[kind] = clock.monotonicMillis();
+    const differ = await this.#watches[kind].differFrom(manifest);
+    if (differ === false) sameUntil[kind] = end.revision;
     if (!differ) return;
-    await writeStored(store, markFile({ backup: manifest.name, kind: 'users', revision }));
-    followed.hasOtherUsers = true;
+    await writeMark(store, { backup: manifest.name, kind, revision: sameUntil[kind] });
+    changed.add(kind);
   }
 
   /**
-   * Stores users that have changed shortly before the follower was stopped, if that is quick.
+   * Stores users or members that have changed shortly before the end, if that is quick.
    * @throws StoreError
    */
   async finish(followed: FollowedBackup): Promise<void> {
     await this.#making;
-    await this.#compareUsers(followed);
-    if (!followed.hasOtherUsers) return;
+    await Promise.all(UNWATCHED.map((kind) => this.#compare(followed, kind)));
+    if (followed.changed.size === 0) return;
+    const what = followed.changed.has('users') ? 'users or roles' : 'the members';
     const { clock, onEvent } = this.#options;
     const limit = new AbortController();
     const timer = clock.setTimer(LAST_BACKUP_MILLIS, () =>
       limit.abort(new Error('it takes too long')),
     );
     await this.#backUp(limit.signal).catch((error: unknown) => {
-      const problem = `Warning: users or roles have changed, but the full backup that stores them has failed: ${errorMessage(error)}`;
+      const problem = `Warning: ${what} have changed, but the full backup that stores them has failed: ${errorMessage(error)}`;
       onEvent({ kind: 'problem', problem });
     });
     timer.cancel();
@@ -312,7 +329,8 @@ export class BackupChoice {
   async #backUp(signal: AbortSignal): Promise<Manifest> {
     const { backUp, onEvent } = this.#options;
     const left = this.#left;
-    const manifest = await this.#users.during(() => backUp(signal, left));
+    const { users, members } = this.#watches;
+    const manifest = await users.during(() => members.during(() => backUp(signal, left)));
     if (this.#left === left) this.#left = undefined;
     this.#trusted = manifest.name;
     this.#highestMillis = Date.parse(manifest.startedAt);
@@ -341,7 +359,7 @@ export class BackupChoice {
    * Looks for a newer full backup that another process has made.
    * @throws HistoryLostError if the store no longer has all that was written for this one
    */
-  async #search({ manifest, end }: FollowedBackup): Promise<void> {
+  async search({ manifest, end }: FollowedBackup): Promise<void> {
     const inventory = await this.#list();
     const isOwn = (chain: Chain): boolean => chain.manifest.name === manifest.name;
     const history = inventory.histories.find((chains) => chains.some(isOwn)) ?? [];
@@ -355,8 +373,8 @@ export class BackupChoice {
       const loss = lacksKey ? `has lost the key of its changes (*${KEY_SUFFIX})` : lossText(own);
       throw new HistoryLostError(`the backup ${manifest.name} ${loss}`);
     }
-    const latest = history.findLast((chain) => isOwn(chain) || this.#isExtensible(chain));
-    if (latest === undefined || latest === own || this.#making !== undefined) return;
+    const latest = await this.#lastExtensible(history.slice(history.findIndex(isOwn) + 1));
+    if (latest === undefined || this.#making !== undefined) return;
     if (latest.manifest.name !== this.#trusted) this.#options.onAdopted?.(latest.manifest);
     this.#successor = latest.manifest;
     this.#trusted = latest.manifest.name;
@@ -396,8 +414,8 @@ function followedOf({ manifest, segments, end, untilMillis }: Chain): FollowedBa
     bytes: segments.reduce((sum, { bytes }) => sum + bytes, 0),
     idleFile: last !== undefined && isEmptySegment(last) ? last.file : undefined,
     // The follower before this one may have missed a change, or may not have looked.
-    usersRevision: manifest.revision,
-    hasOtherUsers: false,
+    sameUntil: { users: manifest.revision, members: manifest.revision },
+    changed: new Set(),
   };
 }
 

@@ -1,6 +1,6 @@
 import type { Manifest } from '../manifest.js';
 import type { Period } from '../period.js';
-import type { Mark } from './marks.js';
+import type { Mark, Unwatched } from './marks.js';
 import { isEmptySegment, type Position, type Segment } from './segment.js';
 
 /** A full backup and the segments that extend it without a gap. */
@@ -19,6 +19,8 @@ export interface Chain {
   readonly untimed: readonly Period[];
   /** From this revision on, the cluster may have had other users than the backup. */
   readonly usersChangedAt: number;
+  /** The same for its members. */
+  readonly membersChangedAt: number;
   /** The longest window that a follower of this backup was given, or 0. */
   readonly windowMillis: number;
   /**
@@ -69,13 +71,14 @@ export function chainOf(
     (each) => isEmptySegment(each) || (each.file !== damaged_file && !unreadable?.has(each.file)),
   );
   const marked = marks.flatMap((mark) => (mark.kind === 'untimed' ? [mark] : []));
-  const users = marks.flatMap((mark) => (mark.kind === 'users' ? [mark.revision] : []));
+  const changedAt = (kind: Unwatched): number =>
+    Math.min(...marks.flatMap((mark) => (mark.kind === kind ? [mark.revision] : [])));
+  const changes = { usersChangedAt: changedAt('users'), membersChangedAt: changedAt('members') };
   const windowMillis = Math.max(0, ...marks.map((at) => (at.kind === 'window' ? at.millis : 0)));
   const of = (some: readonly Segment[]): Omit<Chain, 'restorable'> & { restorable?: Chain } => {
     const run = longestRun(startOf(manifest), Date.parse(manifest.startedAt), some);
     const untimed = [...marked, ...repeatedTimes(run.segments)];
-    const usersChangedAt = Math.min(...users);
-    return { manifest, ...run, stored, untimed, usersChangedAt, windowMillis };
+    return { manifest, ...run, stored, untimed, ...changes, windowMillis };
   };
   const whole = of(stored);
   if (problem !== undefined || unreadable?.has(manifest.file.name)) return whole;

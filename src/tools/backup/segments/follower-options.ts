@@ -12,10 +12,18 @@ export type FollowerEvent =
   | { readonly kind: 'backup'; readonly manifest: Manifest }
   | { readonly kind: 'following'; readonly backup: string; readonly revision: number }
   | { readonly kind: 'segment'; readonly segment: Segment }
+  | {
+      readonly kind: 'pruned';
+      readonly backup: string;
+      readonly action: 'remove' | 'remove-changes';
+      readonly reason: string;
+    }
   | { readonly kind: 'problem'; readonly problem: string };
 
 export interface FollowerOptions {
-  readonly client: Pick<Client, 'kv' | 'caller' | 'lease' | 'maintenance' | 'auth'>;
+  readonly client: Pick<Client, 'kv' | 'caller' | 'lease' | 'maintenance' | 'auth' | 'cluster'>;
+  /** Called before each watch, to direct the client to one member that has a leader. */
+  readonly chooseMember?: (() => Promise<void>) | undefined;
   readonly store: BackupStore;
   readonly clock: Clock;
   /** If given, all segments are encrypted with these keys. */
@@ -40,6 +48,8 @@ export interface FollowerOptions {
   readonly onRestorable?: ((period: Period) => void) | undefined;
   /** Called when the follower has found a newer full backup of another program. */
   readonly onAdopted?: ((manifest: Manifest) => void) | undefined;
+  /** Called when the follower goes on with the cluster's latest full backup, whoever has made it. */
+  readonly onResumed?: ((manifest: Manifest) => void) | undefined;
   /** Stops the follower gracefully: changes that were already received are still published. */
   readonly signal: AbortSignal;
 }

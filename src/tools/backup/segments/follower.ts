@@ -1,81 +1,62 @@
 import { doublingMillis } from '../../../base/backoff.js';
-import { isError } from '../../../base/errors.js';
-import { FROM_KEY_END } from '../../../base/key-range.js';
+import { errorMessage, isError } from '../../../base/errors.js';
 import { isSystemError } from '../../../base/platform/errno.js';
 import { pause } from '../../../base/platform/time/pause.js';
-import { Pending } from '../../../base/platform/time/pending.js';
-import { GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
+import { ToolError } from '../../../base/tool-error.js';
+import { RpcError } from '../../../protocol/proto/errors.js';
 import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
-import type { Manifest } from '../manifest.js';
+import { isoText } from '../period.js';
 import { StoreError } from '../store.js';
 import { BackupChoice, type FollowedBackup } from './backup-choice.js';
-import { ChainClock } from './chain-clock.js';
+import { ChangeQueue } from './change-queue.js';
+import { ChangeReceiver } from './change-receiver.js';
+import { ChangeTimes } from './change-times.js';
 import type { FollowerOptions } from './follower-options.js';
-import {
-  HistoryLostError,
-  HistoryWatch,
-  OtherHistoryError,
-  ReconnectedError,
-  type RevisionPart,
-} from './history-watch.js';
+import { HistoryLostError, OtherHistoryError, ReconnectedError } from './history-watch.js';
 import { LeaseTimes } from './lease-times.js';
-import { OpenSegment } from './open-segment.js';
-import { Outage } from './outage.js';
-import { ReceiptTimes } from './receipt-times.js';
-import type { Position } from './segment.js';
+import { GaveUpError, Outage } from './outage.js';
 import { segmentEncryption } from './segment-keys.js';
 import { SegmentWriter } from './segment-writer.js';
 
-/** Size at which a segment is published without waiting for the end of the interval. */
-const SEGMENT_BYTES = 16 * 1024 * 1024;
 /** Interval at which an empty segment is published to record that nothing has changed. */
 const IDLE_MILLIS = 60_000;
-/**
- * If an interruption is shorter than this, changes made during it are treated as made at the time
- * when they are received.
- */
-const LATE_MILLIS = 1000;
-/** Minimum interval at which an idle cluster is asked for its revision. */
-const CHECK_MILLIS = 1000;
-/** How long the watch may send nothing although the cluster has newer changes. */
-const STALLED_MILLIS = 60_000;
 const FIRST_PAUSE_MILLIS = 500;
 const MAX_PAUSE_MILLIS = 30_000;
 
-/** A segment that is ready to be published. */
-interface FinishedSegment {
+/** The work on one full backup. */
+interface Extension {
   readonly followed: FollowedBackup;
-  readonly open: OpenSegment;
-  /** Hash of the last revision before the segment. */
-  readonly startHash: number | undefined;
+  readonly queue: ChangeQueue;
+  readonly receiver: ChangeReceiver;
   readonly writer: SegmentWriter;
+  /** Ends the receiving. What is in the queue is still stored. */
+  readonly stop: AbortController;
+  /** Whether the store has been asked for something that it has not done yet. */
+  isWaitingForStore: boolean;
 }
 
 /**
  * Stores all changes of a cluster after its last full backup, as segments. Makes a new full backup
  * when the last one cannot be extended, or when its segments have become too large. Several
  * followers can use the same store.
+ *
+ * Two loops run side by side, with a queue between them: one receives changes, one stores them.
  */
 export class Follower {
   readonly #options: FollowerOptions;
   readonly #backups: BackupChoice;
   readonly #leases: LeaseTimes;
   readonly #outage: Outage;
-  #checkedMillis = 0;
-  /** Since when the watch is known to owe a change. */
-  #owedMillis: number | undefined;
-  #times = new ReceiptTimes();
-  /** When the follower last received a change or confirmed that there were no new changes. */
-  #liveMillis = 0;
+  #times = new ChangeTimes();
+  #queue: ChangeQueue | undefined;
+  /** Failed attempts since the store was last known to be up to date. */
+  #failures = 0;
   #hasFollowed = false;
   #hasStored = false;
   #hasWarnedOfUntidy = false;
-  #chainClock: ChainClock;
-  #publishing: Promise<void> = Promise.resolve();
 
   constructor(options: FollowerOptions) {
     this.#options = options;
-    this.#chainClock = new ChainClock(options.clock, 0);
     this.#outage = new Outage(options);
     this.#backups = new BackupChoice({
       ...options,
@@ -85,6 +66,15 @@ export class Follower {
       },
     });
     this.#leases = new LeaseTimes(options.client, options.callOptions);
+  }
+
+  /** Says which received changes are not stored; undefined if all are. */
+  get unstoredText(): string | undefined {
+    const waiting = this.#queue?.waiting;
+    if (waiting === undefined) return undefined;
+    const { first, last, sinceMillis } = waiting;
+    const revisions = first === last ? `revision ${first}` : `revisions ${first} to ${last}`;
+    return `the changes after ${isoText(sinceMillis)} (${revisions}) are not stored`;
   }
 
   /**
@@ -97,11 +87,9 @@ export class Follower {
   async run(): Promise<void> {
     const { signal, onEvent } = this.#options;
     try {
-      for (let failures = 0; !signal.aborted; ) {
-        const before = this.#liveMillis;
+      while (!signal.aborted) {
         try {
           await this.#followNext();
-          failures = 0;
         } catch (error) {
           // A new watch or a new backup follows. If that fails, it counts as a failure.
           const isRestart = error instanceof HistoryLostError || error instanceof ReconnectedError;
@@ -109,9 +97,7 @@ export class Follower {
           if (signal.aborted) break;
           if (isRestart) onEvent({ kind: 'problem', problem: error.message });
           else this.#outage.failed(error);
-          failures = before === this.#liveMillis ? failures + 1 : 0;
-          if (failures > 0)
-            await pause(Math.min(pauseMillis(failures), this.#outage.leftMillis), this.#options);
+          await this.#pauseAfterFailure();
         }
       }
       this.#outage.requireStored();
@@ -122,21 +108,28 @@ export class Follower {
 
   #isFinal(error: unknown): boolean {
     const { signal } = this.#options;
+    if (error instanceof GaveUpError) return true;
     // A store error during shutdown is final: the last changes could not be stored.
     if (error instanceof StoreError) return signal.aborted || !this.#hasStored;
-    return !signal.aborted && !(this.#hasFollowed && isTemporary(error));
+    if (signal.aborted) return this.#queue?.oldest !== undefined;
+    return !(this.#hasFollowed && isTemporary(error));
+  }
+
+  /** The first failure is retried at once. */
+  async #pauseAfterFailure(): Promise<void> {
+    if (this.#failures++ === 0) return;
+    const millis = doublingMillis(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS, this.#failures - 2);
+    await pause(Math.min(millis, this.#outage.leftMillis), this.#options);
   }
 
   /** Chooses a backup and extends it. */
   async #followNext(): Promise<void> {
+    await this.#options.chooseMember?.();
     const followed = await this.#backups.next();
-    if (!followed.isContinued) {
-      // The same revision numbers may now belong to other, later changes.
-      this.#times = new ReceiptTimes();
-      this.#liveMillis = 0;
-    }
+    // The same revision numbers may now belong to other, later changes.
+    if (!followed.isContinued) this.#times = new ChangeTimes();
     try {
-      await this.#follow(followed);
+      await this.#extend(followed);
       if (this.#options.signal.aborted) await this.#backups.finish(followed);
     } catch (error) {
       this.#backups.distrust();
@@ -144,114 +137,119 @@ export class Follower {
         this.#backups.giveUp(followed, error instanceof OtherHistoryError);
       }
       throw error;
-    } finally {
-      await Promise.allSettled([this.#publishing]);
-      this.#publishing = Promise.resolve();
     }
   }
 
   /** Extends a backup until a newer one replaces it or the signal is aborted. */
-  async #follow(followed: FollowedBackup): Promise<void> {
-    const { clock, store, signal, intervalMillis, onEvent } = this.#options;
+  async #extend(followed: FollowedBackup): Promise<void> {
+    const { store, signal } = this.#options;
     const { manifest, end, untilMillis, idleFile } = followed;
     const keys = await segmentEncryption(store, manifest.name, this.#options.keys);
-    const writer = new SegmentWriter({ store, manifest, keys, idleFile, onUntidy: this.#onUntidy });
-    this.#chainClock = new ChainClock(clock, untilMillis);
-    if (this.#liveMillis > clock.wallMillis()) this.#liveMillis = 0;
-    const head = await this.#revision(manifest, end);
-    const sinceMillis = Math.max(untilMillis, this.#liveMillis);
-    const isShort = clock.wallMillis() - sinceMillis < LATE_MILLIS;
-    const missed = { revision: head, sinceMillis: isShort ? undefined : sinceMillis };
-    const watch = new HistoryWatch(this.#options, end);
-    this.#hasFollowed = true;
-    this.#owedMillis = undefined;
-    onEvent({ kind: 'following', backup: manifest.name, revision: end.revision });
-    let open = new OpenSegment(end, untilMillis);
-    let due = clock.monotonicMillis() + intervalMillis;
-    const publish = async (): Promise<void> => {
-      const startHash = open.start.hash ?? watch.startHash;
-      open = await this.#publish({ followed, open, startHash, writer });
-      // End the watch if the store fails, so that the failure is not hidden for a whole interval.
-      this.#publishing.catch(() => watch.cancel());
-      due = clock.monotonicMillis() + intervalMillis;
+    if (signal.aborted) return;
+    const queue = new ChangeQueue(end, untilMillis);
+    const shared = { clusterId: manifest.clusterId, times: this.#times, leases: this.#leases };
+    const extension: Extension = {
+      followed,
+      queue,
+      receiver: new ChangeReceiver({ ...this.#options, ...shared, queue }),
+      writer: new SegmentWriter({ store, manifest, keys, idleFile, onUntidy: this.#onUntidy }),
+      stop: new AbortController(),
+      isWaitingForStore: false,
     };
-    try {
-      let next = new Pending(watch.changes.next());
-      while (!signal.aborted && !(open.isEmpty && this.#backups.isReplaced(open.end))) {
-        const left = Math.max(0, due - clock.monotonicMillis());
-        const received = await next.within(left, this.#options);
-        if (received === undefined) {
-          if (open.isEmpty) await this.#confirm(manifest, open);
-          // The rest of a large revision is still to come.
-          if (!open.isComplete) due = clock.monotonicMillis() + intervalMillis;
-          else if (!signal.aborted) await publish();
-          continue;
-        }
-        const { done, value } = received.value;
-        if (done === true) {
-          await this.#publishing;
-          throw new ReconnectedError('the watch has ended');
-        }
-        next = new Pending(watch.changes.next());
-        this.#owedMillis = undefined;
-        const isNext = value.revision > open.end.revision;
-        const isDue = open.buffer.bytes >= SEGMENT_BYTES || clock.monotonicMillis() >= due;
-        if (isNext && isDue) {
-          await publish();
-          if (this.#backups.isReplaced(open.end)) break;
-        }
-        await this.#add(open, value, missed);
+    this.#queue = queue;
+    const stop = (): void => extension.stop.abort();
+    signal.addEventListener('abort', stop);
+    // What was received is stored even if the cluster fails, because it may be the only copy.
+    const results = await Promise.allSettled([
+      this.#keepStoring(extension).finally(stop),
+      this.#keepReceiving(extension).finally(() => queue.end()),
+    ]);
+    signal.removeEventListener('abort', stop);
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+
+  /**
+   * After a failure, the backup to extend is normally chosen anew. That needs the store, so while
+   * the store is away the watch goes on from the last received change, whose hash proves that the
+   * cluster still has the same history.
+   */
+  async #keepReceiving(extension: Extension): Promise<void> {
+    const { clock, chooseMember, onEvent } = this.#options;
+    const { followed, queue, receiver } = extension;
+    const { signal } = extension.stop;
+    let hasReported = false;
+    const onWatching = (): void => {
+      this.#hasFollowed = true;
+      hasReported = false;
+      const { revision } = queue.open.end;
+      onEvent({ kind: 'following', backup: followed.manifest.name, revision });
+    };
+    for (let isRepeated = false; !signal.aborted; isRepeated = true) {
+      try {
+        if (isRepeated) await chooseMember?.();
+        await receiver.run(signal, onWatching);
+      } catch (error) {
+        const canGoOn = queue.open.isComplete && queue.open.end.hash !== undefined;
+        const mayPass = error instanceof ReconnectedError || isTemporary(error);
+        if (!(extension.isWaitingForStore && canGoOn && mayPass)) throw error;
+        this.#backups.distrust();
+        if (!hasReported) onEvent({ kind: 'problem', problem: errorMessage(error) });
+        hasReported = true;
+        await pause(FIRST_PAUSE_MILLIS, { clock, signal });
       }
-      if (open.isComplete && !open.isEmpty) await publish();
-      await this.#publishing;
-    } catch (error) {
-      // Try to publish what was received: if the cluster is lost, this is the only copy.
-      if (open.isComplete && !open.isEmpty) await publish().catch(() => {});
-      throw error;
-    } finally {
-      watch.cancel();
     }
   }
 
-  /**
-   * @param missed describes the changes made while the follower was not watching. `revision` is
-   *   the cluster's revision when the watch began. `sinceMillis` is a lower bound for the time of
-   *   those changes.
-   */
-  async #add(
-    open: OpenSegment,
-    part: RevisionPart,
-    missed: { readonly revision: number; readonly sinceMillis: number | undefined },
-  ): Promise<void> {
-    const { revision, leases } = part;
-    const now = this.#options.clock.wallMillis();
-    const known = this.#times.of(revision);
-    this.#times.add(revision, now);
-    open.addUntimed(this.#chainClock.skipped());
-    const millis = this.#chainClock.timeOf(Math.min(known ?? now, now));
-    const isMissed = known === undefined && revision <= missed.revision;
-    const sinceMillis = isMissed ? Math.min(missed.sinceMillis ?? millis, millis) : millis;
-    const isBehind = revision < missed.revision;
-    open.add(part, { millis, sinceMillis }, await this.#leases.read(leases), isBehind);
-    if (!isBehind) this.#liveMillis = now;
+  /** Stores the queue at each interval, until it has ended. */
+  async #keepStoring(extension: Extension): Promise<void> {
+    const { clock, intervalMillis } = this.#options;
+    const { queue } = extension;
+    let due = clock.monotonicMillis() + intervalMillis;
+    for (;;) {
+      await queue.waitForSegment(Math.max(0, due - clock.monotonicMillis()), clock);
+      if (queue.hasEnded && queue.oldest === undefined) return;
+      due = clock.monotonicMillis() + intervalMillis;
+      if (queue.oldest === undefined) this.#sealInterval(extension);
+      await this.#storeUntilDone(extension);
+      if (this.#backups.isReplaced(queue.open.end)) extension.stop.abort();
+    }
   }
 
-  /**
-   * Starts publishing a segment in the background, and returns the next segment to collect.
-   * @throws StoreError if the previous segment could not be published
-   */
-  async #publish(finished: FinishedSegment): Promise<OpenSegment> {
-    await this.#publishing;
-    this.#publishing = this.#store(finished);
-    // The error is reported later, when the promise is awaited.
-    this.#publishing.catch(() => {});
-    return new OpenSegment(finished.open.end, finished.open.untilMillis);
+  /** Seals the changes of an interval, or from time to time the fact that there were none. */
+  #sealInterval({ queue, receiver }: Extension): void {
+    const { open } = queue;
+    if (open.isEmpty && receiver.confirmIdle(IDLE_MILLIS)) {
+      this.#failures = 0;
+      this.#outage.idle();
+    }
+    if (!open.isEmpty || open.untilMillis > open.startMillis) queue.seal();
   }
 
-  async #store({ followed, open, startHash, writer }: FinishedSegment): Promise<void> {
-    if (!open.isEmpty || open.untilMillis - followed.untilMillis >= IDLE_MILLIS) {
-      const segment = await writer.publish(open, startHash);
+  /** Repeats {@link #store} while the store fails. The signal leaves it one more attempt. */
+  async #storeUntilDone(extension: Extension): Promise<void> {
+    extension.isWaitingForStore = true;
+    for (let isRepeated = false; extension.isWaitingForStore; isRepeated = true) {
+      try {
+        // The store may have come back without the backup.
+        if (isRepeated) await this.#backups.search(extension.followed);
+        await this.#store(extension);
+        extension.isWaitingForStore = false;
+      } catch (error) {
+        if (!(error instanceof StoreError) || this.#isFinal(error)) throw error;
+        this.#outage.failed(error);
+        await this.#pauseAfterFailure();
+      }
+    }
+  }
+
+  /** Publishes the oldest sealed segment, if there is one, and looks after the backup. */
+  async #store({ followed, queue, receiver, writer }: Extension): Promise<void> {
+    const sealed = queue.oldest;
+    if (sealed !== undefined) {
+      const segment = await writer.publish(sealed, sealed.start.hash ?? receiver.startHash);
+      queue.removeOldest();
       this.#hasStored = true;
+      this.#failures = 0;
       this.#backups.add(followed, segment);
       this.#outage.stored();
       followed.bytes -= await writer.tidy();
@@ -266,54 +264,11 @@ export class Follower {
     const problem = `Warning: small files of changes stay in the store; backup prune removes those that are replaced: ${message}`;
     this.#options.onEvent({ kind: 'problem', problem });
   };
-
-  /**
-   * Asks the cluster whether it is really idle, and if so, records that in the segment. A watch is
-   * just as silent if the cluster is unreachable, or was restored behind a proxy.
-   */
-  async #confirm(manifest: Manifest, open: OpenSegment): Promise<void> {
-    const { clock, signal } = this.#options;
-    if (signal.aborted || clock.monotonicMillis() - this.#checkedMillis < CHECK_MILLIS) return;
-    this.#checkedMillis = clock.monotonicMillis();
-    const now = clock.wallMillis();
-    if ((await this.#revision(manifest, open.end)) > open.end.revision) {
-      this.#owedMillis ??= this.#checkedMillis;
-      if (this.#checkedMillis - this.#owedMillis < STALLED_MILLIS) return;
-      const problem = `the cluster does not send its changes after revision ${open.end.revision}`;
-      throw new RpcError(GrpcCode.Unavailable, problem);
-    }
-    await this.#publishing;
-    this.#outage.idle();
-    this.#liveMillis = now;
-    if (now - open.untilMillis < IDLE_MILLIS) return;
-    open.addUntimed(this.#chainClock.skipped());
-    open.confirm(this.#chainClock.timeOf(now));
-  }
-
-  /**
-   * Returns the current revision of the cluster.
-   * @throws RpcError; HistoryLostError if the cluster's revision is lower than `end.revision`, or
-   *   if it is another cluster
-   */
-  async #revision({ clusterId }: Manifest, end: Position): Promise<number> {
-    const request = { key: FROM_KEY_END, keysOnly: true };
-    const { header } = await this.#options.client.kv.range(request, this.#options.callOptions());
-    const revision = header?.revision ?? 0;
-    const id = (header?.clusterId ?? 0n).toString(16);
-    if (id !== clusterId) {
-      throw new HistoryLostError(`the cluster has another history: its id is now ${id}`);
-    }
-    if (revision >= end.revision) return revision;
-    throw new OtherHistoryError(`the cluster has gone back to revision ${revision}`);
-  }
-}
-
-function pauseMillis(failures: number): number {
-  return doublingMillis(FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS, failures - 1);
 }
 
 /** Whether an error may go away without intervention. */
 function isTemporary(error: unknown): boolean {
-  const isKnown = error instanceof RpcError || error instanceof SnapshotSaveError;
+  // A ToolError says that the endpoints do not agree on a cluster.
+  const isKnown = [RpcError, SnapshotSaveError, ToolError].some((kind) => error instanceof kind);
   return isKnown || isSystemError(error) || (isError(error) && isTemporary(error.cause));
 }

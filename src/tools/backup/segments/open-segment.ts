@@ -4,9 +4,14 @@ import { leaseRow } from './lease-rows.js';
 import type { Position } from './segment.js';
 import { hashRow, SegmentBuffer, type TimeRecord } from './segment-content.js';
 
+/** Each period without times is a file, so further ones in a segment are joined with the last. */
+const MAX_UNTIMED = 4;
+
 /** The segment that is being collected. */
 export class OpenSegment {
   readonly start: Position;
+  /** The history up to `start` includes all changes made until this time. */
+  readonly startMillis: number;
   readonly buffer = new SegmentBuffer();
   readonly #knownLeases = new Set<bigint>();
   #end: Position;
@@ -14,14 +19,14 @@ export class OpenSegment {
   #time: Omit<TimeRecord, 'kind'> | undefined;
   #isComplete = true;
   #isBehind = false;
-  /** The period in which nobody saw when the cluster changed. */
-  untimed: Period | undefined;
+  /** The periods in which nobody saw when the cluster changed. */
+  readonly untimed: Period[] = [];
 
-  /** @param untilMillis the history up to `start` includes all changes made until this time */
-  constructor(start: Position, untilMillis: number) {
+  constructor(start: Position, startMillis: number) {
     this.start = start;
+    this.startMillis = startMillis;
     this.#end = start;
-    this.#untilMillis = untilMillis;
+    this.#untilMillis = startMillis;
   }
 
   /** The position of the last collected change. Its revision is complete only if `isComplete`. */
@@ -80,11 +85,14 @@ export class OpenSegment {
 
   addUntimed(period: Period | undefined): void {
     if (period === undefined || period.untilMillis <= period.fromMillis) return;
-    const { fromMillis, untilMillis } = this.untimed ?? period;
-    this.untimed = {
+    const isSeparate =
+      this.untimed.length < MAX_UNTIMED &&
+      period.fromMillis > (this.untimed.at(-1)?.untilMillis ?? 0);
+    const { fromMillis, untilMillis } = (isSeparate ? undefined : this.untimed.pop()) ?? period;
+    this.untimed.push({
       fromMillis: Math.min(fromMillis, period.fromMillis),
       untilMillis: Math.max(untilMillis, period.untilMillis),
-    };
+    });
   }
 
   /** Records that nothing else changed until `untilMillis`. */

@@ -2,6 +2,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { DecryptionKeys } from '../encryption-keys.js';
 import { historiesOf } from '../history-change.js';
+import { KeyTrial } from '../key-ids.js';
 import type { Manifest } from '../manifest.js';
 import { isoText, type Period } from '../period.js';
 import type { RecoveryTarget } from '../recovery-target.js';
@@ -36,7 +37,7 @@ class RecoveryError extends ToolError {
 /**
  * Chooses the backup and the segments from which a state can be rebuilt.
  * @param chains the backups of one cluster, oldest first
- * @param keys only needed if the target is a time and the segments are encrypted
+ * @param keys of several backups with the state, one that they open is chosen
  * @throws RecoveryError, BackupDamage, BackupKeyError, StoreError
  */
 export async function planRecovery(
@@ -45,14 +46,15 @@ export async function planRecovery(
   { revision, timeMillis }: RecoveryTarget,
   keys?: DecryptionKeys,
 ): Promise<RecoveryPlan> {
-  if (revision !== undefined) return planRevision(chains, revision);
+  const trial = new KeyTrial(store, keys);
+  if (revision !== undefined) return planRevision(chains, revision, trial);
   if (timeMillis !== undefined) return planTime(store, chains, timeMillis, keys);
   const history = historiesOf(chains).at(-1) ?? [];
   const last = furthestOf(history)?.end.revision;
   if (last === undefined) throw new RecoveryError('there is no usable backup');
   const cut = history.findLast(({ stored }) => stored.some(({ end }) => end.revision > last));
   if (cut?.cutOff !== undefined) throw missingSegments(cut, cut.cutOff, last);
-  return planRevision(history, last);
+  return planRevision(history, last, trial);
 }
 
 /**
@@ -78,11 +80,15 @@ function holdersOf(chains: readonly Chain[], revision: number): Chain[] {
   ];
 }
 
-function planRevision(chains: readonly Chain[], revision: number): RecoveryPlan {
+async function planRevision(
+  chains: readonly Chain[],
+  revision: number,
+  trial: KeyTrial,
+): Promise<RecoveryPlan> {
   const histories = historiesOf(chains);
   const [holder] = holdersOf(chains, revision);
   const history = holder && histories.find((each) => each.includes(holder));
-  const [plan] = plansFor(history ?? [], revision);
+  const plan = await trial.preferred(plansFor(history ?? [], revision), (each) => each.manifest);
   if (plan !== undefined) return plan;
   const cut = chains.findLast(
     ({ manifest, cutOff }) => manifest.revision <= revision && cutOff !== undefined,
@@ -139,7 +145,11 @@ async function planTime(
         fromMillis <= timeMillis && timeMillis <= untilMillis && !isOvertaken(chain, history),
     ),
   );
-  const found = covering.findLast((each) => pauseIn(each) === undefined) ?? covering.at(-1);
+  const timed = covering.filter((each) => pauseIn(each) === undefined);
+  const found = await new KeyTrial(store, keys).preferred(
+    (timed.length > 0 ? timed : covering).toReversed(),
+    ({ chain }) => chain.manifest,
+  );
   if (found !== undefined) {
     const { chain } = found;
     const reader = new SegmentReader(store, chain.manifest, keys);

@@ -8,7 +8,14 @@ import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys, type EncryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import { packed } from '../snapshot-stream.js';
-import { type BackupStore, isFileRefusal, readStored, StoreError } from '../store.js';
+import {
+  type BackupStore,
+  isFileRefusal,
+  listedInstead,
+  readStored,
+  StoreError,
+  type UnpublishedFile,
+} from '../store.js';
 import { isZlibError, unpacked } from '../unpack.js';
 import { longestRun } from './chain.js';
 import { Continuation, SegmentDamage } from './continuation.js';
@@ -45,8 +52,9 @@ export async function publishSegment(
   hash?: Hash,
 ): Promise<Segment> {
   const name = segmentFile(facts);
-  const file = await store.create(name);
+  let file: UnpublishedFile | undefined;
   try {
+    file = await store.create(name);
     let bytes = 0;
     for await (const chunk of packed(oneByOne(content), keys)) {
       hash?.update(chunk);
@@ -55,8 +63,12 @@ export async function publishSegment(
     }
     await file.publish();
     return { ...facts, file: name, bytes };
+  } catch (error) {
+    // The hash would not be that of the stored file.
+    if (hash !== undefined) throw error;
+    return { ...facts, file: name, bytes: (await listedInstead(store, name, error)).bytes };
   } finally {
-    await file.discard();
+    await file?.discard();
   }
 }
 

@@ -3,7 +3,7 @@ import { mapInParallel } from '../chunks.js';
 import type { EncryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import { type BackupStore, PARALLEL_REQUESTS, StoreError, writeStored } from '../store.js';
-import { markFile } from './marks.js';
+import { writeMark } from './marks.js';
 import type { OpenSegment } from './open-segment.js';
 import { checksumFile, isEmptySegment, type Segment } from './segment.js';
 import { segmentContent } from './segment-content.js';
@@ -53,16 +53,16 @@ export class SegmentWriter {
   }
 
   /**
-   * Call {@link tidy} before the next call.
+   * Call {@link tidy} before the next segment. A call that has failed can be repeated.
    * @param previousHash hash of the last revision before the segment
    * @throws StoreError
    */
   async publish(open: OpenSegment, previousHash: number | undefined): Promise<Segment> {
     const { store, manifest } = this.#options;
     const { start, end, untilMillis, isBehind, untimed, buffer } = open;
-    // The mark comes first, so that no listing promises these times.
-    if (untimed !== undefined) {
-      await writeStored(store, markFile({ backup: manifest.name, kind: 'untimed', ...untimed }));
+    // The marks come first, so that no listing promises these times.
+    for (const period of untimed) {
+      await writeMark(store, { backup: manifest.name, kind: 'untimed', ...period });
     }
     const facts = { firstRevision: start.revision + 1, end, untilMillis, isBehind };
     const segment = await this.#write(facts, previousHash, buffer.parts);

@@ -6,10 +6,10 @@ import type { Manifest } from '../manifest.js';
 import type { FollowerOptions } from './follower-options.js';
 
 /** Time limit of a question. The next segment, or the end of the program, waits for it. */
-const CALL_MILLIS = 3000;
+export const CALL_MILLIS = 3000;
 const PARALLEL_CALLS = 8;
 /** With these codes the cluster is away, which the watch reports. */
-const TEMPORARY_CODES: readonly number[] = [GrpcCode.Unavailable, GrpcCode.DeadlineExceeded];
+export const TEMPORARY_CODES: readonly number[] = [GrpcCode.Unavailable, GrpcCode.DeadlineExceeded];
 
 /** Notices changes of users, roles and passwords. No watch has them, and only a snapshot can. */
 export class UsersWatch {

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { identityToRecipient } from 'age-encryption';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../../../src/client/client.js';
 import AuthDisable from '../../../../src/commands/auth/disable.js';
@@ -22,6 +23,7 @@ import { runCommand } from '../../../support/run-command.js';
 import { S3_KEYS } from '../../../support/s3-server.js';
 import { startSwitchedLink } from '../../../support/switched-link.js';
 import { tempDir } from '../../../support/temp-dir.js';
+import { until } from '../../../support/until.js';
 import { mockBucket, refuse } from '../s3/mock-bucket.js';
 import { Followers } from './followers.js';
 
@@ -346,7 +348,7 @@ it('makeBackup warns of a passphrase that is not set, but not of one that is not
   );
 });
 
-it.each(['49d086c7', 'ff49025a.backups'])(
+it.each(['49d086c7', 'ff49025a.backups', 'c77abb3e'])(
   'a store of %s is read, extended and pruned',
   async (release) => {
     const root = await tempDir();
@@ -385,3 +387,44 @@ it.each(['49d086c7', 'ff49025a.backups'])(
     expect((await runCommand(BackupVerify, [store, '--window=1d'])).exitCode).toBe(0);
   },
 );
+
+it.each(
+  ['49d086c7', 'ff49025a', 'c77abb3e'].flatMap((release) => [
+    [release, 'recipient', 2],
+    [release, 'passphrase', 1],
+  ]) as [string, string, number][],
+)('a store of %s for a %s goes on with %d backups, and is pruned', async (release, kind, count) => {
+  const root = await tempDir();
+  execFileSync('tar', ['-xzf', fixturePath(`etcdkit-${release}.tar.gz`), '-C', root]);
+  const store = join(root, kind);
+  const file = join(root, kind === 'recipient' ? 'identity.txt' : 'passphrase.txt');
+  const secret = (await readFile(file, 'utf8')).trim();
+  const key = `--${kind === 'recipient' ? 'identity' : 'passphrase-file'}=${file}`;
+  const inventory = async () => readInventory(await openStore(store));
+  const [{ toRevision = 0, untilMillis = 0 } = {}] = (await inventory()).spans;
+  const { endpoint, put } = await member(store, { storage: { directory: join(root, 'data') } });
+  const patience = ['--dial-timeout=60s', '--command-timeout=60s'];
+  await runCommand(AuthDisable, [`--endpoints=${endpoint}`, '--user=root:rootpw', ...patience]);
+  const followers = new Followers(store);
+  followers.clock.skewWall(untilMillis + MINUTE - followers.clock.wallMillis());
+  const running = await followers.start(endpoint, {
+    keys:
+      kind === 'recipient'
+        ? { recipients: [await identityToRecipient(secret)] }
+        : { passphrase: secret, workFactor: 4 },
+  });
+  await until('it follows', () => running.revision > 0);
+  // Only a passphrase proves that an earlier release's backup is for the follower's key.
+  const made = followers.events.filter((event) => event.kind === 'backup');
+  expect(1 + made.length).toBe(count);
+  const revision = await put();
+  await followers.stored(revision);
+  expect((await restore(store, key)).revision).toBe(revision);
+  expect((await restore(store, key, `--rev=${toRevision}`)).revision).toBe(toRevision);
+  const [old] = (await inventory()).entries;
+  for (let day = 0; day < 3; day++) await followers.wait(DAY + HOUR);
+  expect((await runCommand(BackupPrune, [store, '--keep-within=1d'])).stdout).toMatch(
+    new RegExp(`^${old?.name} (removed|stays without its changes)`),
+  );
+  expect((await runCommand(BackupVerify, [store, key, '--window=1d'])).exitCode).toBe(0);
+});

@@ -6,11 +6,14 @@ import { Client } from '../../../../src/client/client.js';
 import { type FollowJob, followBackups } from '../../../../src/tools/backup/follow-backups.js';
 import { openStore } from '../../../../src/tools/backup/open-store.js';
 import { OutcomeRecorder } from '../../../../src/tools/backup/outcome-recorder.js';
+import type { FollowerEvent } from '../../../../src/tools/backup/segments/follower-options.js';
 import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';
 import { type BackupStore, StoreError } from '../../../../src/tools/backup/store.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const INTERVAL_MILLIS = 1000;
+/** A follower asks for the cluster's revision this often. */
+const ASK_MILLIS = 500;
 /** A follower that reports this many successes in a row has nothing left to do. */
 const QUIET_OUTCOMES = 4;
 
@@ -20,6 +23,9 @@ interface Running {
   callsLeft: number;
   quiet: number;
   revision: number;
+  /** When it asked the last question for the revision that is answered, on the monotonic clock. */
+  answeredMillis: number;
+  isAsking: boolean;
   stop(): Promise<void>;
 }
 
@@ -28,6 +34,9 @@ export class Followers {
   readonly clock = new ManualClock(Date.now());
   readonly running = new Set<Running>();
   readonly problems: string[] = [];
+  readonly events: FollowerEvent[] = [];
+  /** While the store is `down` it refuses all requests, and while it is `stalled` they wait. */
+  storeState: 'up' | 'down' | 'stalled' = 'up';
   readonly #location: string;
   #backups = 0;
   #failure: unknown;
@@ -38,6 +47,7 @@ export class Followers {
       .spyOn(nodeClock, 'wallMillis')
       .mockImplementation(() => this.clock.wallMillis());
     onTestFinished(async () => {
+      this.storeState = 'up';
       for (const each of this.running) await this.kill(each);
       wall.mockRestore();
     });
@@ -61,13 +71,34 @@ export class Followers {
       await metrics.flush();
       client.close();
       this.running.delete(running);
-      if (this.#failure !== undefined) throw this.#failure;
+      const failure = this.#failure;
+      this.#failure = undefined;
+      if (failure !== undefined) throw failure;
     };
-    const running: Running = { metrics, callsLeft: Infinity, quiet: 0, revision: 0, stop };
+    const running: Running = {
+      metrics,
+      callsLeft: Infinity,
+      quiet: 0,
+      revision: 0,
+      answeredMillis: -1,
+      isAsking: false,
+      stop,
+    };
+    const range = client.kv.range.bind(client.kv);
+    client.kv.range = async (request, options) => {
+      if (options?.signal === undefined) return range(request, options);
+      const askedMillis = this.clock.monotonicMillis();
+      running.isAsking = true;
+      const answer = await range(request, options).finally(() => {
+        running.isAsking = false;
+      });
+      running.answeredMillis = askedMillis;
+      return answer;
+    };
     const ended = followBackups({
       client,
       metrics,
-      store: mortal(await openStore(this.#location), running),
+      store: faulty(await openStore(this.#location), running, this),
       clock: this.clock,
       compression: 'gzip',
       retention: undefined,
@@ -81,6 +112,7 @@ export class Followers {
       },
       onEvent: (event) => {
         running.quiet = 0;
+        this.events.push(event);
         if (event.kind === 'problem') this.problems.push(event.problem);
         if (event.kind === 'following') running.revision = event.revision;
         if (event.kind === 'segment') running.revision = event.segment.end.revision;
@@ -105,6 +137,22 @@ export class Followers {
     await this.#until(({ quiet }) => quiet >= QUIET_OUTCOMES);
   }
 
+  /**
+   * Lets time pass without waiting for the store. Before and after, the followers hear from the
+   * cluster, as they would all the time on a real clock.
+   */
+  async pass(millis: number): Promise<void> {
+    for (const step of [0, millis]) {
+      this.clock.advance(step);
+      const now = this.clock.monotonicMillis() + (step === 0 ? 1 : 0);
+      while ([...this.running].some(({ answeredMillis }) => answeredMillis < now)) {
+        if (this.#failure !== undefined) throw this.#failure;
+        if (![...this.running].some(({ isAsking }) => isAsking)) this.clock.advance(ASK_MILLIS);
+        await sleep(2);
+      }
+    }
+  }
+
   stored(revision: number): Promise<void> {
     return this.#until((each) => each.revision >= revision);
   }
@@ -122,14 +170,16 @@ export class Followers {
 }
 
 /** A killed process cannot clean up, so its store refuses all further changes. */
-function mortal(store: BackupStore, running: Running): BackupStore {
+function faulty(store: BackupStore, running: Running, followers: Followers): BackupStore {
   return new Proxy(store, {
     get(target, name) {
       const member = Reflect.get(target, name);
       if (typeof member !== 'function') return member;
-      if (!/^(create|claim|remove|duplicate)/.test(String(name))) return member.bind(target);
+      if (!/^(create|claim|remove|duplicate|list)/.test(String(name))) return member.bind(target);
       return async (...values: unknown[]) => {
-        if (running.callsLeft-- <= 0) throw new StoreError('killed', undefined);
+        while (followers.storeState === 'stalled') await sleep(2);
+        if (followers.storeState === 'down') throw new StoreError('the store is down', undefined);
+        if (name !== 'list' && running.callsLeft-- <= 0) throw new StoreError('killed', undefined);
         return member.apply(target, values);
       };
     },

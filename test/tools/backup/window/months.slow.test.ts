@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
@@ -49,10 +50,14 @@ interface Period {
   readonly until: string;
 }
 
-interface ListedSpan extends Period {
-  readonly history: number;
+interface States extends Period {
   readonly from_revision: number;
   readonly to_revision: number;
+}
+
+interface ListedSpan extends States {
+  readonly history: number;
+  readonly keys: readonly (States & { readonly key: string })[];
   readonly untimed: readonly Period[];
   readonly backups: readonly string[];
 }
@@ -81,7 +86,11 @@ class Life {
   #users: string[] = [];
   /** States before this time may be lost to a fault or a restore. */
   #soundSince = 0;
-  #identity = '';
+  /** The identities of all writers, by the ids of their keys. Each is also in a file of that name. */
+  readonly #identities = new Map<string, string>();
+  /** The id of the followers' key. */
+  #key = 'none';
+  #token = 'first';
   #job: Partial<FollowJob> = {};
   #etcd!: TestEtcd;
   #link!: SwitchedLink;
@@ -103,7 +112,12 @@ class Life {
     const harmless = [this.#changeUsers, this.#burst, this.#kill, this.#toggleSecond, this.#jump];
     const faults = (['lose', 'damage', 'archive'] as const).map((how) => () => this.#fault(how));
     // The first and the last weeks have no fault, so that the whole window is demanded.
-    for (const events of [harmless, [...faults, this.#restore, this.#kill], harmless]) {
+    const outages = (['down', 'stalled'] as const).map((state) => () => this.#outage(state));
+    for (const events of [
+      [...harmless, ...outages, this.#pause],
+      [...faults, this.#restore, this.#restoreUnderNewId, this.#kill],
+      [...harmless, this.#changeKey, this.#backUpForOtherKey],
+    ]) {
       for (const left = [...events]; left.length > 0; ) {
         await left.splice(this.#random.integer(left.length), 1)[0]?.call(this);
         await this.#days();
@@ -120,14 +134,10 @@ class Life {
   }
 
   async #begin(isEncrypted: boolean): Promise<void> {
-    this.#identity = await generateX25519Identity();
-    await writeFile(join(this.#root, 'key'), this.#identity);
-    this.#job = {
-      keys: isEncrypted ? { recipients: [await identityToRecipient(this.#identity)] } : undefined,
-      retention: parseRetention('1w:4', `${WINDOW_DAYS}d`),
-    };
+    this.#job = { retention: parseRetention('1w:4', `${WINDOW_DAYS}d`) };
+    if (isEncrypted) await this.#useNewKey();
     this.#simulateArchive();
-    // All restored members have the same cluster id, so the first one is restored too.
+    // Members that are restored with one token have the same cluster id, so the first one is restored too.
     const empty = await startEtcd();
     const seed = join(this.#root, 'seed');
     await output(
@@ -147,6 +157,25 @@ class Life {
     });
     await this.#follow();
     await this.#days();
+  }
+
+  async #newKey(): Promise<{ readonly id: string; readonly recipient: string }> {
+    const identity = await generateX25519Identity();
+    const recipient = await identityToRecipient(identity);
+    const id = `age:${createHash('sha256').update(`${recipient}\n`).digest('hex').slice(0, 16)}`;
+    await writeFile(join(this.#root, id), identity);
+    this.#identities.set(id, identity);
+    return { id, recipient };
+  }
+
+  async #useNewKey(): Promise<void> {
+    const { id, recipient } = await this.#newKey();
+    this.#key = id;
+    this.#job = { ...this.#job, keys: { recipients: [recipient] } };
+  }
+
+  #identityFlags(ids: Iterable<string> = this.#identities.keys()): string[] {
+    return [...ids].map((id) => `--identity=${join(this.#root, id)}`);
   }
 
   #simulateArchive(): void {
@@ -177,7 +206,8 @@ class Life {
     await output(
       BackupRestore,
       ...choice,
-      `--identity=${this.#root}/key`,
+      ...this.#identityFlags(),
+      `--initial-cluster-token=${this.#token}`,
       `--data-dir=${directory}`,
     );
     return directory;
@@ -214,7 +244,6 @@ class Life {
 
   /** Lets three to five days pass, with writes and compactions. */
   async #days(): Promise<void> {
-    const { clock } = this.#followers;
     for (const hours of [1 + this.#random.integer(20), 80 + this.#random.integer(20)]) {
       for (let count = 0; count < 2; count++) await this.#write();
       await this.#followers.stored(this.#revision);
@@ -223,15 +252,88 @@ class Life {
         physical: true,
       });
       await this.#followers.wait(10 * MINUTE);
-      this.#moments.push({
-        wallMillis: clock.wallMillis() + 20 * MINUTE,
-        trueMillis: clock.monotonicMillis() + 20 * MINUTE,
-        states: this.#states,
-        revision: this.#revision,
-        users: this.#users,
-      });
+      this.#moments.push(this.#momentIn(20 * MINUTE));
       await this.#followers.wait(hours * HOUR);
     }
+  }
+
+  #momentIn(millis: number): Moment {
+    const { clock } = this.#followers;
+    return {
+      wallMillis: clock.wallMillis() + millis,
+      trueMillis: clock.monotonicMillis() + millis,
+      states: this.#states,
+      revision: this.#revision,
+      users: this.#users,
+    };
+  }
+
+  /** Writes three times, a minute apart. Returns a moment after each write. */
+  async #minutes(pass: (millis: number) => Promise<void> | void): Promise<Moment[]> {
+    const moments: Moment[] = [];
+    for (let count = 0; count < 3; count++) {
+      await this.#write();
+      moments.push(this.#momentIn(MINUTE / 2));
+      await pass(MINUTE);
+    }
+    return moments;
+  }
+
+  /** Neither the times nor the changes are lost, although the cluster compacts them meanwhile. */
+  async #outage(state: 'down' | 'stalled'): Promise<void> {
+    const followers = this.#followers;
+    await this.#write();
+    await followers.stored(this.#revision);
+    await followers.wait();
+    followers.storeState = state;
+    await followers.pass(0);
+    const moments = await this.#minutes((millis) => followers.pass(millis));
+    await this.#client.kv.compact({ revision: this.#revision, physical: true });
+    followers.storeState = 'up';
+    await followers.wait(2 * MINUTE);
+    for (const { wallMillis: timeMillis, states, revision } of moments) {
+      expect((await this.#read(this.#store, { timeMillis })).keys).toEqual(states[revision]);
+    }
+    this.#moments.push(...moments);
+  }
+
+  /** The followers hear nothing for some minutes, as if they were stopped, and then all at once. */
+  async #pause(): Promise<void> {
+    const { clock } = this.#followers;
+    this.#link.pause();
+    const moments = await this.#minutes((millis) => clock.advance(millis));
+    this.#link.resume();
+    await this.#followers.wait();
+    const untimed = (await this.#spans()).flatMap((span) => span.untimed);
+    for (const { wallMillis: timeMillis } of moments) {
+      await expect(this.#read(this.#store, { timeMillis })).rejects.toThrow('it is unknown');
+      expect(untimed.some((period) => includes(period, timeMillis))).toBe(true);
+    }
+    this.#moments.push(...moments);
+  }
+
+  async #changeKey(): Promise<void> {
+    for (const each of this.#followers.running) await each.stop();
+    await this.#useNewKey();
+    await this.#follow();
+  }
+
+  /** The followers' key alone restores what comes after somebody else's backup. */
+  async #backUpForOtherKey(): Promise<void> {
+    const { recipient } = await this.#newKey();
+    const cluster = [`--endpoints=${this.#etcd.endpoint}`, '--command-timeout=60s'];
+    await output(BackupRun, ...cluster, `--to=${this.#store}`, `--recipient=${recipient}`);
+    for (let round = 0; round < 2; round++) {
+      await this.#followers.wait(2 * MINUTE);
+      expect((await this.#read(this.#store, {}, [this.#key])).keys).toEqual(this.#states.at(-1));
+      await this.#write();
+    }
+    await this.#followers.wait();
+  }
+
+  #restoreUnderNewId(): Promise<void> {
+    this.#token = 'second';
+    return this.#restore();
   }
 
   async #changeUsers(): Promise<void> {
@@ -291,6 +393,7 @@ class Life {
     for (let count = this.#random.integer(5); count > 0; count--) await this.#write();
     await this.#followers.wait(2 * MINUTE);
     for (const file of await readdir(this.#store)) {
+      if (this.#earlier.has(file)) continue;
       this.#earlier.set(file, (this.#moments.at(-1) as Moment).states);
     }
     this.#link.switchTo(this.#etcd.endpoint);
@@ -337,11 +440,7 @@ class Life {
     const [first] = this.#owed() as [Moment];
     const seconds = Math.floor((clock.monotonicMillis() - first.trueMillis) / 1000);
     const metrics = join(this.#root, 'metrics.prom');
-    const flags = [
-      `--identity=${this.#root}/key`,
-      `--window=${seconds}s`,
-      `--metrics-file=${metrics}`,
-    ];
+    const flags = [...this.#identityFlags(), `--window=${seconds}s`, `--metrics-file=${metrics}`];
     const { stdout, stderr, exitCode } = await runCommand(BackupVerify, [
       this.#store,
       ...flags,
@@ -388,42 +487,66 @@ class Life {
     for (const { wallMillis, states, revision, users } of isFull
       ? certain
       : [this.#pick(certain)]) {
-      const restored = await this.#read(this.#store, { timeMillis: wallMillis });
+      const named = spans.flatMap(({ keys }) => keys).filter((at) => includes(at, wallMillis));
+      const ids = named.map(({ key }) => key);
+      const restored = await this.#read(this.#store, { timeMillis: wallMillis }, ids);
       expect(restored.keys, `${new Date(wallMillis).toJSON()} in ${shown}`).toEqual(
         states[revision],
       );
       expect(restored.users ?? users).toEqual(users);
     }
+    // Any other time gives its state too, or is refused.
+    const others = this.#moments.filter(
+      (moment) => !promised.includes(moment) && offset(moment) === offset(this.#moments.at(-1)),
+    );
+    for (const { wallMillis: timeMillis, states, revision } of isFull ? others : []) {
+      await this.#read(this.#store, { timeMillis }).then(
+        ({ keys }) => expect(keys).toEqual(states[revision]),
+        (error) => expect(error.name).toBe('RecoveryError'),
+      );
+    }
   }
 
-  /** Once the cluster was restored, a revision is chosen together with a file. */
+  /**
+   * Restores revisions, each with only the key that the listing names. Once the cluster was
+   * restored, a revision is chosen together with a file.
+   */
   async #expectRevisions(span: ListedSpan, from: number, to: number): Promise<void> {
     type Row = {
       name: string;
       revision: number;
       compactRevision: number;
+      key_ids?: string[];
       changes?: { revision: number };
     };
     const rows = this.#earlier.size === 0 ? [] : await this.#listed<Row>();
     const states = this.#earlier.get(`${span.backups[0]}.json`) ?? this.#states;
     for (let revision = from; revision <= to; revision++) {
+      const { key = '' } =
+        span.keys.find((at) => at.from_revision <= revision && revision <= at.to_revision) ?? {};
       const row = rows.find(
         (at) =>
+          (at.key_ids?.[0] ?? 'none') === key &&
           span.backups.includes(at.name) &&
           at.compactRevision <= revision &&
           revision <= (at.changes ?? at).revision,
       );
-      const { keys } = await this.#read(join(this.#store, row ? `${row.name}.json` : ''), {
-        revision,
-      });
+      const { keys } = await this.#read(
+        join(this.#store, row ? `${row.name}.json` : ''),
+        { revision },
+        [key],
+      );
       expect(keys, `revision ${revision} in ${JSON.stringify(span)}`).toEqual(states[revision]);
     }
   }
 
   /** Restores a state and reads its rows. It has no users if the restore warns of them. */
-  async #read(location: string, state: RecoveryTarget) {
+  async #read(location: string, state: RecoveryTarget, ids = [...this.#identities.keys()]) {
     const directory = await mkdtemp(join(this.#root, 'state'));
-    const access = { identities: [this.#identity], passphrase: undefined };
+    const access = {
+      identities: ids.flatMap((id) => this.#identities.get(id) ?? []),
+      passphrase: undefined,
+    };
     const { path, hasOtherUsers } = await recoverSnapshot({
       location,
       state,

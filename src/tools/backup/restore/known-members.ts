@@ -1,0 +1,59 @@
+import { nodeFs } from '../../../base/platform/files/node-fs.js';
+import { shellWord } from '../../../base/shell-word.js';
+import type { Member } from '../../../member/membership/member.js';
+import { storedMembers } from '../stored-members.js';
+import type { MemberTarget } from './data-directories.js';
+
+/** Who a restored member is, and who the others are. */
+type MemberSettings = Pick<MemberTarget, 'name' | 'peerUrls' | 'initialCluster'>;
+
+/** The members that a snapshot knows, for the restore of one data directory. */
+export class KnownMembers {
+  readonly #members: readonly Member[];
+
+  private constructor(members: readonly Member[]) {
+    this.#members = members;
+  }
+
+  /** It knows none if one has never started, and so has no name, or cannot be read. */
+  static async of(snapshot: string): Promise<KnownMembers> {
+    const members = await storedMembers(nodeFs, snapshot).catch((error: unknown) => {
+      if (error instanceof SyntaxError) return [];
+      throw error;
+    });
+    return new KnownMembers(members.every(({ name }) => name !== '') ? members : []);
+  }
+
+  /** Returns the settings that the member with this name had; undefined if there is none. */
+  settingsOf(name: string): MemberSettings | undefined {
+    const member = this.#members.find((each) => each.name === name);
+    const urls = this.#members.flatMap((each) => each.peerUrls.map((url) => `${each.name}=${url}`));
+    return member && { name, peerUrls: member.peerUrls.join(), initialCluster: urls.join() };
+  }
+
+  /** Says who else must be restored before the member with this name can serve. */
+  othersNotice(name: string): string | undefined {
+    const others = this.#members.filter((each) => each.name !== name).map((each) => each.name);
+    if (others.length === 0) return undefined;
+    return `Restore ${others.map(shellWord).join(', ')} in the same way: the backup has them as members too.`;
+  }
+
+  /** Says how to keep the known members, if default settings have replaced them. */
+  replacementWarning({
+    name,
+    peerUrls,
+  }: Omit<MemberSettings, 'initialCluster'>): string | undefined {
+    const [only, second] = this.#members;
+    if (only === undefined) return undefined;
+    const restored = `the restored cluster has the one member ${name} with the peer URL ${peerUrls}`;
+    if (second !== undefined) {
+      const names = this.#members.map((each) => shellWord(each.name)).join(', ');
+      return `${restored}, but the backup has ${names}; to keep them, restore with --all-members, or each with its --name`;
+    }
+    // A member that no other machine can reach has nothing to keep but its name.
+    const isLocal = only.peerUrls.every((url) => /^\w+:\/\/(localhost|127\.0\.0\.1):/.test(url));
+    if (only.name === name && isLocal) return undefined;
+    const had = `${shellWord(only.name)} with ${only.peerUrls.map(shellWord).join()}`;
+    return `${restored}, but the backup has ${had}; to keep that, restore with --name=${shellWord(only.name)}`;
+  }
+}

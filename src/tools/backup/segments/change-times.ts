@@ -1,0 +1,83 @@
+import { firstIndex } from '../../../base/sorted-keys.js';
+
+/**
+ * A change counts as made when it arrives if the cluster is known not to have had it this long
+ * before. That is a second more than the time between two questions for the cluster's revision.
+ */
+const LATE_MILLIS = 1500;
+/** At most this many arrivals are remembered. */
+const MAX_ARRIVALS = 100_000;
+/** Further answers are dropped while the watch is behind this many. That only widens the bounds. */
+const MAX_ANSWERS = 10_000;
+
+/** When a change has arrived, by the wall clock. */
+export interface Arrival {
+  readonly millis: number;
+  /** How much earlier it may have been made; 0 if it has arrived in time. */
+  readonly lateMillis: number;
+}
+
+/** At the time `millis` the cluster had no later revision. */
+interface Answer {
+  readonly revision: number;
+  readonly millis: number;
+}
+
+/**
+ * Dates the changes of one history. A change has no time of its own, and may arrive long after it
+ * was made: the network may stall, or this process may be paused. But it was made after the last
+ * time at which the cluster answered with a lower revision.
+ *
+ * Arrivals are remembered, so that a change keeps its time if it is received again, as it is for a
+ * new full backup.
+ */
+export class ChangeTimes {
+  /** The answers with revisions that have not arrived, and the one before them. Ascending. */
+  #answers: Answer[] = [];
+  /** The last revision of each arrival. Ascending. */
+  #arrivals: (Arrival & { revision: number })[] = [];
+  #firstRevision = Number.POSITIVE_INFINITY;
+
+  /** @param millis when the cluster was asked for its revision */
+  addAnswer(revision: number, millis: number): void {
+    const last = this.#answers.at(-1);
+    if (last !== undefined && revision <= last.revision) this.#answers.pop();
+    if (this.#answers.length < MAX_ANSWERS) this.#answers.push({ revision, millis });
+  }
+
+  /**
+   * Returns when a revision has first arrived.
+   * @param earliestMillis the time until which the stored changes are complete
+   */
+  arrivalOf(revision: number, nowMillis: number, earliestMillis: number): Arrival {
+    const last = this.#arrivals.at(-1);
+    const isKnown = this.#firstRevision <= revision && revision <= (last?.revision ?? 0);
+    if (isKnown) {
+      return this.#arrivals[firstIndex(this.#arrivals, (at) => at.revision >= revision)] as Arrival;
+    }
+    const answeredMillis = this.#lastAnswerBefore(revision)?.millis ?? earliestMillis;
+    // A stored time that lies ahead comes from a clock that has been set back.
+    const delay =
+      nowMillis - Math.max(answeredMillis, earliestMillis <= nowMillis ? earliestMillis : 0);
+    const arrival = { revision, millis: nowMillis, lateMillis: delay < LATE_MILLIS ? 0 : delay };
+    if (revision > (last?.revision ?? 0)) this.#remember(arrival);
+    return arrival;
+  }
+
+  #lastAnswerBefore(revision: number): Answer | undefined {
+    const answers = this.#answers;
+    while ((answers[1]?.revision ?? revision) < revision) answers.shift();
+    return (answers[0]?.revision ?? revision) < revision ? answers[0] : undefined;
+  }
+
+  #remember(arrival: Arrival & { revision: number }): void {
+    const last = this.#arrivals.at(-1);
+    this.#firstRevision = Math.min(this.#firstRevision, arrival.revision);
+    if (last?.millis === arrival.millis && last.lateMillis === arrival.lateMillis) {
+      last.revision = arrival.revision;
+    } else if (this.#arrivals.push(arrival) > MAX_ARRIVALS) {
+      const dropped = this.#arrivals.splice(0, MAX_ARRIVALS / 2);
+      this.#firstRevision = (dropped.at(-1)?.revision ?? 0) + 1;
+    }
+  }
+}

@@ -1,0 +1,57 @@
+import { FROM_KEY_END } from '../../../base/key-range.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { Client } from '../../../client/client.js';
+import { type ClusterChoiceOptions, chooseCluster } from '../../../client/one-cluster.js';
+
+interface Endpoints extends ClusterChoiceOptions {
+  readonly connect: (endpoint: string) => Promise<Client>;
+}
+
+/**
+ * Chooses the endpoint of a follower. It sends all calls to one member, so that the answers show
+ * when the member that has its watch is cut off from the others.
+ */
+export class MemberChoice {
+  readonly #onWarning: (warning: string) => void;
+  #lastWarning: string | undefined;
+  /** Endpoints that served another cluster than the others when they last answered. */
+  #strays: readonly string[] = [];
+
+  constructor(onWarning: (warning: string) => void) {
+    this.#onWarning = onWarning;
+  }
+
+  /**
+   * Returns the member that first proves to be up to date, in the cluster that most endpoints serve.
+   * @throws RpcError of the first endpoint if none is up to date; ToolError if the cluster is unclear
+   */
+  async next(options: Endpoints): Promise<string> {
+    const { endpoints, unanswered, strayWarning } = await chooseCluster(options);
+    const answering = endpoints.filter((endpoint) => !unanswered.includes(endpoint));
+    // While the real members are down, a stray one has the majority of the answers.
+    if (answering.length > 0 && answering.every((endpoint) => this.#strays.includes(endpoint))) {
+      throw new ToolError(
+        'failed',
+        `only ${answering.join(', ')} answers, which has served another cluster`,
+      );
+    }
+    this.#strays = options.endpoints.filter(
+      (each) =>
+        !endpoints.includes(each) || (unanswered.includes(each) && this.#strays.includes(each)),
+    );
+    if (strayWarning !== undefined && strayWarning !== this.#lastWarning)
+      this.#onWarning(strayWarning);
+    this.#lastWarning = strayWarning;
+    const prove = async (endpoint: string): Promise<string> => {
+      const client = await options.connect(endpoint);
+      const limits = { ...options.callOptions(), requireLeader: true, expected: 'any' } as const;
+      await client.kv.range({ key: FROM_KEY_END, keysOnly: true }, limits);
+      return endpoint;
+    };
+    const candidates =
+      answering.length > 0 ? answering : endpoints.filter((each) => !this.#strays.includes(each));
+    return Promise.any(candidates.map(prove)).catch(({ errors }: AggregateError) => {
+      throw errors[0];
+    });
+  }
+}

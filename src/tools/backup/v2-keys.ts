@@ -1,0 +1,59 @@
+import { isError } from '../../base/errors.js';
+import type { HttpServer } from '../../client/http-request.js';
+import type { Manifest } from './manifest.js';
+
+/** Time limit of the whole search. */
+const SEARCH_MILLIS = 5000;
+/** After this many directories without a key, the others are assumed to have some. */
+const MAX_DIRECTORIES = 32;
+
+interface V2Node {
+  readonly key?: string;
+  readonly dir?: boolean;
+  readonly nodes?: readonly V2Node[];
+}
+
+/**
+ * Whether a member has keys in the store of the v2 API, which etcd has up to release 3.5. Returns
+ * false if it does not serve that API at this endpoint.
+ */
+export async function servesV2Keys(server: HttpServer, serverVersion: string): Promise<boolean> {
+  if (!/^3\.[0-5]\./.test(serverVersion)) return false;
+  const { httpRequest } = await import('../../client/http-request.js');
+  const signal = AbortSignal.timeout(SEARCH_MILLIS);
+  const directories = ['/'];
+  for (const directory of directories) {
+    const path = `/v2/keys${directory.split('/').map(encodeURIComponent).join('/')}`;
+    const answer = await httpRequest(server, { path }, signal).catch(noAnswer);
+    const { node, errorCode } = parsed(answer?.body ?? '');
+    // The v2 API has users of its own. Somebody who has set them up has keys to protect.
+    if (answer?.status === 401 && errorCode !== undefined) return true;
+    const children = Array.isArray(node?.nodes) ? (node.nodes as readonly V2Node[]) : [];
+    if (children.some(({ dir }) => dir !== true)) return true;
+    directories.push(...children.slice(0, MAX_DIRECTORIES).map(({ key }) => String(key)));
+    if (directories.length > MAX_DIRECTORIES) return true;
+  }
+  return false;
+}
+
+/** Returns a warning if a backup lacks keys of the v2 API. */
+export function v2Warning({ omits_v2_keys }: Pick<Manifest, 'omits_v2_keys'>): string | undefined {
+  return (
+    omits_v2_keys &&
+    'the cluster has keys of the v2 API, which no snapshot of etcd includes, so this backup lacks them; save them with: curl "ENDPOINT/v2/keys/?recursive=true"'
+  );
+}
+
+/** A port or a proxy may serve only gRPC. */
+function noAnswer(error: unknown): undefined {
+  if (!isError(error)) throw error;
+}
+
+function parsed(body: string): { readonly node?: V2Node; readonly errorCode?: number } {
+  try {
+    return { ...JSON.parse(body) };
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    return {};
+  }
+}
