@@ -95,6 +95,23 @@ export const RETIRED_FLAGS: Flags = {
   debug: boolFlag('', RETIRED),
 };
 
+/** Returns the minor version of the first etcd 3 that lacks a retired flag. */
+export function minorWithout(name: string): number {
+  if (/^(debug|log-output|log-package-levels|experimental-backend-.*)$/.test(name)) return 5;
+  return /^(proxy.*|enable-v2|experimental-enable-v2v3)$/.test(name) ? 6 : 7;
+}
+
+/** Returns the flag that has the effect of a retired one, or undefined if there is none. */
+export function successorOf(
+  name: string,
+  value: string,
+): { readonly name: string; readonly value: string } | undefined {
+  const [renamed, gate] = [RENAMED[name], GATED[name]];
+  if (renamed !== undefined) return { name: renamed, value };
+  if (gate !== undefined) return { name: 'feature-gates', value: `${gate}=${value}` };
+  return name === 'debug' && value === 'true' ? { name: 'log-level', value: 'debug' } : undefined;
+}
+
 /**
  * Passes the values of retired flags to their successors, with a warning for each. A successor that
  * is set itself keeps its value, as in etcd 3.7, which ignores the old variables and keys.

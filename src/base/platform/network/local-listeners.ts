@@ -16,9 +16,30 @@ interface Listener {
  * @param command only other processes whose command line matches are considered
  */
 export async function listenersBeside(port: number, command: RegExp): Promise<string[]> {
+  const { listeners = [] } = (await processAt(port, command)) ?? {};
+  return listeners.filter((each) => each.port !== port).map((each) => `${each.host}:${each.port}`);
+}
+
+/**
+ * Returns the process that listens on a port of this machine. Undefined on other systems than Linux,
+ * and for a process that this user may not look into.
+ */
+export async function listeningProcess(
+  port: number,
+): Promise<{ readonly name: string; readonly id: number } | undefined> {
+  const { id } = (await processAt(port, /./)) ?? {};
+  if (id === undefined) return undefined;
+  const name = await readFile(`/proc/${id}/comm`, 'utf8').catch(() => '');
+  return name === '' ? undefined : { name: name.trimEnd(), id };
+}
+
+async function processAt(
+  port: number,
+  command: RegExp,
+): Promise<{ readonly id: number; readonly listeners: readonly Listener[] } | undefined> {
   const listeners = [...(await listenersIn('tcp')), ...(await listenersIn('tcp6'))];
   const wanted = listeners.filter((each) => each.port === port);
-  if (wanted.length === 0) return [];
+  if (wanted.length === 0) return undefined;
   for (const id of await readdir('/proc')) {
     if (!/^\d+$/.test(id) || Number(id) === process.pid) continue;
     // A process may end at any time, and those of other users are closed to us.
@@ -27,11 +48,9 @@ export async function listenersBeside(port: number, command: RegExp): Promise<st
     const links = descriptors.map((name) => readlink(`/proc/${id}/fd/${name}`).catch(() => ''));
     const sockets = new Set(await Promise.all(links));
     if (!wanted.some(({ socket }) => sockets.has(socket))) continue;
-    return listeners
-      .filter((each) => each.port !== port && sockets.has(each.socket))
-      .map((each) => `${each.host}:${each.port}`);
+    return { id: Number(id), listeners: listeners.filter(({ socket }) => sockets.has(socket)) };
   }
-  return [];
+  return undefined;
 }
 
 async function listenersIn(table: string): Promise<Listener[]> {

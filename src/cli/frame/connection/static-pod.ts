@@ -105,7 +105,7 @@ function read(file: string): ReturnType<typeof readConfigFile> {
 }
 
 /** Returns at least one file, which may not exist. */
-function manifestsAt(path: string): string[] {
+export function manifestsAt(path: string = KUBEADM_MANIFESTS): string[] {
   const isDirectory =
     path === KUBEADM_MANIFESTS || (existsSync(path) && statSync(path).isDirectory());
   if (!isDirectory) return [path];

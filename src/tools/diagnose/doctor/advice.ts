@@ -3,6 +3,9 @@ import { shellWord } from '../../../base/shell-word.js';
 import { SILENCE } from '../../../client/diagnosis.js';
 import type { DirectoryPlace } from '../../replay/examination/directory-place.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from './facts.js';
+import { directoryOf, settingsOf } from './member-settings.js';
+import { isOn, settingOf, textOf } from './settings.js';
+import { removeStep, type Started, setSteps, startStep, stopAndStart } from './settings-advice.js';
 import type { Step } from './verdict.js';
 
 /** Returns the name of a member, or its id if it has never started. */
@@ -124,34 +127,64 @@ export function rejoinSteps(
       ? helpers.map(({ endpoint }) => endpoint)
       : others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const connection = [...endpointsFlag(endpoints), ...facts.connectionFlags];
-  const name = nameOf(member);
+  const settings = settingsOf(facts, member, directory);
+  const name = textOf(settings, 'name') ?? nameOf(member);
   const peers = member.peerUrls.join();
-  const add = ['etcdkit', 'member', 'add', name, `--peer-urls=${peers}`, ...connection];
+  const learner = member.isLearner ? ['--learner'] : [];
+  const add = ['etcdkit', 'member', 'add', name, `--peer-urls=${peers}`, ...learner, ...connection];
   const remove = ['etcdkit', 'member', 'remove', member.id, ...connection];
-  const isMember = current.some(({ id }) => id === member.id);
+  const listed = current.find(({ id }) => id === member.id);
+  // The cluster has nothing to forget of a member that has never started in it.
+  const isAwaited =
+    successor !== undefined || (listed?.clientUrls.length === 0 && helpers.length > 0);
+  const isMember = listed !== undefined && (successor !== undefined || !isAwaited);
   const leads = helpers.some(({ status }) => status?.leaderId === member.id);
+  const addition = `Add ${name} to the cluster${isMember ? ' again' : ''}`;
+  const own = (settings && directoryOf(facts, settings)) ?? directory;
+  const members = [...others, { ...member, name }];
   return [
     // Move the leadership first. If the leader were removed, requests would fail until an election.
     ...(leads ? moveLeaderSteps(facts, replaced) : []),
     ...(isMember
       ? [{ text: `Remove ${name} from the cluster`, command: commandLine(remove) }]
       : []),
-    ...(successor === undefined
-      ? [
-          {
-            text: `Add ${name} to the cluster ${isMember ? 'again' : ''}`.trim(),
-            command: commandLine(add),
-          },
-        ]
-      : []),
-    ...(directory === undefined
-      ? [
-          {
-            text: `Start ${name} with an empty data directory and the settings that the previous command printed`,
-          },
-        ]
-      : startAnew(member, others, directory)),
+    ...(isAwaited ? [] : [{ text: addition, command: commandLine(add) }]),
+    ...(settings === undefined && own !== undefined && !own.isInUse
+      ? startAnew({ ...member, name }, members, own)
+      : restartAnew({ name, settings }, members, own)),
   ];
+}
+
+/** Returns the value of `--initial-cluster` that names these members. */
+export function initialClusterOf(members: readonly MemberFacts[]): string {
+  return members
+    .flatMap((member) => member.peerUrls.map((url) => `${nameOf(member)}=${url}`))
+    .join();
+}
+
+/**
+ * The settings are changed before the data is moved: a service or a kubelet may start the member at
+ * any time, and without data its old settings could make it a cluster of its own.
+ */
+function restartAnew(
+  started: Started,
+  members: readonly MemberFacts[],
+  directory: DirectoryFacts | undefined,
+): readonly Step[] {
+  const { name, settings } = started;
+  const force = isOn(settings, 'force-new-cluster') && settingOf(settings, 'force-new-cluster');
+  const changes = [
+    ...setSteps(started, 'initial-cluster', initialClusterOf(members)),
+    ...setSteps(started, 'initial-cluster-state', 'existing'),
+    ...(force ? [removeStep(started, force)] : []),
+  ];
+  if (directory?.isEmpty) return [...changes, startStep(started, 'start')];
+  const [stop, start] = stopAndStart(started);
+  const command = directory?.place && setAside(directory, directory.place).join(' && ');
+  const empty: Step = command
+    ? { text: 'Move its old data aside', command }
+    : { text: 'Move its data directory aside', member: name, action: 'empty' };
+  return [...changes, stop, empty, start];
 }
 
 /**
@@ -171,18 +204,21 @@ export function moveLeaderSteps(facts: Facts, except: readonly string[]): readon
 
 function startAnew(
   member: MemberFacts,
-  others: readonly MemberFacts[],
+  members: readonly MemberFacts[],
   directory: DirectoryFacts,
 ): readonly Step[] {
   const { path, walDirectory, place } = directory;
-  const initial = [...others, member].flatMap(({ name, peerUrls }) =>
-    peerUrls.map((url) => `${name}=${url}`),
-  );
-  const joining = [`--initial-cluster=${initial.join()}`, '--initial-cluster-state=existing'];
-  const start = {
+  const joining = [
+    `--initial-cluster=${initialClusterOf(members)}`,
+    '--initial-cluster-state=existing',
+  ];
+  const start: Step = {
     text: `Start it ${OTHER_FLAGS}`,
     command: startCommand(directory, member, joining),
+    member: member.name,
+    action: 'start',
   };
+  if (directory.isEmpty) return [start];
   if (place?.isFixed) {
     const command = setAside(directory, place).join(' && ');
     const user = place.owner === undefined ? '' : `, as its own user (${place.owner})`;

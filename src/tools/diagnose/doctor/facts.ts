@@ -1,6 +1,8 @@
 import type { CertificateFacts } from '../../../protocol/tls/certificate-facts.js';
+import type { CertificateFault } from '../../../protocol/tls/x509/verify-certificate.js';
 import type { DirectoryPlace } from '../../replay/examination/directory-place.js';
 import type { MetricsWindow } from './metrics.js';
+import type { LogFacts, SettingsFacts } from './start-facts.js';
 
 /** A member of the cluster. Ids are in hexadecimal, as in etcdctl's arguments and output. */
 export interface MemberFacts {
@@ -23,6 +25,7 @@ export interface ServerStatus {
   readonly leaderId: string;
   readonly version: string;
   readonly revision: number;
+  readonly term?: number | undefined;
   readonly committedIndex: number;
   readonly appliedIndex: number;
   readonly databaseBytes: number;
@@ -30,6 +33,8 @@ export interface ServerStatus {
   /** 0 if the server does not report its quota, as before etcd 3.6. */
   readonly quotaBytes?: number | undefined;
   readonly alarms: readonly { readonly memberId: string; readonly kind: AlarmKind }[];
+  /** What else it reports, except that it has no leader. */
+  readonly errors?: readonly string[] | undefined;
   /** Only for a member that runs with `--follow`. */
   readonly follow?: FollowFacts | undefined;
 }
@@ -100,6 +105,8 @@ export interface ServerFacts {
   /** Whether it refuses calls because it repairs its database. */
   readonly isRepairing?: boolean;
   readonly status: ServerStatus | undefined;
+  /** Set in place of `status` if the server belongs to another cluster than the examined one. */
+  readonly stranger?: Stranger | undefined;
   readonly metrics: MetricsWindow | undefined;
   readonly clock: ClockOffset | undefined;
   /** The certificate of a TLS server. */
@@ -111,6 +118,60 @@ export interface ServerFacts {
   /** The rules that refused requests while the server was observed, and how many. */
   readonly refusingRules?: readonly { readonly name: string; readonly refused: number }[];
   readonly limits?: LimitsFacts | undefined;
+}
+
+interface Stranger {
+  readonly status: ServerStatus;
+  /** The members of its own cluster; empty if it does not tell them. */
+  readonly members: readonly MemberFacts[];
+}
+
+/** Why a certificate is not accepted. */
+export interface CertificateFlaw {
+  readonly fault: CertificateFault;
+  readonly reason: string;
+}
+
+/** What is behind an address, as far as it shows without a login. */
+export interface PortFacts {
+  readonly url: string;
+  /** What should be there. */
+  readonly role: 'peer' | 'client' | 'metrics';
+  /**
+   * - `unresolved`: the host name has no address
+   * - `unreachable`: packets are dropped, or there is no route
+   * - `closed`: connections are refused
+   * - `silent`: they are accepted, but nothing answers
+   * - `open`: they are accepted and then ended, as by a server that wants a client certificate
+   * - `foreign`: another program answers
+   */
+  readonly state: 'unresolved' | 'unreachable' | 'closed' | 'silent' | 'open' | 'foreign' | 'etcd';
+  /** The TLS alert of an open port, or how another program names itself. */
+  readonly detail?: string | undefined;
+  /** The process that listens, if it is on this machine and is not known to be etcd. */
+  readonly process?: { readonly name: string; readonly id: number } | undefined;
+  /** Undefined if it is not known. */
+  readonly isTls?: boolean;
+  readonly certificate?: CertificateFacts;
+  /** Tells authorities of the same name apart; empty if the certificate has none. */
+  readonly authorityKeyId?: string;
+  /** What is wrong with the certificate at this address, whoever has issued it. */
+  readonly flaw?: CertificateFlaw | undefined;
+  /** The result of checking it against the authorities of the member with these settings. */
+  readonly trust?: { readonly file: string; readonly flaw?: CertificateFlaw | undefined };
+  /** The settings of the member whose peer certificate was presented. */
+  readonly askedAs?: string;
+  readonly version?: string;
+  readonly clusterId?: string;
+  readonly members?: readonly MemberFacts[];
+  /** Whether etcd serves clients at what should be a peer URL. */
+  readonly isClientPort?: boolean;
+  /** `links` is the number of members to which it is connected. */
+  readonly metrics?: {
+    readonly memberId: string;
+    readonly hasLeader: boolean;
+    readonly links: number;
+  };
 }
 
 /** A server's limits file. */
@@ -150,9 +211,11 @@ export interface RangeFacts {
 /** All keys that exist now, without their history. */
 export type CurrentKeys = Omit<RangeFacts, 'prefix'>;
 
-/** The data directory of a stopped member. */
+/** A data directory. Of one that is in use, only the members are read. */
 export interface DirectoryFacts {
   readonly path: string;
+  /** The same path from the root, for settings. */
+  readonly absolutePath?: string;
   /** The program that last used the directory. */
   readonly program: 'etcd' | 'etcdkit';
   /** Whether a server is using the directory. */
@@ -191,6 +254,18 @@ export interface DirectoryFacts {
   readonly reach?: number;
   /** Whether the member has started on it, but has never heard from a leader. */
   readonly isBlank?: boolean;
+  /** Whether it has neither a log nor data, as before a first start or after a failed join. */
+  readonly isEmpty?: boolean;
+  /** Whether it has nothing at all that a start on it would use. */
+  readonly lacksMemberDirectory?: boolean;
+  /** Whether a restore has made it, and no member has served from it since. */
+  readonly isFreshlyRestored?: boolean;
+  /** The newest revision in its database. */
+  readonly revision?: number | undefined;
+  /** The last Raft term of which the member has heard. */
+  readonly term?: number | undefined;
+  /** The version at which its cluster ran, such as `3.5.0`. */
+  readonly clusterVersion?: string | undefined;
   /** How its keys differ from those in other directories, unless it is proved to be right. */
   readonly differences?: readonly string[];
   /** The last revision in a database of etcd that its log does not confirm. */
@@ -229,8 +304,17 @@ export interface Facts {
   /** Flags for commands that connect to the cluster, such as `--cacert=ca.crt`. */
   readonly connectionFlags: readonly string[];
   readonly servers: readonly ServerFacts[];
-  /** The member list from a server, or else from a data directory. Empty if neither has a list. */
+  /** The member list from a server or a peer port, or else from a data directory, or else empty. */
   readonly members: readonly MemberFacts[];
+  /** Undefined if no member runs, and the list of members may therefore be out of date. */
+  readonly clusterId?: string | undefined;
+  /** The peer ports, the ports that settings name, and the client ports that did not answer. */
+  readonly ports?: readonly PortFacts[] | undefined;
+  /** The certificate with which the doctor has connected. */
+  readonly clientCertificate?: CertificateFacts | undefined;
+  /** The settings of the members for which the user has named them. */
+  readonly settings?: readonly SettingsFacts[] | undefined;
+  readonly log?: LogFacts | undefined;
   /**
    * The peer URLs whose certificates could be read; undefined if reading them was not attempted.
    */

@@ -1,5 +1,5 @@
 import { answering, successorOf } from './advice.js';
-import type { DirectoryFacts, Facts, MemberFacts } from './facts.js';
+import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from './facts.js';
 import { total } from './metrics.js';
 
 /**
@@ -21,4 +21,10 @@ export function isDown(facts: Facts, { id }: MemberFacts): boolean {
 export function isReplaced(facts: Facts, { self }: DirectoryFacts): boolean {
   const successor = self && successorOf(facts, self);
   return successor !== undefined && !isDown(facts, successor);
+}
+
+/** Whether both a server's initial status and its latest metrics show that it has no leader. */
+export function isLeaderless({ status, metrics }: ServerFacts): boolean {
+  const hasFoundOne = total(metrics?.last ?? {}, 'etcd_server_has_leader') === 1;
+  return status?.leaderId === '' && !hasFoundOne;
 }

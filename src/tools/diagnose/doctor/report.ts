@@ -15,6 +15,7 @@ export function reportText(
   facts: Facts,
   verdicts: readonly Verdict[],
   colours: Colours = NO_COLOURS,
+  notes: readonly string[] = directoryNotes(facts),
 ): string {
   const lines: Line[] = [
     ...verdicts.flatMap((verdict, at) => [...verdictLines(verdict, at + 1), '']),
@@ -24,9 +25,7 @@ export function reportText(
           ...facts.directories.flatMap((directory) => soundLines(facts, directory)),
         ]
       : []),
-    ...facts.directories
-      .flatMap(({ notes = [] }) => notes)
-      .map((text): Line => ({ text: `Note: ${text}.`, colour: 'yellow' })),
+    ...notes.map((text): Line => ({ text: `Note: ${text}.`, colour: 'yellow' })),
     ...facts.omissions
       .filter((text) => !verdicts.some(({ evidence }) => evidence.includes(text)))
       .map((text): Line => ({ text: `Not examined: ${text}`, colour: 'yellow' })),
@@ -35,6 +34,10 @@ export function reportText(
     typeof line === 'string' ? safe(line) : colours[line.colour](safe(line.text)),
   );
   return `${shown.join('\n').trimEnd()}\n`;
+}
+
+export function directoryNotes({ directories }: Facts): readonly string[] {
+  return directories.flatMap(({ notes = [] }) => notes);
 }
 
 /** Quotes an unprintable line: member names and keys may contain control characters. */
@@ -75,6 +78,10 @@ function healthyLines(facts: Facts): readonly Line[] {
 function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
   const { path, isInUse, self, members } = directory;
   if (directory.isKeptCopy) return [];
+  const isOfSettings = facts.settings?.some((settings) => settings.directory === path);
+  if (isOfSettings && answering(facts).length > 0) return [];
+  if (isInUse && answering(facts).some(({ memberId }) => members.some(({ id }) => id === memberId)))
+    return [];
   if (isInUse) return [`A server is using ${path}: let the doctor ask it at its endpoint.`];
   if (self === undefined) return [{ text: `No problem found in ${path}.`, colour: 'green' }];
   if (isReplaced(facts, directory)) {
@@ -82,8 +89,12 @@ function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
       `${path} is no longer needed: ${nameOf(self)} has joined the cluster again without it.`,
     ];
   }
-  const others = members.filter(({ id }) => id !== self.id).map(({ name }) => name);
-  const needed = Math.floor(members.length / 2);
+  if (answering(facts).some(({ memberId }) => memberId === self.id)) {
+    return [`No server uses ${path}: ${nameOf(self)} runs on another directory.`];
+  }
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const others = voters.filter(({ id }) => id !== self.id).map(nameOf);
+  const needed = Math.floor(voters.length / 2) + (self.isLearner ? 1 : 0);
   const waits =
     needed === 0
       ? ''
@@ -94,6 +105,7 @@ function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
       colour: 'green',
     },
     { text: `  ${startCommand(directory, self)}`, colour: 'cyan' },
+    'If it does not start, the cause is outside its files: add --log=FILE, and --kubeadm or --settings=FILE.',
     ...(directory.uncheckedRevision
       ? [
           `Unchecked: etcd's database has no checksums, and its log confirms only the changes after revision ${directory.uncheckedRevision}.`,
@@ -103,9 +115,12 @@ function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
 }
 
 /** Formats the result as a JSON object. */
-export function reportJson(facts: Facts, verdicts: readonly Verdict[]): string {
-  const { omissions, directories } = facts;
-  const found = directories.flatMap(({ notes = [] }) => notes);
+export function reportJson(
+  facts: Facts,
+  verdicts: readonly Verdict[],
+  found: readonly string[] = directoryNotes(facts),
+): string {
+  const { omissions } = facts;
   const notes = found.length === 0 ? undefined : found;
   return `${JSON.stringify({ healthy: verdicts.length === 0, verdicts, omissions, notes })}\n`;
 }

@@ -1,5 +1,17 @@
 import type { Facts } from './facts.js';
 
+/** A change to the settings of a member. */
+export interface Change {
+  /** The name of a flag without dashes, or `image` or `hostPath` in a manifest. */
+  readonly setting: string;
+  /** Null if the setting is to be removed. */
+  readonly value: string | null;
+  /** Undefined if the member's settings are not known. */
+  readonly file?: string | undefined;
+  /** Undefined if the file does not have the setting yet. */
+  readonly line?: number | undefined;
+}
+
 /** One step that the user should take. */
 export interface Step {
   readonly text: string;
@@ -7,6 +19,22 @@ export interface Step {
   readonly command?: string | undefined;
   /** A rule to paste into the limits file. */
   readonly rule?: string | undefined;
+  /** The name of the member that the following fields are about. */
+  readonly member?: string | undefined;
+  readonly change?: Change;
+  /** `empty` moves the member's data directory aside. */
+  readonly action?: 'start' | 'stop' | 'restart' | 'empty';
+  /** A certificate to issue, for servers and clients. */
+  readonly certificate?: {
+    readonly file?: string | undefined;
+    readonly key_file?: string | undefined;
+    readonly issuer?: string | undefined;
+    readonly hosts: readonly string[];
+  };
+  /** An authority whose certificate belongs into the file. */
+  readonly trust?: { readonly file?: string | undefined; readonly issuer: string };
+  /** Whether the step has a condition, is an alternative, or only tells more. */
+  readonly optional?: true;
 }
 
 /** A cause of trouble. */
@@ -16,7 +44,12 @@ export interface Verdict {
   readonly title: string;
   readonly evidence: readonly string[];
   readonly next: readonly Step[];
+  /** The names of the members whose trouble it explains. */
+  readonly members?: readonly string[];
 }
 
 /** Detects one kind of problem. The result depends only on the facts. */
 export type Rule = (facts: Facts) => readonly Verdict[];
+
+/** Reports what the user sees, as far as the causes that were found do not explain it. */
+export type SymptomRule = (facts: Facts, causes: readonly Verdict[]) => readonly Verdict[];

@@ -17,11 +17,15 @@ import { cluster, member, server, silentServer } from './facts.js';
 describe('the report', () => {
   it('lists evidence and commands below each cause', () => {
     const facts = cluster([server(1), server(2), silentServer(3)]);
-    expect(reportText(facts, diagnose(facts))).toBe(`1. m3 does not run
+    expect(reportText(facts, diagnose(facts))).toBe(`1. The cause was not found: m3 does not run
    - m3 at 10.0.0.3:2379: connection refused
+   - m1 and m2 serve, and have all data
    - if another member fails, the cluster accepts no writes
-   Start m3 again. If it does not start, this says why, on its machine:
-     etcdkit doctor DATA_DIR
+   - checked: its client port, the view of m1 and m2
+   - not checked: its settings, its files, its log
+   Its log and its settings may say more. On its machine, run this, with --kubeadm or --settings=FILE:
+     journalctl -u etcd -n 200 | etcdkit doctor --log=- --endpoints=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
+   If nobody has tried to start m3 since it stopped, start it.
 `);
   });
 
@@ -30,13 +34,15 @@ describe('the report', () => {
     const facts = cluster([server(1), server(2), silentServer(3)], { members });
     expect(reportText(facts, diagnose(facts))).not.toContain('\x1b');
     const coloured = reportText(facts, diagnose(facts), BASIC_COLOURS);
-    expect(coloured).toContain('\x1b[31m"1. m\\x1b[31m3 does not run"\x1b[39m');
+    expect(coloured).toContain(
+      '\x1b[31m"1. The cause was not found: m\\x1b[31m3 does not run"\x1b[39m',
+    );
     expect(stripVTControlCharacters(coloured)).toBe(reportText(facts, diagnose(facts)));
   });
 });
 
 it('a bundle contains key prefixes only on request', () => {
-  const status = { alarms: [{ memberId: 'a1', kind: 'NOSPACE' as const }] };
+  const status = { databaseBytes: 2.2e9, usedBytes: 2.2e9 };
   const ranges = [{ prefix: '/secret/plan/', keys: 3, bytes: 9 }];
   const facts = cluster([server(1, { status })], { ranges });
   expect(bundleJson(facts, false, diagnose)).not.toContain('secret');

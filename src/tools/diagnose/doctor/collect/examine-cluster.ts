@@ -1,19 +1,17 @@
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
 import type { CallOptions } from '../../../../client/caller.js';
 import { errorText } from '../../../../client/errors.js';
-import { serverCertificates } from '../../../../client/server-certificates.js';
 import { isUnanswered } from '../../../../client/unanswered.js';
-import { formatId } from '../../../../member/membership/member.js';
 import { isEtcdError } from '../../../../protocol/proto/errors.js';
-import { certificateFacts } from '../../../../protocol/tls/certificate-facts.js';
-import type { Facts, HashFacts, MemberFacts, PeerFacts, ServerFacts } from '../facts.js';
+import type { Facts, HashFacts, MemberFacts, ServerFacts } from '../facts.js';
+import { isLeaderless } from '../member-state.js';
 import { hasTooManyWatches, mayReadMore } from '../rules/clients.js';
 import { formerlySlowSeconds } from '../rules/disk.js';
-import { isLeaderless } from '../rules/quorum.js';
 import { busiestClients, connectionsTo, localPort } from './client-traffic.js';
-import { type ClusterAccess, ExaminedServer } from './examined-server.js';
+import type { ClusterAccess, ExaminedServer } from './examined-server.js';
+import { findMembers } from './find-members.js';
 import type { Omissions } from './omissions.js';
-import { membersIn } from './status-from-metrics.js';
+import type { PortSurvey } from './port-survey.js';
 
 /**
  * Larger databases are not hashed, because etcd blocks writes while it computes the hash: about a
@@ -27,7 +25,7 @@ const WINDOW_MILLIS = 1000;
 const LONG_WINDOW_MILLIS = 3000;
 const MAX_LOOKS = 2;
 
-type ClusterFacts = Pick<Facts, 'servers' | 'members' | 'peers' | 'hashes'>;
+type ClusterFacts = Pick<Facts, 'servers' | 'members' | 'clusterId' | 'hashes'>;
 
 /**
  * Examines the servers at the given endpoints and the other members of their cluster.
@@ -38,32 +36,11 @@ export async function examineCluster(
   endpoints: readonly string[],
   access: ClusterAccess,
   formerMembers: readonly MemberFacts[],
+  survey: PortSurvey,
   omissions: Omissions,
 ): Promise<ClusterFacts & { readonly examined: readonly ExaminedServer[] }> {
-  const named = await Promise.all(
-    [...new Set(endpoints)].map((endpoint) => ExaminedServer.ask(endpoint, access)),
-  );
-  const refusals: unknown[] = [];
-  const listed = await listMembers(named, access, refusals);
-  const known = listed ?? (formerMembers.length > 0 ? formerMembers : membersOf(named));
-  // In a single-member cluster, the server that answered must be that member, so skip its URLs.
-  const unnamed = known.filter(({ clientUrls }) => {
-    return known.length > 1 && !named.some((server) => server.isAt(clientUrls));
-  });
-  const others = (await Promise.all(unnamed.map((member) => askMember(member, access)))).flat();
-  const current = listed ?? (await listMembers(others, access, refusals));
-  if (current === undefined && refusals.length > 0) {
-    // Whatever the reason, the other members were not examined.
-    omissions.add(`list of members: ${errorText(refusals.at(-1))}`, true);
-  }
-  const members = current ?? known;
-  // Prefer a member's advertised URL. An address that no member advertises may belong to a load
-  // balancer, which forwards to a different member each time.
-  const better = others.flatMap(({ status }) => status?.memberId ?? []);
-  const examined = [
-    ...named.filter(({ status }) => !better.includes(status?.memberId ?? '')),
-    ...others,
-  ];
+  const found = await findMembers({ endpoints, access, formerMembers, survey, omissions });
+  const { named, examined, members, clusterId } = found;
   const idAt = (server: ExaminedServer) =>
     members.find(({ clientUrls }) => server.isAt(clientUrls))?.id;
   if (examined.every(({ status }) => status === undefined)) {
@@ -71,9 +48,11 @@ export async function examineCluster(
     // A member that rejects our connection or call is running, and a member known only from a data
     // directory may be running. In both cases, do not report the members as stopped.
     const isUnclear =
-      named.length === 0 ||
-      servers.some(({ failure }) => ['tls', 'http2', 'call'].includes(failure?.layer ?? ''));
-    if (!isUnclear) return { examined, servers, members, hashes: undefined };
+      (named.length === 0 && clusterId === undefined) ||
+      servers.some(({ failure, stranger }) => {
+        return stranger === undefined && ['tls', 'http2', 'call'].includes(failure?.layer ?? '');
+      });
+    if (!isUnclear) return { examined, servers, members, clusterId, hashes: undefined };
     const own = named.map((server) => server.facts(undefined, undefined));
     // A member in repair is no source for the others, which the advice for them depends on.
     const repairing = servers.filter(({ isNamed, isRepairing }) => !isNamed && isRepairing);
@@ -86,9 +65,11 @@ export async function examineCluster(
   const window = sleep(WINDOW_MILLIS);
   const learners = members.filter(({ isLearner }) => isLearner).map(({ id }) => id);
   const voters = answering.filter(({ status }) => !learners.includes(status?.memberId ?? ''));
-  const [hashes, peers] = await Promise.all([
-    compare(voters, access, omissions).finally(() => observeRefusals(answering)),
-    peerCertificates(members, access),
+  const [[hashes]] = await Promise.all([
+    Promise.all([
+      compare(voters, access, omissions),
+      ...voters.map((server) => tryReading(server, access, omissions)),
+    ]).finally(() => observeRefusals(answering)),
     window,
   ]);
   await Promise.all(answering.map((server) => server.sample()));
@@ -119,7 +100,7 @@ export async function examineCluster(
       return server.facts(idAt(server), clients);
     }),
     members,
-    peers,
+    clusterId,
     hashes,
   };
 }
@@ -145,21 +126,19 @@ async function lookAgain(answering: readonly ExaminedServer[]): Promise<void> {
   }
 }
 
-/**
- * Reads the peer certificates of the members whose peer URLs are reachable from this machine.
- */
-async function peerCertificates(
-  members: readonly MemberFacts[],
-  { tls = {}, connectMillis }: ClusterAccess,
-): Promise<readonly PeerFacts[]> {
-  const urls = members.flatMap(({ peerUrls }) => peerUrls);
-  const read = urls.map(async (endpoint) => {
-    const found = await serverCertificates(endpoint, tls, connectMillis).catch(() => undefined);
-    const [own] = found?.chain ?? [];
-    if (own === undefined) return [];
-    return [{ endpoint, certificate: certificateFacts(own, nodeClock.wallMillis()) }];
-  });
-  return (await Promise.all(read)).flat();
+/** A member can know a leader and still serve nothing, as when its disk or the leader's hangs. */
+async function tryReading(
+  { client, status, endpoint }: ExaminedServer,
+  { callOptions }: ClusterAccess,
+  omissions: Omissions,
+): Promise<void> {
+  if (!status?.leaderId || status.follow !== undefined) return;
+  try {
+    await client?.kv.range({ key: 'health', countOnly: true }, callOptions());
+  } catch (error) {
+    // A refusal is an answer too, and the other requests report those that matter.
+    if (isUnanswered(error)) omissions.addError(`a linearizable read at ${endpoint}`, error);
+  }
 }
 
 function factsSoFar(server: ExaminedServer): ServerFacts {
@@ -169,58 +148,6 @@ function factsSoFar(server: ExaminedServer): ServerFacts {
 /** Keeps one endpoint per member. If several endpoints lead to the same member, the last wins. */
 function distinct(servers: readonly ExaminedServer[]): readonly ExaminedServer[] {
   return [...new Map(servers.map((server) => [server.status?.memberId, server])).values()];
-}
-
-/**
- * Tries a member's advertised URLs in turn and returns the first server that answers. If no URL
- * answers, returns the server of the first URL. The list is empty if the member has not started
- * yet.
- */
-async function askMember(
-  { id, clientUrls }: MemberFacts,
-  access: ClusterAccess,
-): Promise<readonly ExaminedServer[]> {
-  const asked: ExaminedServer[] = [];
-  for (const url of clientUrls) {
-    const server = await ExaminedServer.ask(url, access, id);
-    if (server.status !== undefined) return [server];
-    asked.push(server);
-  }
-  return asked.slice(0, 1);
-}
-
-/**
- * Returns the members named in a server's metrics. Without a leader, the metrics may be the only
- * source that can be read.
- */
-function membersOf(servers: readonly ExaminedServer[]): readonly MemberFacts[] {
-  const answering = servers.find(({ status }) => status !== undefined);
-  return answering === undefined ? [] : membersIn(answering.newestSamples);
-}
-
-/**
- * Returns the member list from the first server that provides it, or undefined if no server does.
- * Learners refuse this request.
- * @param refusals receives the errors
- */
-async function listMembers(
-  servers: readonly ExaminedServer[],
-  { callOptions }: ClusterAccess,
-  refusals: unknown[],
-): Promise<readonly MemberFacts[] | undefined> {
-  for (const { client } of servers) {
-    try {
-      // Make a serializable request, because a linearizable one would need a leader.
-      const answer = await client?.cluster.memberList(false, callOptions());
-      if (answer === undefined) continue;
-      return answer.members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => {
-        return { id: formatId(ID), name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner };
-      });
-    } catch (error) {
-      refusals.push(error);
-    }
-  }
-  return undefined;
 }
 
 /**

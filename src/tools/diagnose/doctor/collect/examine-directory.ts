@@ -1,8 +1,10 @@
-import { basename, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import type { Fs } from '../../../../base/platform/files/fs.js';
+import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../../member/bootstrap/take-over.js';
 import { formatId, type Member } from '../../../../member/membership/member.js';
 import { MAX_REPAIRS, recentRepairs } from '../../../../member/repair/damaged-file.js';
 import { isKeptDirectoryName } from '../../../../member/repair/kept-files.js';
+import { DatabaseChangedError, readDatabase, rowsOf } from '../../../files/database/database.js';
 import {
   compareMembers,
   mismatchOf,
@@ -10,11 +12,20 @@ import {
   reachOf,
 } from '../../../replay/examination/compare-members.js';
 import { directoryPlace } from '../../../replay/examination/directory-place.js';
-import type { Progress } from '../../../replay/examination/examine-database.js';
+import {
+  attempt,
+  glanceAtDatabase,
+  type Progress,
+  resultOf,
+} from '../../../replay/examination/examine-database.js';
 import { type OpenMember, withMembers } from '../../../replay/examination/examine-member.js';
 import { type Finding, isOfDatabase, noteOf } from '../../../replay/examination/finding.js';
 import { isBlank, isRemoved, lastIndexOf } from '../../../replay/examination/judge-evidence.js';
-import { type MemberPlace, memberFiles } from '../../../replay/examination/member-files.js';
+import {
+  type MemberFiles,
+  type MemberPlace,
+  memberFiles,
+} from '../../../replay/examination/member-files.js';
 import type { DirectoryFacts, MemberFacts } from '../facts.js';
 
 /** Examines the data directory of a stopped member. Changes nothing. */
@@ -34,7 +45,10 @@ export async function examineDirectories(
 ): Promise<DirectoryFacts[]> {
   const found: DirectoryFacts[] = [];
   for (const place of places) found.push(await unreadFacts(fs, place));
-  const stopped = places.filter((_, at) => !found[at]?.isInUse && !found[at]?.isKeptCopy);
+  const stopped = places.filter((_, at) => {
+    const { isInUse, isKeptCopy, isEmpty } = found[at] as DirectoryFacts;
+    return !isInUse && !isKeptCopy && !isEmpty;
+  });
   return withMembers(fs, stopped, onProgress, async (members) => {
     const clusterOf = ({ reader }: OpenMember) => reader?.outline.identity.clusterId ?? 0n;
     for (const id of new Set(members.map(clusterOf))) {
@@ -61,14 +75,55 @@ export async function examineDirectories(
 
 async function unreadFacts(fs: Fs, place: MemberPlace): Promise<DirectoryFacts> {
   const { dataDirectory: path } = place;
-  const { program, isInUse } = await memberFiles(fs, place);
+  const files = await memberFiles(fs, place);
+  const { program, isInUse } = files;
   const walDirectory = place.walDirectory || undefined;
-  const base = { path, walDirectory, program, isInUse, freeBytes: await fs.availableBytes?.(path) };
+  const exists = (await fs.stat(path)) !== undefined;
+  const freeBytes = exists ? await fs.availableBytes?.(path) : undefined;
+  const base = { path, absolutePath: resolve(path), walDirectory, program, isInUse, freeBytes };
   const nobody = { memberId: '', clusterId: '', self: undefined, members: [] };
   const unread = { ...base, ...nobody, isRemoved: false, alarms: [], damage: [] };
-  if (isInUse || !isKeptDirectoryName(basename(resolve(path)))) return unread;
+  if (isInUse) {
+    const members = await storedMembers(fs, files);
+    return { ...unread, members, place: await directoryPlace(fs, files) };
+  }
+  if (!files.hasWalDirectory && (await fs.stat(join(path, 'member'))) === undefined) {
+    return { ...unread, isEmpty: true, lacksMemberDirectory: true };
+  }
+  if (!isKeptDirectoryName(basename(resolve(path)))) return unread;
   const note = `${path} is the copy of its old files that a member kept when it recovered its log. Start no server on it, and delete it once the member serves. \`etcdkit verify\` shows its damage`;
   return { ...unread, freeBytes: undefined, isKeptCopy: true, notes: [note] };
+}
+
+/** The database of a running member still names the others when its client port does not answer. */
+async function storedMembers(fs: Fs, files: MemberFiles): Promise<readonly MemberFacts[]> {
+  const name = files.program === 'etcd' ? FOREIGN_DATABASE : OWN_DATABASE;
+  if (!files.snapNames?.includes(name)) return [];
+  try {
+    const { cluster } = await glanceAtDatabase(fs, join(files.snapDirectory, name));
+    return cluster?.members.map(memberFacts) ?? [];
+  } catch (error) {
+    // A member that writes has a leader, and lists the members itself.
+    if (error instanceof DatabaseChangedError) return [];
+    throw error;
+  }
+}
+
+async function clusterVersionIn(fs: Fs, { database }: OpenMember): Promise<string | undefined> {
+  if (database === undefined || database.fault !== undefined) return undefined;
+  const read = () => readDatabase(fs, database.path, (opened) => rowsOf(opened, 'cluster'));
+  const rows = resultOf(await attempt(read));
+  return rows?.find(([key]) => key.toString('latin1') === 'clusterVersion')?.[1].toString('latin1');
+}
+
+/** A start makes the database before it asks the others for the cluster, and the log after that. */
+async function isLeftByFailedStart(fs: Fs, { files, database }: OpenMember): Promise<boolean> {
+  const logs = files.hasWalDirectory ? await fs.readDirectory(files.walDirectory) : [];
+  const hasSnapshot = files.snapNames?.some((name) => name.includes('.snap'));
+  if (hasSnapshot || logs.some((name) => name.includes('.wal'))) return false;
+  const { position, cluster, verdict } = database ?? {};
+  const hasKeys = verdict?.isSound !== true || verdict.checked.revision > 1;
+  return position?.appliedIndex === 0 && cluster?.members.length === 0 && !hasKeys;
 }
 
 async function readFacts(
@@ -78,6 +133,7 @@ async function readFacts(
 ): Promise<DirectoryFacts> {
   const { program, snapDirectory, hasWalDirectory } = examination.files;
   const place = await directoryPlace(fs, examination.files);
+  if (await isLeftByFailedStart(fs, examination)) return { ...base, place, isEmpty: true };
   const copies = examination.reader?.files.brokenCopies ?? [];
   const notes = copies.map(
     (path) =>
@@ -113,6 +169,10 @@ async function readFacts(
     notes: [...withEffect('none').map(noteOf), ...notes],
     place,
     isBlank: isBlank(examination),
+    isFreshlyRestored: outline?.lastTerm === 1 && !isBlank(examination),
+    revision: database?.verdict?.isSound ? database.verdict.checked.revision : undefined,
+    term: outline && Number(outline.hardState.term),
+    clusterVersion: await clusterVersionIn(fs, examination),
     uncheckedRevision: database?.agreement?.uncheckedRevision ?? 0,
     isRepairable: program === 'etcdkit' && !isFailing && fatal.length > 0 && !isMixed,
     isLogDamaged: !fatal.every(isOfDatabase),

@@ -2,16 +2,21 @@ import { nodeClock } from '../../../../base/platform/time/node-clock.js';
 import type { Client } from '../../../../client/client.js';
 import { isUnanswered } from '../../../../client/unanswered.js';
 import { RpcError } from '../../../../protocol/proto/errors.js';
+import { certificateFacts } from '../../../../protocol/tls/certificate-facts.js';
+import { parseCertificates } from '../../../../protocol/tls/key-pair.js';
 import { ClusterSource } from '../../../sources/cluster-source.js';
 import { nameOf } from '../advice.js';
-import type { DirectoryFacts, Facts } from '../facts.js';
+import type { DirectoryFacts, Facts, PortFacts } from '../facts.js';
 import { isDown } from '../member-state.js';
 import { diagnose } from '../rules/diagnose.js';
 import { mayHideHistory } from '../rules/space.js';
+import { initialCluster, urlsOf } from '../settings.js';
 import { examineCluster } from './examine-cluster.js';
 import type { ClusterAccess } from './examined-server.js';
 import { largestRanges } from './largest-ranges.js';
 import { Omissions } from './omissions.js';
+import { PortSurvey } from './port-survey.js';
+import type { PeerIdentity } from './settings/examine-settings.js';
 import { terminatingNamespaces } from './terminating-namespaces.js';
 
 export interface ExamineOptions {
@@ -20,6 +25,11 @@ export interface ExamineOptions {
   readonly directories: readonly DirectoryFacts[];
   readonly connectionFlags: readonly string[];
   readonly access: ClusterAccess;
+  readonly settings?: Facts['settings'];
+  readonly log?: Facts['log'];
+  readonly peerIdentity?: PeerIdentity | undefined;
+  /** What could not be examined so far. */
+  readonly omissions?: Omissions;
 }
 
 /** Verdicts for which the largest key ranges are collected, to explain or to confirm them. */
@@ -33,9 +43,23 @@ const ABOUT_RANGES: ReadonlySet<string> = new Set([
 /** Collects the facts about a cluster and combines them with the facts about data directories. */
 export async function examine(options: ExamineOptions): Promise<Facts> {
   const { endpoints, directories, connectionFlags, access } = options;
+  const { settings = [], log, omissions = new Omissions() } = options;
   const former = directories.find(({ members }) => members.length > 1)?.members ?? [];
-  const omissions = new Omissions();
-  const { examined, ...cluster } = await examineCluster(endpoints, access, former, omissions);
+  const survey = new PortSurvey({
+    timeoutMillis: access.connectMillis,
+    environment: access.environment,
+    expectsTls: access.tls !== undefined,
+    identity: options.peerIdentity,
+  });
+  surveyNamedPorts(survey, options);
+  const { examined, ...cluster } = await examineCluster(
+    endpoints,
+    access,
+    former,
+    survey,
+    omissions,
+  );
+  const ports = await survey.results();
   const { client, status } = examined.find((server) => server.client !== undefined) ?? {};
   const hasKeys = client !== undefined && status?.follow?.phase !== 'copying';
   const terminating = hasKeys ? await readNamespaces(client, access, omissions) : undefined;
@@ -46,6 +70,13 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     ranges: undefined,
     directories,
     ...cluster,
+    ports,
+    peers: ports.flatMap(({ role, url, certificate }) =>
+      role === 'peer' && certificate ? { endpoint: url, certificate } : [],
+    ),
+    clientCertificate: clientCertificateOf(access),
+    ...(settings.length > 0 && { settings }),
+    log,
     omissions: omissions.all,
     failures: omissions.failures,
   };
@@ -67,6 +98,37 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     omissions.addError('largest ranges', error);
     return facts;
   }
+}
+
+/** Asks at the addresses that are known before any server has answered. */
+function surveyNamedPorts(survey: PortSurvey, options: ExamineOptions): void {
+  const { endpoints, directories, settings = [], access } = options;
+  const ask = (urls: readonly string[], role: PortFacts['role']) => {
+    for (const url of urls) void survey.ask(url, role);
+  };
+  // The directory of a lone member may be a copy, whose addresses mean nothing on this machine.
+  for (const { members } of directories) {
+    if (members.length > 1 || endpoints.length > 0) survey.askPeers(members);
+  }
+  ask(access.metricsUrls ?? [], 'metrics');
+  for (const each of settings) {
+    ask(
+      initialCluster(each).map(({ url }) => url),
+      'peer',
+    );
+    ask(urlsOf(each, 'initial-advertise-peer-urls'), 'peer');
+    if (!each.isOfThisMachine) continue;
+    ask(urlsOf(each, 'listen-peer-urls'), 'peer');
+    ask(urlsOf(each, 'listen-metrics-urls'), 'metrics');
+    for (const name of ['listen-client-urls', 'listen-client-http-urls', 'advertise-client-urls']) {
+      ask(urlsOf(each, name), 'client');
+    }
+  }
+}
+
+function clientCertificateOf({ tls }: ClusterAccess): Facts['clientCertificate'] {
+  const [own] = tls?.cert === undefined ? [] : parseCertificates(Buffer.from(tls.cert));
+  return own && certificateFacts(own, nodeClock.wallMillis());
 }
 
 async function readNamespaces(

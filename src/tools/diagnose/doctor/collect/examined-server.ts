@@ -19,12 +19,21 @@ import type { ClientTlsOptions } from '../../../../client/transport/connection-o
 import { isUnanswered } from '../../../../client/unanswered.js';
 import { formatId } from '../../../../member/membership/member.js';
 import { REPAIR_NOTICES } from '../../../../protocol/net/repair-notice.js';
+import { etcdError } from '../../../../protocol/proto/errors.js';
 import type { StatusResponse } from '../../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { certificateFacts } from '../../../../protocol/tls/certificate-facts.js';
-import type { AlarmKind, ClockOffset, ServerFacts, ServerFailure, ServerStatus } from '../facts.js';
+import type {
+  AlarmKind,
+  ClockOffset,
+  MemberFacts,
+  ServerFacts,
+  ServerFailure,
+  ServerStatus,
+} from '../facts.js';
 import { memberIdOf, parseMetrics, type Samples } from '../metrics.js';
 import { clientGroups } from './client-groups.js';
 import { localPort } from './client-traffic.js';
+import type { PortSurvey } from './port-survey.js';
 import { leaderlessStatus } from './status-from-metrics.js';
 
 /** How to reach the servers of a cluster. */
@@ -36,6 +45,8 @@ export interface ClusterAccess {
   /** How long to wait for a connection, or for a page of metrics. */
   readonly connectMillis: number;
   readonly tls: ClientTlsOptions | undefined;
+  /** Whether `connect` sends a password or a token. */
+  readonly hasLogin?: boolean;
   readonly environment: Environment;
   /** Further URLs at which members may serve their metrics, in any order. */
   readonly metricsUrls?: readonly string[] | undefined;
@@ -43,6 +54,8 @@ export interface ClusterAccess {
 
 /** Interval at which to check whether a connection attempt has failed. */
 const LOOK_MILLIS = 250;
+/** A port that has not answered after this time is probed, while the wait goes on. */
+const PROBE_AFTER_MILLIS = 500;
 /** Resolution of the HTTP Date header: one second. */
 const DATE_MILLIS = 1000;
 
@@ -65,6 +78,12 @@ export class ExaminedServer {
   /** Undefined if the server does not answer, refuses the login, or is not the expected member. */
   client: Client | undefined;
   status: ServerStatus | undefined;
+  /** The members as this server lists them; undefined if it does not, as a learner. */
+  members: readonly MemberFacts[] | undefined;
+  membersError: unknown;
+  /** Whether a proxy answers, which lists itself in place of the members. */
+  isProxy = false;
+  #stranger: ServerFacts['stranger'];
   #failure: ServerFailure | undefined;
   #isRepairing = false;
   #certificate: ServerFacts['certificate'];
@@ -98,15 +117,25 @@ export class ExaminedServer {
   static async ask(
     endpoint: string,
     access: ClusterAccess,
+    ports: PortSurvey,
     expectedId?: string,
   ): Promise<ExaminedServer> {
     const server = new ExaminedServer(endpoint, access, expectedId);
+    const probe = () => ports.ask(endpoint, 'client');
+    const timer = nodeClock.setTimer(PROBE_AFTER_MILLIS, () => {
+      if (server.status === undefined) void probe();
+    });
     await Promise.all([server.#ask(), server.#readCertificate()]);
+    timer.cancel();
+    const port = server.#failure === undefined ? undefined : await probe();
+    // A second wait for a port that answers nothing would double the time of the examination.
+    const isMute = port?.state === 'silent' || port?.state === 'unreachable';
     const layer = server.#failure?.layer ?? 'call';
-    if (layer === 'call' || layer === 'deadline') await server.sample();
-    else if (layer === 'http2' || layer === 'tls') await server.#askForRepair();
-    const known = server.status ?? leaderlessStatus(server.newestSamples);
-    if (known?.memberId === (expectedId ?? known?.memberId)) server.status = known;
+    if (layer === 'http2' || layer === 'tls') await server.#askForRepair();
+    else if ((layer === 'call' || layer === 'deadline') && !isMute) {
+      await Promise.all([server.sample(), server.#listMembers()]);
+    }
+    server.status ??= leaderlessStatus(server.newestSamples);
     return server;
   }
 
@@ -115,15 +144,37 @@ export class ExaminedServer {
     try {
       const client = await connect(this.endpoint);
       await untilReady(client, connectMillis);
-      const status = statusOf(await client.maintenance.status(callOptions()));
-      if (status.memberId !== (this.#expectedId ?? status.memberId)) {
-        throw new Error('another server answers');
-      }
-      this.status = status;
+      this.status = statusOf(await client.maintenance.status(callOptions()));
       this.client = client;
     } catch (error) {
       this.#failure = failureOf(error);
     }
+  }
+
+  async #listMembers(): Promise<void> {
+    try {
+      // Make a serializable request, because a linearizable one would need a leader.
+      const answer = await this.client?.cluster.memberList(false, this.#access.callOptions());
+      this.isProxy = answer?.members.some(({ ID }) => ID === 0n) === true;
+      if (this.isProxy) return;
+      this.members = answer?.members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => {
+        return { id: formatId(ID), name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner };
+      });
+    } catch (error) {
+      this.membersError = error;
+    }
+  }
+
+  /**
+   * Leaves a server out of the examination that is not the member that should be at its endpoint.
+   * @param isStranger whether it belongs to another cluster
+   */
+  disown(isStranger: boolean): void {
+    const { status, members = [] } = this;
+    if (isStranger && status !== undefined) this.#stranger = { status, members };
+    this.#failure = { layer: 'call', problem: 'another server answers', hint: undefined };
+    this.status = this.client = this.members = undefined;
+    this.#samples.length = 0;
   }
 
   /** A member in repair closes gRPC connections, as a server with other TLS settings does. */
@@ -295,6 +346,7 @@ export class ExaminedServer {
       failure: this.#failure,
       ...(this.#isRepairing && { isRepairing: true }),
       status: this.status,
+      ...(this.#stranger && { stranger: this.#stranger }),
       metrics:
         first === undefined || last === undefined
           ? undefined
@@ -336,26 +388,33 @@ function failureOf(error: unknown): ServerFailure {
   return { layer, problem, hint };
 }
 
-/** Matches an alarm as members report it: `memberID:10276657743932975437 alarm:NOSPACE`. */
-const ALARM = /^memberID:(\d+) +alarm:(NOSPACE|CORRUPT)/;
+/**
+ * Matches an alarm as members report it: `memberID:10276657743932975437 alarm:NOSPACE`. The id is
+ * left out if the leader does not know which member is at fault.
+ */
+const ALARM = /^(?:memberID: ?(\d+) +)?alarm: ?(NOSPACE|CORRUPT)\b/;
 
 function statusOf(response: StatusResponse): ServerStatus {
   const { header, leader, follow } = response;
+  const noLeader = etcdError('NoLeader').message;
+  const errors = response.errors.filter((text) => !ALARM.test(text) && text !== noLeader);
   return {
     memberId: formatId(header?.memberId ?? 0n),
     clusterId: formatId(header?.clusterId ?? 0n),
     leaderId: leader === 0n ? '' : formatId(leader),
     version: response.version,
     revision: header?.revision ?? 0,
+    term: Number(response.raftTerm),
     committedIndex: response.raftIndex,
     appliedIndex: response.raftAppliedIndex,
     databaseBytes: response.dbSize,
     usedBytes: response.dbSizeInUse,
     quotaBytes: response.dbSizeQuota,
     alarms: response.errors.flatMap((text) => {
-      const [, member = '', kind = ''] = ALARM.exec(text) ?? [];
+      const [, member = '0', kind = ''] = ALARM.exec(text) ?? [];
       return kind === '' ? [] : [{ memberId: formatId(BigInt(member)), kind: kind as AlarmKind }];
     }),
+    ...(errors.length > 0 && !follow && { errors }),
     ...(follow && {
       follow: {
         phase: follow.phase,

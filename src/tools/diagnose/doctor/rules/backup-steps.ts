@@ -1,5 +1,5 @@
 import { addressOf } from '../../../../client/endpoint.js';
-import { answering, commandLine, nameOf } from '../advice.js';
+import { answering, commandLine, initialClusterOf, nameOf } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from '../facts.js';
 import type { Step } from '../verdict.js';
 
@@ -14,6 +14,7 @@ export interface Sources {
 /** Follows advice that needs another member, unless one is known to be intact. */
 export const LAST_RESORT: Step = {
   text: 'If no other member is intact, none of this helps: run the doctor on the data directories of all members, to salvage one or restore a backup',
+  optional: true,
 };
 
 export const ALL_DAMAGED = 'every member of the cluster is damaged, so none can supply the state';
@@ -24,8 +25,8 @@ export function sourcesIn(facts: Facts, clusterId: string | undefined): Sources 
   // Members that stopped at different times may know different members.
   const listed = [...facts.members, ...directories.flatMap(({ members }) => members)];
   const members = listed.filter(({ id }, at) => listed.findIndex((each) => each.id === id) === at);
-  const isSound = ({ damage, isRemoved, isInUse }: DirectoryFacts): boolean =>
-    damage.length === 0 && !isRemoved && !isInUse;
+  const isSound = ({ damage, isRemoved, isInUse, isEmpty }: DirectoryFacts): boolean =>
+    damage.length === 0 && !isEmpty && !isRemoved && !isInUse;
   if (answering(facts).length > 0 || directories.some(isSound)) return { state: 'intact', members };
   const isDamaged = (member: MemberFacts): boolean =>
     directories.some(({ memberId, damage }) => memberId === member.id && damage.length > 0) ||
@@ -47,13 +48,10 @@ export function restoreCommand(
 ): string {
   const words = ['etcdkit', 'snapshot', 'restore', 'BACKUP.db', `--data-dir=${path}`];
   if (own === undefined || own.peerUrls.length === 0) return commandLine(words);
-  const initial = members.flatMap((member) =>
-    member.peerUrls.map((url) => `${nameOf(member)}=${url}`),
-  );
   return commandLine([
     ...words,
     `--name=${nameOf(own)}`,
-    `--initial-cluster=${initial.join()}`,
+    `--initial-cluster=${initialClusterOf(members)}`,
     `--initial-advertise-peer-urls=${own.peerUrls.join()}`,
   ]);
 }

@@ -1,40 +1,69 @@
 import type { Facts } from '../facts.js';
-import type { Rule, Verdict } from '../verdict.js';
+import { forEachSubject, isExplained, subjectsOf } from '../subjects.js';
+import type { Rule, SymptomRule, Verdict } from '../verdict.js';
+import { wrongClientAddress, wrongPeerAddress } from './addresses.js';
 import { expiredCertificates, expiringCertificates } from './certificates.js';
 import { largeReads, runawayWatcher } from './clients.js';
 import { clocks } from './clocks.js';
+import { otherClusters, unusedDirectories } from './clusters.js';
 import { connection } from './connection.js';
 import { damagedDirectories, fullDirectories, removedMembers } from './directories.js';
 import { slowDisk } from './disk.js';
+import { frequentElections } from './elections.js';
 import { laggingCopy, lateWrites, savedCopies } from './following.js';
+import { absentNewcomer, emptyDirectories, failedJoin } from './joining.js';
 import { differentKeys } from './keys.js';
+import { loggedTrouble, withLogLine } from './log.js';
 import { stuckNamespaces } from './namespaces.js';
 import { invalidLimits, noisyClient, refusingRules } from './noisy-client.js';
+import { refusedCertificates } from './peer-certificates.js';
 import { lostQuorum, missingMembers } from './quorum.js';
 import { repairs } from './repairs.js';
+import { laggingApply, serverErrors } from './server-errors.js';
 import { fragmentation, fullDatabase, missingCompaction, nearlyFull } from './space.js';
-import { versions } from './versions.js';
+import { unusableFiles, unusablePorts } from './start-resources.js';
+import { leftForce, refusedSettings, wrongSelf } from './start-settings.js';
+import { versionStep, versions } from './versions.js';
 
 /**
- * The rules, ordered by the importance of the problem that they detect: nothing works; a member is
- * missing; writes are refused; the cluster is slow; a problem is imminent. A missing member ranks
- * high because it must be running before members are replaced or defragmented.
+ * The rules that find why a member does not start or is cut off, in the order in which etcd meets
+ * these faults. Of a member's faults in the second list only the first is reported, because it often
+ * brings the others about.
  */
-const RULES: readonly Rule[] = [
+const LOCAL_CAUSES: readonly Rule[] = [
   expiredCertificates,
-  lostQuorum,
-  repairs,
-  missingMembers,
-  removedMembers,
-  damagedDirectories,
+  ...[refusedSettings, unusableFiles, leftForce].map(forEachSubject),
+];
+const CLUSTER_CAUSES: readonly Rule[] = [
+  forEachSubject(unusedDirectories),
+  otherClusters,
+  ...[
+    unusablePorts,
+    wrongSelf,
+    failedJoin,
+    versionStep,
+    wrongPeerAddress,
+    refusedCertificates,
+    wrongClientAddress,
+  ].map(forEachSubject),
+];
+
+/**
+ * The other rules, ordered by the importance of the problem that they detect: writes are refused;
+ * the cluster is slow; a problem is imminent.
+ */
+const RULES: readonly SymptomRule[] = [
   differentKeys,
   lateWrites,
   fullDatabase,
   fullDirectories,
+  serverErrors,
+  laggingApply,
   connection,
   laggingCopy,
   savedCopies,
   slowDisk,
+  frequentElections,
   largeReads,
   runawayWatcher,
   noisyClient,
@@ -51,7 +80,29 @@ const RULES: readonly Rule[] = [
 
 /** Returns the causes of trouble, the most important one first. */
 export function diagnose(facts: Facts): readonly Verdict[] {
-  const verdicts = RULES.flatMap((rule) => rule(facts));
+  const found = LOCAL_CAUSES.flatMap((rule) => rule(facts));
+  const inCluster: Verdict[] = [];
+  for (const verdict of CLUSTER_CAUSES.flatMap((rule) => rule(facts))) {
+    const [name = ''] = verdict.members ?? [];
+    if (!isExplained({ name }, inCluster)) inCluster.push(verdict);
+  }
+  found.push(...inCluster);
+  const stored = [...removedMembers(facts), ...damagedDirectories(facts)];
+  found.push(...loggedTrouble(facts, [...found, ...stored]));
+  found.push(...absentNewcomer(facts, [...found, ...stored]));
+  const causes = [...found, ...stored];
+  const missing = [lostQuorum, repairs, emptyDirectories, missingMembers].flatMap((rule) =>
+    rule(facts, causes),
+  );
+  // A member whose absence nothing explains must be back before another one is replaced.
+  const isAbsent = subjectsOf(facts).some(
+    (each) => each.condition === 'stopped' && !isExplained(each, causes),
+  );
+  const verdicts = [
+    ...found.map((verdict) => withLogLine(facts, verdict)),
+    ...(isAbsent ? [...missing, ...stored] : [...stored, ...missing]),
+    ...RULES.flatMap((rule) => rule(facts, [...causes, ...missing])),
+  ];
   return verdicts.length > 0 ? verdicts : incomplete(facts);
 }
 

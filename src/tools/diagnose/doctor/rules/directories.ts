@@ -9,6 +9,7 @@ import {
 } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { isDown, isReplaced } from '../member-state.js';
+import { subjectsOf } from '../subjects.js';
 import type { Rule, Verdict } from '../verdict.js';
 import { oldDamage, recovery, salvageable } from './recovery.js';
 
@@ -24,6 +25,7 @@ export const removedMembers: Rule = (facts) =>
       const member = self ?? unknownMember(memberId);
       return {
         id: 'member-removed',
+        ...ownerIn(facts, directory),
         title: `${nameOf(member)} was removed from its cluster, so it cannot start with ${path}`,
         evidence: [
           directory.isRemoved
@@ -37,7 +39,9 @@ export const removedMembers: Rule = (facts) =>
 export function isRemoved(facts: Facts, directory: DirectoryFacts): boolean {
   if (isReplaced(facts, directory)) return false;
   const { isRemoved, memberId, clusterId } = directory;
-  const isOfCluster = answering(facts).some(({ status }) => status?.clusterId === clusterId);
+  const isOfCluster =
+    clusterId === facts.clusterId ||
+    answering(facts).some(({ status }) => status?.clusterId === clusterId);
   const isListed = facts.members.some(({ id }) => id === memberId);
   return isRemoved || (memberId !== '' && facts.members.length > 0 && isOfCluster && !isListed);
 }
@@ -109,8 +113,14 @@ export const damagedDirectories: Rule = (facts) =>
         ],
       });
     }
-    return found;
+    return found.map((verdict) => ({ ...verdict, ...ownerIn(facts, directory) }));
   });
+
+/** Names the member whose directory it is, for a verdict. */
+function ownerIn(facts: Facts, directory: DirectoryFacts): Pick<Verdict, 'members'> {
+  const owner = subjectsOf(facts).find((each) => each.directory === directory);
+  return owner === undefined ? {} : { members: [owner.name] };
+}
 
 function knownMembers(facts: Facts, directory: DirectoryFacts): readonly MemberFacts[] {
   if (facts.members.length > 0) return facts.members;
@@ -123,6 +133,7 @@ export function emptiedMember(facts: Facts, directory: DirectoryFacts): MemberFa
   const own = members.find(
     ({ id, clientUrls }) => id === directory.memberId && clientUrls.length > 0,
   );
+  if (directory.clusterId !== (facts.clusterId ?? directory.clusterId)) return undefined;
   return directory.isBlank && members.length > 1 && own && isDown(facts, own) ? own : undefined;
 }
 

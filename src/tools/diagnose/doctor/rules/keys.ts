@@ -6,13 +6,18 @@ import type { Rule, Verdict } from '../verdict.js';
 export const differentKeys: Rule = (facts) => {
   const alarms = answering(facts).flatMap(({ status }) => status?.alarms ?? []);
   const hasAlarm = alarms.some(({ kind }) => kind === 'CORRUPT');
-  const deviating = deviatingMembers(facts);
+  // The alarm names the member, unless the leader could not tell which one is wrong.
+  const accused = facts.members.flatMap(({ id }) =>
+    alarms.some(({ kind, memberId }) => kind === 'CORRUPT' && memberId === id) ? id : [],
+  );
+  const deviating = facts.hashes === undefined ? accused : deviatingMembers(facts);
   if (deviating.length === 0 && !hasAlarm) return [];
   const hashes = facts.hashes ?? [];
   const first = hashes[0]?.revision;
   return [
     {
       id: 'keys-differ',
+      members: deviating.map((id) => memberName(facts, id)),
       title:
         deviating.length === 0
           ? 'The alarm CORRUPT is active: the keys of the members differed'

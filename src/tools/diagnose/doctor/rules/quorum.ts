@@ -1,43 +1,93 @@
 import {
   answering,
+  clusterCommand,
   commandLine,
   isSilent,
-  nameOf,
   OTHER_FLAGS,
-  serverName,
   startCommand,
   successorOf,
 } from '../advice.js';
-import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from '../facts.js';
+import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { isDown } from '../member-state.js';
 import { total } from '../metrics.js';
-import type { Rule, Step, Verdict } from '../verdict.js';
+import { startStep } from '../settings-advice.js';
+import {
+  hasLeader,
+  isExplained,
+  listText,
+  othersText,
+  portsAt,
+  type Subject,
+  subjectsOf,
+} from '../subjects.js';
+import type { Step, SymptomRule, Verdict } from '../verdict.js';
 import { emptiedMember, isRemoved } from './directories.js';
+import { checkedTexts, firstStartSteps, moreEvidenceSteps, rollbackSteps } from './unexplained.js';
+
+type Member = Subject & { readonly member: MemberFacts };
+
+/** Returns the members of the examined cluster. */
+function membersOf(facts: Facts): readonly Member[] {
+  return subjectsOf(facts).filter((each): each is Member => {
+    return each.member !== undefined && facts.members.includes(each.member);
+  });
+}
+
+function voting(facts: Facts) {
+  const voters = membersOf(facts).filter(({ member }) => !member.isLearner);
+  return {
+    voters,
+    running: voters.filter(({ condition }) => condition !== 'stopped'),
+    needed: Math.floor(voters.length / 2) + 1,
+  };
+}
 
 /** Reports a cluster that accepts no writes because it has lost its quorum or has no leader. */
-export const lostQuorum: Rule = (facts) => {
+export const lostQuorum: SymptomRule = (facts, causes) => {
   if (facts.members.length === 0) return [];
-  const { running, needed } = voting(facts);
+  const { voters, running, needed } = voting(facts);
   // If a server has no metrics, the only evidence of a running majority is that the server knows a
   // leader.
   const isServing = answering(facts).some(
     ({ metrics, status }) => metrics === undefined && status?.leaderId !== '',
   );
-  if (running.length < needed && !isServing) return [withoutMajority(facts)];
-  return answering(facts).every(isLeaderless) ? [noLeader(facts, answering(facts))] : [];
+  if (running.length < needed && !isServing) {
+    const isCovered = voters.every((each) => isExplained(each, causes));
+    return isCovered ? [] : [withoutMajority(facts, causes)];
+  }
+  const waiting = running.filter(({ condition }) => condition === 'waiting');
+  if (hasLeader(facts) || waiting.length === 0) return [];
+  if (running.some((each) => each.condition === 'serving' || isExplained(each, causes))) return [];
+  return [noLeader(facts, waiting)];
 };
 
 /** Reports members that are down or isolated in a cluster whose majority is still working. */
-export const missingMembers: Rule = (facts) => {
+export const missingMembers: SymptomRule = (facts, causes) => {
   const { running, needed } = voting(facts);
-  const lonely = answering(facts).filter(isLeaderless);
-  if (running.length < needed || lonely.length === answering(facts).length) return [];
-  const down = facts.members
-    .filter((member) => isDown(facts, member))
-    .filter(({ id }) => !facts.directories.some((own) => explains(facts, own, id)))
-    .map((member) => memberDown(facts, member, running.length - needed));
+  if (running.length < needed || !hasLeader(facts)) return [];
+  const open = membersOf(facts).filter((each) => {
+    const isCovered = facts.directories.some((own) => explains(facts, own, each.member.id));
+    return !isCovered && !isExplained(each, causes);
+  });
+  const isRepairing = ({ member }: Member) =>
+    facts.servers.some((server) => server.isRepairing && server.memberId === member.id);
+  const lonely = open.filter(
+    (each) => each.condition === 'waiting' && !hangs(facts, each) && !isRepairing(each),
+  );
+  const spare = running.filter(({ member }) => !isDown(facts, member)).length - needed;
+  const down = open
+    .filter((each) => isDown(facts, each.member) && !lonely.includes(each))
+    .map((each) =>
+      each.member.isLearner ? learnerDown(facts, each) : memberDown(facts, each, spare),
+    );
   return lonely.length === 0 ? down : [noLeader(facts, lonely), ...down];
 };
+
+/** A member that waits for a leader answers at its peer port. One that does not is frozen. */
+function hangs(facts: Facts, { peerUrls, server }: Subject): boolean {
+  const ports = portsAt(facts, 'peer', peerUrls);
+  return server === undefined && ports.length > 0 && ports.every(({ state }) => state === 'silent');
+}
 
 /** Whether the rules for data directories already give advice for this member. */
 function explains(facts: Facts, directory: DirectoryFacts, id: string): boolean {
@@ -55,64 +105,169 @@ function cannotStart(facts: Facts, directory: DirectoryFacts): boolean {
   return damage.length > 0 || isClosed || emptiedMember(facts, directory) !== undefined;
 }
 
-function voting(facts: Facts): {
-  readonly running: readonly MemberFacts[];
-  readonly needed: number;
-} {
-  const voters = facts.members.filter(({ isLearner }) => !isLearner);
-  return {
-    running: voters.filter((member) => !isDown(facts, member)),
-    needed: Math.floor(voters.length / 2) + 1,
-  };
-}
-
-/** Whether both a server's initial status and its latest metrics show that it has no leader. */
-export function isLeaderless({ status, metrics }: ServerFacts): boolean {
-  const hasFoundOne = total(metrics?.last ?? {}, 'etcd_server_has_leader') === 1;
-  return status?.leaderId === '' && !hasFoundOne;
-}
-
-function withoutMajority(facts: Facts): Verdict {
-  const { running, needed } = voting(facts);
-  const down = facts.members.filter((member) => isDown(facts, member));
-  const missing = needed - running.length;
-  const startable = down.filter(({ id }) => facts.directories.some((own) => own.memberId === id));
-  const others = down.filter((member) => !startable.includes(member));
+function withoutMajority(facts: Facts, causes: readonly Verdict[]): Verdict {
+  const { voters, running, needed } = voting(facts);
+  const down = voters.filter((each) => !running.includes(each));
+  const open = down.filter((each) => !isExplained(each, causes));
+  const startable = open.filter(({ directory, settings }) => directory ?? settings);
+  const lacking = needed - running.length - (down.length - open.length) - startable.length;
+  const others = open.filter((each) => !startable.includes(each)).slice(0, Math.max(lacking, 0));
+  const learners = membersOf(facts).filter(
+    ({ member, condition }) => member.isLearner && condition !== 'stopped',
+  );
+  const names = listText(learners.map(({ name }) => name));
   const paths = facts.directories.map(({ path }) => path);
   const pick = ['etcdkit', 'pick-survivor', ...(paths.length > 0 ? paths : ['DATA_DIR'])];
+  const promotions = learners.map(({ name, member }): Step => {
+    const servers = running.flatMap(({ server }) => server ?? []);
+    return {
+      text: `When the cluster serves again, promote ${name}, so that it survives the loss of a member`,
+      command: clusterCommand(facts, ['member', 'promote', member.id], servers),
+    };
+  });
   return {
     id: 'quorum-lost',
-    title: 'Fewer members run than a majority, so the cluster accepts no writes',
+    title:
+      learners.length === 0
+        ? 'Fewer members run than a majority, so the cluster accepts no writes'
+        : `Fewer voters run than a majority, so the cluster accepts no writes: ${names} ${learners.length === 1 ? 'is a learner, and has' : 'are learners, and have'} no vote`,
     evidence: [
-      `${running.length} of ${facts.members.length} members answer; ${needed} are needed`,
-      ...down.map((member) => downText(facts, member)),
+      `${running.length} of ${voters.length} ${voters.length < facts.members.length ? 'voters' : 'members'} run; ${needed} are needed`,
+      ...down.map((each) => downText(facts, each)),
     ],
     next: [
-      ...startable.flatMap((member) => startSteps(facts, member)),
-      ...(startable.length < missing ? others.slice(0, 1) : []).flatMap((member) =>
-        startSteps(facts, member),
-      ),
+      ...[...startable, ...others].flatMap((each) => startSteps(facts, each)),
+      ...open
+        .slice(0, 1)
+        .flatMap((each) => moreEvidenceSteps(facts, startable[0] ?? each))
+        .map((step) => ({
+          ...step,
+          text: `If a member does not stay up: ${step.text.replace(/^I/, 'i')}`,
+        })),
+      ...promotions,
       {
         text: 'Only if the data of most members is lost for good: stop the others, and continue with the one that has the most',
         command: commandLine(pick),
+        optional: true,
       },
     ],
   };
 }
 
-function memberDown(facts: Facts, member: MemberFacts, spare: number): Verdict {
+function startSteps(facts: Facts, subject: Member): readonly Step[] {
+  const { name, member, directory, settings } = subject;
+  const step = { member: name, action: 'start' } as const;
+  // The rule for damaged directories gives the advice in this case.
+  if (directory !== undefined && cannotStart(facts, directory)) return [];
+  if (settings !== undefined) {
+    const text = `Start ${name}${settings.form === 'manifest' ? `: the kubelet must run, and find ${settings.file}` : ''}`;
+    return [{ ...startStep(subject, 'start'), text }];
+  }
+  if (isUnstarted(member) && member.name === '' && (directory?.isEmpty ?? true)) {
+    return [
+      {
+        ...step,
+        text: `Start ${name} with an empty data directory and the settings that \`member add\` printed`,
+      },
+    ];
+  }
+  if (directory === undefined || directory.isEmpty) return [{ ...step, text: `Start ${name}` }];
+  const known = member.peerUrls.length > 0 ? member : (directory.self ?? member);
+  return [
+    { ...step, text: `Start ${name} ${OTHER_FLAGS}`, command: startCommand(directory, known) },
+  ];
+}
+
+function memberDown(facts: Facts, subject: Member, spare: number): Verdict {
+  const { name, member, log, directory } = subject;
   const server = facts.servers.find(({ memberId }) => memberId === member.id);
-  const mayRun = server !== undefined && isSilent(server);
+  const margin =
+    spare <= 0
+      ? 'if another member fails, the cluster accepts no writes'
+      : 'the others continue without it';
+  const evidence = [downText(facts, subject), ...othersText(facts, subject), margin];
+  const verdict = { id: 'member-down', members: [name], evidence };
+  if (hangs(facts, subject)) {
+    const lock = directory && commandLine(['fuser', '-v', `${directory.path}/member/snap/db`]);
+    const text =
+      'Its process may be paused, wait for its disk, still load a large database, or wait for another process that has locked it. See on its machine';
+    return {
+      ...verdict,
+      title: `${name} hangs: it accepts connections, but answers neither clients nor members`,
+      next: [
+        {
+          text,
+          command: ['ps -o pid,stat,wchan,etime,comm -C etcd', lock ?? []].flat().join('; '),
+          optional: true,
+        },
+        { ...startStep(subject, 'restart'), text: `If it stays so, restart ${name}` },
+      ],
+    };
+  }
+  if (member.name === '' && isUnstarted(member)) {
+    const text =
+      'If it is not to come, or its URL is wrong, remove it. Until then it counts as a voter that is down';
+    return {
+      ...verdict,
+      title: `${name} was added, but has never started`,
+      next: [
+        ...startSteps(facts, subject),
+        ...moreEvidenceSteps(facts, subject),
+        { ...removal(facts, member), text, optional: true },
+      ],
+    };
+  }
+  if (log?.events.at(-1)?.kind === 'stopped') {
+    const stopped = [...evidence, `its log ends with: ${log.events.at(-1)?.text}`];
+    return {
+      ...verdict,
+      title: `${name} was stopped by a signal`,
+      evidence: stopped,
+      next: firstStartSteps(subject),
+    };
+  }
+  return {
+    ...verdict,
+    title: `The cause was not found: ${name} does not ${server !== undefined && isSilent(server) ? 'answer' : 'run'}`,
+    evidence: [...evidence, ...checkedTexts(facts, subject)],
+    next: [
+      ...moreEvidenceSteps(facts, subject),
+      ...firstStartSteps(subject),
+      ...rollbackSteps(facts, subject),
+    ],
+  };
+}
+
+function removal(facts: Facts, { id }: MemberFacts): Pick<Step, 'command'> {
+  return { command: clusterCommand(facts, ['member', 'remove', id]) };
+}
+
+function learnerDown(facts: Facts, subject: Member): Verdict {
+  const { name, member } = subject;
+  const isNew = isUnstarted(member);
+  const remove = {
+    ...removal(facts, member),
+    text: 'If its machine is gone, remove it. No data and no vote is lost',
+  };
   return {
     id: 'member-down',
-    title: `${nameOf(member)} does not ${mayRun ? 'answer' : 'run'}`,
+    members: [name],
+    title: `The learner ${name} ${isNew ? 'has never started' : 'does not run'}, and keeps other members from joining`,
     evidence: [
-      downText(facts, member),
-      spare === 0
-        ? 'if another member fails, the cluster accepts no writes'
-        : 'the others continue without it',
+      downText(facts, subject),
+      'by default a cluster takes one learner, and refuses the next with "too many learner members"',
     ],
-    next: startSteps(facts, member),
+    next: isNew
+      ? [
+          { text: 'If it is about to be started, nothing is wrong', optional: true },
+          remove,
+          ...(subject.settings ? moreEvidenceSteps(facts, subject) : []),
+        ]
+      : [
+          ...firstStartSteps(subject),
+          ...moreEvidenceSteps(facts, subject),
+          { ...remove, optional: true },
+        ],
   };
 }
 
@@ -124,57 +279,39 @@ function isUnstarted({ clientUrls, peerUrls }: MemberFacts): boolean {
   return clientUrls.length === 0 && peerUrls.length > 0;
 }
 
-function downText(facts: Facts, member: MemberFacts): string {
+function downText(facts: Facts, { name, member }: Member): string {
   const server = facts.servers.find(({ memberId }) => memberId === member.id);
-  if (server === undefined) {
-    const urls = member.peerUrls.join(', ');
-    return isUnstarted(member)
-      ? `${nameOf(member)} has not started yet; the others expect it at ${urls}`
-      : `${nameOf(member)} is not connected to the others`;
-  }
-  return `${nameOf(member)} at ${server.endpoint}: ${server.failure?.problem ?? 'no answer'}`;
+  if (server !== undefined)
+    return `${name} at ${server.endpoint}: ${server.failure?.problem ?? 'no answer'}`;
+  return isUnstarted(member)
+    ? `${name} has not started yet; the others expect it at ${member.peerUrls.join(', ')}`
+    : `${name} is not connected to the others`;
 }
 
-function startSteps(facts: Facts, member: MemberFacts): readonly Step[] {
-  const directory = facts.directories.find(({ memberId }) => memberId === member.id);
-  const known = member.peerUrls.length > 0 ? member : (directory?.self ?? member);
-  const name = nameOf(known);
-  if (directory === undefined && isUnstarted(member)) {
-    const text = `Start ${name} with an empty data directory and the settings that \`member add\` printed`;
-    return [{ text }];
-  }
-  if (directory === undefined) {
-    return [
-      {
-        text: `Start ${name} again. If it does not start, this says why, on its machine`,
-        command: 'etcdkit doctor DATA_DIR',
-      },
-    ];
-  }
-  // The rule for damaged directories gives the advice in this case.
-  if (cannotStart(facts, directory)) return [];
-  return [{ text: `Start ${name} ${OTHER_FLAGS}`, command: startCommand(directory, known) }];
-}
-
-/** @param servers the servers that have no leader */
-function noLeader(facts: Facts, servers: readonly ServerFacts[]): Verdict {
-  const links = servers.flatMap(({ endpoint, metrics }) => {
-    const peers = total(metrics?.last ?? {}, 'etcd_network_active_peers');
-    return peers === undefined ? [] : [`${endpoint} is connected to ${peers} other members`];
+/** @param waiting the members that run and have no leader */
+function noLeader(facts: Facts, waiting: readonly Member[]): Verdict {
+  const links = waiting.flatMap(({ name, server, member }) => {
+    const { metrics } = facts.ports?.find((port) => port.metrics?.memberId === member.id) ?? {};
+    const peers = server?.metrics
+      ? (total(server.metrics.last, 'etcd_network_active_peers') ?? 0)
+      : metrics?.links;
+    return peers === undefined ? [] : [`${name} is connected to ${peers} other members`];
   });
-  const names = servers.map((server) => serverName(facts, server)).join(', ');
+  const names = waiting.map(({ name }) => name);
   const urls = facts.members.flatMap(({ peerUrls }) => peerUrls).join(', ');
+  const [first] = waiting;
   return {
     id: 'no-leader',
-    title:
-      servers.length === answering(facts).length
-        ? 'The members run but have no leader, so the cluster accepts no writes'
-        : `${names} does not reach the other members, so it answers with old data or not at all`,
-    evidence: links,
+    members: names,
+    title: hasLeader(facts)
+      ? `${names.join(', ')} does not reach the other members, so it answers with old data or not at all`
+      : 'The members run but have no leader, so the cluster accepts no writes',
+    evidence: [...links, 'the cause was not found', ...checkedTexts(facts, first)],
     next: [
       {
-        text: `The members must reach each other at ${urls === '' ? 'their peer URLs' : urls}: check firewalls and certificates between them`,
+        text: `The members must reach each other at ${urls === '' ? 'their peer URLs' : urls}: check firewalls between them`,
       },
+      ...moreEvidenceSteps(facts, first),
     ],
   };
 }

@@ -11,7 +11,9 @@ import {
   startCommand,
 } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
+import { memberOf } from '../member-settings.js';
 import { isDown } from '../member-state.js';
+import { hasLeader } from '../subjects.js';
 import type { Step, Verdict } from '../verdict.js';
 import {
   ALL_DAMAGED,
@@ -36,10 +38,12 @@ export function recovery(
   const { path, damage, lacksWalDirectory } = directory;
   const verdict = { title: `No member can start with ${path}`, evidence: damage };
   const found = { ...verdict, ...remedy(facts, directory, isRemoved) };
-  if (lacksWalDirectory !== true) return found;
+  const hasSettings = facts.settings?.some((settings) => settings.directory === path);
+  if (lacksWalDirectory !== true || hasSettings) return found;
   const elsewhere = {
     text: 'If the member runs with --wal-dir, its log is not lost. Name that directory, and ignore the other steps',
     command: commandLine(['etcdkit', 'doctor', path, '--wal-dir=WAL_DIR']),
+    optional: true as const,
   };
   return { ...found, next: [elsewhere, ...found.next] };
 }
@@ -95,9 +99,13 @@ function remedy(
  */
 function ownerOf(
   facts: Facts,
-  { memberId, self, members }: DirectoryFacts,
+  { path, memberId, self, members }: DirectoryFacts,
 ): MemberFacts | undefined {
-  const named = facts.members.find(({ id }) => id === memberId) ?? self;
+  const settings = facts.settings?.find(({ directory }) => directory === path);
+  const named =
+    facts.members.find(({ id }) => id === memberId) ??
+    self ??
+    (settings && memberOf(facts, settings));
   if (named !== undefined || answering(facts).length === 0) return named;
   const down = facts.members.filter((member) => isDown(facts, member));
   return down.length === 1 && members.some(({ id }) => id === down[0]?.id) ? down[0] : undefined;
@@ -116,15 +124,35 @@ function identifySteps(facts: Facts, { path, members, walDirectory }: DirectoryF
   ];
 }
 
+/** Returns the steps that replace a member whose data is lost or of no use. */
+export function replacementSteps(
+  facts: Facts,
+  own: MemberFacts,
+  directory: DirectoryFacts | undefined,
+): readonly Step[] {
+  const voters = facts.members.filter(({ id, isLearner }) => id !== own.id && !isLearner);
+  if (own.clientUrls.length === 0) return rejoinSteps(facts, own, directory);
+  const steps = replaceSteps(facts, directory, own, voters);
+  if (hasLeader(facts) || voters.length < 2) return steps;
+  return [
+    { text: 'First bring a majority of the other members back: only that can replace one' },
+    ...steps,
+  ];
+}
+
 /** Replacing a member is a change that a majority of the old voters must commit. */
 function replaceSteps(
   facts: Facts,
-  directory: DirectoryFacts,
+  directory: DirectoryFacts | undefined,
   own: MemberFacts,
   voters: readonly MemberFacts[],
 ): readonly Step[] {
   const [first] = voters;
-  if (first === undefined) return salvageSteps(directory, own, SALVAGE);
+  if (first === undefined) {
+    if (directory !== undefined && !directory.isEmpty) return salvageSteps(directory, own, SALVAGE);
+    const command = restoreCommand(directory?.path ?? 'DATA_DIR', own, [own]);
+    return [{ text: 'No other voter has the data, so restore a backup', command }];
+  }
   if (voters.length > 1 || own.isLearner) return rejoinSteps(facts, own, directory);
   const text = `${nameOf(first)} is no majority without ${nameOf(own)}. Stop it, run \`etcdkit salvage\` on its data directory, and start it on the result, which has no other members. With --force-new-cluster it could lose its last writes`;
   return [{ text }, ...rejoinSteps({ ...facts, members: [first] }, own, directory)];
@@ -162,6 +190,7 @@ function aloneSteps(directory: DirectoryFacts, own?: MemberFacts): readonly Step
     {
       text: `Only if too little is left, move ${to} away, restore a backup instead${then}`,
       command: restoreCommand(to, own, own === undefined ? [] : [own]),
+      optional: true,
     },
   ];
 }
@@ -186,7 +215,7 @@ function clusterSalvageSteps(
 /** Returns one stopped directory of each member of a cluster, the one that has the most first. */
 export function salvageable(facts: Facts, directory: DirectoryFacts): DirectoryFacts[] {
   return facts.directories
-    .filter((each) => !each.isInUse && isOfSameCluster(each, directory))
+    .filter((each) => !each.isInUse && !each.isEmpty && isOfSameCluster(each, directory))
     .sort((a, b) => +!a.self - +!b.self || (b.reach ?? 0) - (a.reach ?? 0))
     .filter(
       ({ self }, at, all) => !self || all.findIndex((each) => each.self?.id === self.id) === at,

@@ -13,6 +13,8 @@ const UNKNOWN_QUOTA = Number.POSITIVE_INFINITY;
 const WASTED_SHARE = 0.25;
 /** The quota is reported as nearly used up once this fraction of it is in use. */
 const FULL_SHARE = 0.85;
+/** Below this fraction of the quota, an alarm is left from an earlier time. */
+const ROOMY_SHARE = 0.75;
 /** A key takes at most this much more space than its name and value: a row, in half-empty pages. */
 const ROW_BYTES = 64;
 const PAGE_FACTOR = 2;
@@ -98,6 +100,28 @@ export const fullDatabase: Rule = (facts) => {
   const all = spaces(facts);
   const full = all.filter(({ fileBytes, quotaBytes }) => hasAlarm || fileBytes >= quotaBytes);
   if (full.length === 0) return [];
+  const disarm = {
+    text: 'Accept writes again',
+    command: clusterCommand(facts, ['alarm', 'disarm']),
+  };
+  const isBelow = (share: number, bytes: (space: Space) => number) =>
+    all.every(
+      (space) => space.quotaBytes !== UNKNOWN_QUOTA && bytes(space) < share * space.quotaBytes,
+    );
+  if (isBelow(ROOMY_SHARE, ({ fileBytes }) => fileBytes)) {
+    const title =
+      'The alarm NOSPACE is still active, so the cluster refuses writes, although the database has room';
+    const evidence = [
+      ...all.map((space) => sizeText(facts, space)),
+      'an alarm stays until it is disarmed',
+    ];
+    return [{ id: 'alarm-stale', title, evidence, next: [disarm] }];
+  }
+  const defragment = {
+    text: 'Return the free pages to the quota. This keeps the history',
+    command: clusterCommand(facts, ['maintain', 'defrag', '--yes']),
+  };
+  const isMostlyFree = isBelow(1 / 2, ({ fileBytes, freeBytes }) => fileBytes - freeBytes);
   const isOld = full.some(isNotCompacted);
   return [
     {
@@ -109,7 +133,9 @@ export const fullDatabase: Rule = (facts) => {
         ...full.slice(0, 1).flatMap((space) => wasteTexts(facts, space)),
         ...rangeTexts(facts),
       ],
-      next: [recovery(facts), ...(isOld ? [REGULAR_COMPACTION] : makeRoom(facts))],
+      next: isMostlyFree
+        ? [defragment, disarm]
+        : [recovery(facts), ...(isOld ? [REGULAR_COMPACTION] : makeRoom(facts))],
     },
   ];
 };

@@ -1,5 +1,9 @@
 import { answering, serverName } from '../advice.js';
-import type { Rule, Verdict } from '../verdict.js';
+import { labelOf } from '../metrics.js';
+import { placeText } from '../settings.js';
+import { startStep } from '../settings-advice.js';
+import { othersText, type SubjectRule } from '../subjects.js';
+import type { Rule, Step, Verdict } from '../verdict.js';
 
 /** Releases with a data inconsistency bug, as announced by etcd's maintainers. */
 const INCONSISTENT = /^3\.5\.[0-2]$/;
@@ -12,7 +16,7 @@ export const versions: Rule = (facts) => {
     return { name: serverName(facts, server), version: server.status?.version ?? '' };
   });
   const evidence = servers.map(({ name, version }) => `${name}: ${version}`);
-  const minors = servers.map(({ version }) => Number(version.split('.')[1]));
+  const minors = servers.map(({ version }) => minorOf(version));
   const found: Verdict[] = [];
   if (servers.some(({ version }) => INCONSISTENT.test(version))) {
     found.push({
@@ -31,4 +35,59 @@ export const versions: Rule = (facts) => {
     });
   }
   return found;
+};
+
+const minorOf = (version: string): number => Number(version.split('.')[1]);
+
+/** Reports a member whose release is older than its cluster's, or more than one step ahead of it. */
+export const versionStep: SubjectRule = (subject, facts) => {
+  const { name, settings, directory, condition, log } = subject;
+  const own = settings?.version ?? log?.version;
+  if (own === undefined || condition !== 'stopped') return [];
+  const running = answering(facts).flatMap(({ status }) => status?.version || []);
+  // A cluster runs at the version of its oldest member, and the data remembers that version.
+  const [oldest] = running.toSorted((a, b) => minorOf(a) - minorOf(b));
+  const reported = answering(facts).flatMap(({ metrics }) => {
+    const samples = Object.entries(metrics?.last ?? {}).filter(([, value]) => value === 1);
+    return labelOf(Object.fromEntries(samples), 'etcd_cluster_version', 'cluster_version') ?? [];
+  });
+  // A new cluster calls itself 3.0 until its leader has heard the versions of all members.
+  const cluster = [...reported, directory?.clusterVersion, oldest].find(
+    (each) => each && minorOf(each) > 0,
+  );
+  if (cluster === undefined) return [];
+  const step = minorOf(own) - minorOf(cluster);
+  if (!(step < 0 || step > MAX_MINOR_DIFFERENCE)) return [];
+  const minor = `3.${minorOf(cluster)}`;
+  const wanted = running.find((version) => minorOf(version) === minorOf(cluster));
+  const { image } = settings ?? {};
+  const value = wanted && image?.name.replace(own, wanted).replace(/@.*/, '');
+  const back: Step =
+    image && value
+      ? {
+          text: `In ${placeText(image)}, set the image to ${value}`,
+          member: name,
+          change: { setting: 'image', value, file: image.file, line: image.line },
+        }
+      : {
+          text: `Run ${name} with etcd ${wanted ?? minor}${image ? `: change the image in ${placeText(image)}` : ''}`,
+        };
+  const later =
+    step < 0
+      ? 'To go back to an older version, let the whole cluster prepare for it first, with `etcdkit downgrade enable`'
+      : `To upgrade, bring all members to 3.${minorOf(cluster) + 1} first`;
+  return [
+    {
+      id: 'version-step',
+      title:
+        step < 0
+          ? `${name} cannot start: etcd ${own} is older than its cluster, which is at version ${minor}, and refuses such a downgrade`
+          : `${name} skips a version: its cluster is at ${minor}, and etcd ${own} is more than one minor version ahead`,
+      evidence: [
+        image ? `${placeText(image)}: the image is ${image.name}` : `its log names etcd ${own}`,
+        ...othersText(facts, subject),
+      ],
+      next: [back, startStep(subject, 'start'), { text: later, optional: true }],
+    },
+  ];
 };

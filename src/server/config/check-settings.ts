@@ -1,0 +1,80 @@
+import { decodeText } from '../../base/decode-text.js';
+import { type Flags, standsAlone } from '../../base/flags/declaration.js';
+import { suggestionsFor } from '../../base/suggestions.js';
+import { fileKeys, findSettings } from './config-file-keys.js';
+import { SERVER_FLAGS } from './flag-table.js';
+import { parseServerConfig } from './parse-server-config.js';
+import { minorWithout, RETIRED_FLAGS, successorOf } from './retired-flags.js';
+import { IGNORED } from './service-flags.js';
+import { parseYamlDocument, type YamlValue } from './yaml-document.js';
+
+const FLAGS: Flags = { ...SERVER_FLAGS, ...RETIRED_FLAGS };
+
+/** Older releases of etcd take values for these that this server refuses. */
+const CHANGED_FLAGS = /^--(v2-deprecation|proxy|discovery-fallback)=|^--auto-compaction-mode=$/;
+
+/** What this server knows about the settings of etcd, for those who examine another server's. */
+export const SETTING_KNOWLEDGE = {
+  /** Whether a flag takes the next word as its value; undefined if no release has it. */
+  takesValue: (name: string): boolean | undefined =>
+    Object.hasOwn(FLAGS, name) ? !standsAlone(FLAGS[name]) : undefined,
+  hasFlag,
+  successorOf,
+  similarFlag: (name: string): string | undefined =>
+    suggestionsFor(name, Object.keys(SERVER_FLAGS)).sort((a, b) => a.length - b.length)[0],
+  settingsInFile,
+  refusalOf,
+};
+
+/** @param release such as `3.5.21` or `3.5`; `etcd` if it is unknown; or `etcdkit` */
+function hasFlag(name: string, release: string): boolean {
+  if (!Object.hasOwn(FLAGS, name)) return false;
+  if (release === 'etcdkit') return true;
+  const since = FLAGS[name]?.since;
+  if (since === undefined) return false;
+  if (release === 'etcd') return true;
+  const [, minor = 0, patch = Number.POSITIVE_INFINITY] = release.split('.').map(Number);
+  if (Object.hasOwn(RETIRED_FLAGS, name)) return minor < minorWithout(name);
+  if ((IGNORED as readonly string[]).includes(name)) return true;
+  // The first release has the flag for good, and the others are patches of older ones.
+  return since.split(',').some((text, at) => {
+    const [, firstMinor = 0, firstPatch = 0] = text.split('.').map(Number);
+    return minor === firstMinor ? patch >= firstPatch : at === 0 && minor > firstMinor;
+  });
+}
+
+/**
+ * Returns the settings of a configuration file. `name` is that of the flag, and undefined for a key
+ * that etcd ignores.
+ * @throws Error if the file is not YAML, or a section is no map
+ */
+function settingsInFile(bytes: Uint8Array) {
+  const { root } = parseYamlDocument(decodeText(bytes).replace(/\r\n?/g, '\n'));
+  if (root?.kind !== 'map') return [];
+  const { found, unknown } = findSettings(fileKeys(FLAGS), root);
+  return [
+    ...[...found].map(([{ name, path }, value]) => ({ name, path, value })),
+    ...unknown.map((each) => ({ name: undefined, ...each })),
+  ].map(({ name, path, value }) => ({ name, key: path, value: textOf(value), line: value.line }));
+}
+
+function textOf(value: YamlValue): string {
+  if (value.kind === 'list') return value.items.map(textOf).join();
+  return value.kind === 'scalar' ? value.text : '';
+}
+
+/**
+ * Returns the error with which a start ends before it touches a file or a port.
+ * @param settings flags as `--name=value`, or the content of a configuration file
+ */
+function refusalOf(
+  settings: readonly string[] | Uint8Array,
+): { readonly text: string; readonly line: number | undefined } | undefined {
+  const isFile = settings instanceof Uint8Array;
+  const argv = isFile ? ['--config-file=-'] : settings.filter((each) => !CHANGED_FLAGS.test(each));
+  const parsed = parseServerConfig(argv, {}, () => (isFile ? settings : ''));
+  if (parsed.kind === 'config' || parsed.code === 0) return undefined;
+  const fields = parsed.logs.findLast((log) => log.message === 'failed to verify flags')?.fields;
+  const text = String(fields?.error ?? parsed.stderr.split('\n')[0]);
+  return { text, line: typeof fields?.line === 'number' ? fields.line : undefined };
+}

@@ -1,0 +1,175 @@
+import { errorText } from '../../../../client/errors.js';
+import { groupByCluster } from '../../../../client/one-cluster.js';
+import type { MemberFacts, PortFacts } from '../facts.js';
+import { shareAddress } from '../urls.js';
+import { type ClusterAccess, ExaminedServer } from './examined-server.js';
+import type { Omissions } from './omissions.js';
+import type { PortSurvey } from './port-survey.js';
+import { membersIn } from './status-from-metrics.js';
+
+export interface Search {
+  readonly endpoints: readonly string[];
+  readonly access: ClusterAccess;
+  /** The members listed in data directories; used if no running member lists them. */
+  readonly formerMembers: readonly MemberFacts[];
+  readonly survey: PortSurvey;
+  readonly omissions: Omissions;
+}
+
+export interface FoundCluster {
+  /** The servers at the endpoints that the user has named. */
+  readonly named: readonly ExaminedServer[];
+  readonly examined: readonly ExaminedServer[];
+  readonly members: readonly MemberFacts[];
+  readonly clusterId: string | undefined;
+}
+
+/** What one running member, at its client or its peer port, takes its cluster to be. */
+interface View {
+  /** Empty if it is not known. */
+  readonly clusterId: string;
+  readonly memberId: string;
+  readonly members: readonly MemberFacts[] | undefined;
+  /** Undefined for a peer port; empty if the member has no leader. */
+  readonly leaderId?: string;
+  readonly revision?: number;
+}
+
+/**
+ * Chooses the cluster to examine, and connects to all of its members. Servers of other clusters
+ * are marked as strangers.
+ */
+export async function findMembers(search: Search): Promise<FoundCluster> {
+  const { endpoints, access, formerMembers, survey, omissions } = search;
+  const named = await Promise.all(
+    [...new Set(endpoints)].map((endpoint) => ExaminedServer.ask(endpoint, access, survey)),
+  );
+  const own = named.flatMap((server) => viewOf(server) ?? []);
+  // A member without a leader may be the one that is in the wrong cluster.
+  if (own.every(({ leaderId }) => leaderId === ''))
+    for (const view of own) survey.askPeers(view.members ?? []);
+  let main = mainView([...own, ...relevantViews(own, await survey.results())]);
+  const known = main?.members ?? (formerMembers.length > 0 ? formerMembers : membersOf(named));
+  survey.askPeers(known);
+  // In a single-member cluster, the server that answered must be that member, so skip its URLs.
+  const unnamed = known.filter(({ clientUrls }) => {
+    return known.length > 1 && !named.some((server) => server.isAt(clientUrls));
+  });
+  const asked = await Promise.all(unnamed.map((member) => askMember(member, search)));
+  const others = asked.flat();
+  if (main?.members === undefined) {
+    const views = others.flatMap((server) => viewOf(server) ?? []);
+    const fitting = views.filter((view) => unnamed.some(({ id }) => id === view.memberId));
+    main = mainView([...own, ...fitting]);
+  }
+  for (const server of [...named, ...others]) {
+    const view = viewOf(server);
+    const expected = unnamed[asked.findIndex((servers) => servers.includes(server))];
+    if (view === undefined) continue;
+    if (main !== undefined && areApart(main, view)) server.disown(true);
+    else if (expected !== undefined && expected.id !== view.memberId) server.disown(false);
+  }
+  const refusal = [...named, ...others].findLast(({ membersError }) => membersError)?.membersError;
+  // Whatever the reason, the other members were not examined.
+  if (main?.members === undefined && refusal !== undefined) {
+    omissions.add(`list of members: ${errorText(refusal)}`, true);
+  }
+  const proxy = main?.members === undefined ? named.find(({ isProxy }) => isProxy) : undefined;
+  if (proxy !== undefined) omissions.add(`the other members: ${proxy.endpoint} is a proxy`);
+  const members = main?.members ?? known;
+  survey.askPeers(members);
+  // Prefer a member's advertised URL. An address that no member advertises may belong to a load
+  // balancer, which forwards to a different member each time.
+  const better = others.flatMap(({ status }) => status?.memberId ?? []);
+  const kept = named.filter(({ status }) => !better.includes(status?.memberId ?? ''));
+  return {
+    named,
+    examined: [...kept, ...others],
+    members,
+    clusterId: main?.clusterId || undefined,
+  };
+}
+
+function viewOf({ status, members }: ExaminedServer): View | undefined {
+  return status && { ...status, members };
+}
+
+/**
+ * Returns the views of the peer ports. Old settings may name hosts that now serve another cluster,
+ * so beside a named server that has a leader, only a cluster that expects that server counts.
+ */
+function relevantViews(own: readonly View[], ports: readonly PortFacts[]): View[] {
+  const ownUrls = own.flatMap(({ members, memberId }) => {
+    return members?.find(({ id }) => id === memberId)?.peerUrls ?? [];
+  });
+  const isServing = own.some(({ leaderId }) => leaderId !== '');
+  return ports.flatMap(({ url, clusterId, members }) => {
+    const self = members?.find(({ peerUrls }) => shareAddress(peerUrls, [url]));
+    if (clusterId === undefined || members === undefined || self === undefined) return [];
+    const isExpected = members.some(({ peerUrls }) => shareAddress(peerUrls, ownUrls));
+    return isServing && !isExpected ? [] : { clusterId, memberId: self.id, members };
+  });
+}
+
+function areApart(one: View, other: View): boolean {
+  // Metrics do not tell the cluster's id.
+  const clusterId = one.clusterId || other.clusterId;
+  const views = [one, other].map((view) => ({
+    clusterId: view.clusterId || clusterId,
+    memberId: view.memberId,
+    leaderId: view.leaderId || undefined,
+    memberIds: view.members?.map(({ id }) => id),
+  }));
+  return groupByCluster(views).length > 1;
+}
+
+/** Returns a view of the cluster that has the most running members, with a list if one has it. */
+function mainView(views: readonly View[]): View | undefined {
+  const running = (view: View) => {
+    const fellows = views.filter((other) => !areApart(view, other));
+    const isListed = ({ memberId }: View) =>
+      view.members?.some(({ id }) => id === memberId) ?? true;
+    return new Set(fellows.filter(isListed).map(({ memberId }) => memberId)).size;
+  };
+  const size = ({ members }: View) => members?.length ?? 0;
+  const [best] = views.toSorted(
+    (a, b) =>
+      running(b) - running(a) ||
+      // A member that came back alone has a leader sooner than what is left of its old cluster.
+      (areApart(a, b) ? size(b) - size(a) : 0) ||
+      Number(Boolean(b.leaderId)) - Number(Boolean(a.leaderId)) ||
+      (b.revision ?? -1) - (a.revision ?? -1),
+  );
+  if (best === undefined || best.members !== undefined) return best;
+  return views.find((view) => view.members !== undefined && !areApart(best, view)) ?? best;
+}
+
+/**
+ * Returns the server at the first of a member's advertised URLs at which the member answers, or else
+ * the one at its first URL. The list is empty if the member has not started yet.
+ */
+async function askMember(
+  { id, name, clientUrls }: MemberFacts,
+  { endpoints, access, survey, omissions }: Search,
+): Promise<readonly ExaminedServer[]> {
+  const isPlain = (url: string) => url.startsWith('http://');
+  const isSecure = (url: string) => url.startsWith('https://') || (access.tls && !isPlain(url));
+  const wantsTls = access.hasLogin && endpoints.length > 0 && endpoints.every(isSecure);
+  const urls = wantsTls ? clientUrls.filter((url) => !isPlain(url)) : clientUrls;
+  if (urls.length === 0 && clientUrls.length > 0) {
+    omissions.add(`${name} at ${clientUrls.join(', ')}: it would get the login without TLS`);
+  }
+  const asked = urls.map((url) => ExaminedServer.ask(url, access, survey, id));
+  const servers = await Promise.all(asked);
+  const answering = servers.filter(({ status }) => status?.memberId === id);
+  return [...answering, ...servers].slice(0, 1);
+}
+
+/**
+ * Returns the members named in a server's metrics. Without a leader, the metrics may be the only
+ * source that can be read.
+ */
+function membersOf(servers: readonly ExaminedServer[]): readonly MemberFacts[] {
+  const answering = servers.find(({ status, isProxy }) => status !== undefined && !isProxy);
+  return answering === undefined ? [] : membersIn(answering.newestSamples);
+}

@@ -1,0 +1,204 @@
+import { dirname } from 'node:path';
+import { errorMessage } from '../../../../../base/errors.js';
+import { isErrno } from '../../../../../base/platform/errno.js';
+import {
+  type Account,
+  accountOf,
+  obstacleTo,
+} from '../../../../../base/platform/files/account-rights.js';
+import type { Fs } from '../../../../../base/platform/files/fs.js';
+import { ownershipOf } from '../../../../../base/platform/files/ownership.js';
+import { hostAddresses } from '../../../../../base/platform/network/host-addresses.js';
+import { nodeClock } from '../../../../../base/platform/time/node-clock.js';
+import { certificateFacts } from '../../../../../protocol/tls/certificate-facts.js';
+import { loadKeyPair, parseCertificates } from '../../../../../protocol/tls/key-pair.js';
+import { fileOf, initialCluster, LISTEN_SETTINGS, textOf, urlsOf } from '../../settings.js';
+import type { NamedFile, SettingsFacts } from '../../start-facts.js';
+import { urlParts } from '../../urls.js';
+import { volumeAt } from '../../volumes.js';
+import { type Launch, readSmallFile } from './launch.js';
+import {
+  checkSettings,
+  pathOf,
+  type SettingKnowledge,
+  type WrittenSettings,
+} from './read-settings.js';
+
+const LOOKUP_MILLIS = 2000;
+/** No cluster has this many hosts. */
+const MAX_HOSTS = 32;
+
+const DIRECTORIES = ['data-dir', 'wal-dir'];
+const FILES = ['', 'peer-'].flatMap((side) =>
+  ['cert', 'key', 'client-cert', 'client-key', 'trusted-ca'].map((name) => `${side}${name}-file`),
+);
+
+export interface SettingsOptions {
+  readonly fs: Fs;
+  readonly knowledge: SettingKnowledge;
+  /** The release of etcd that the member's log names. */
+  readonly loggedVersion: string | undefined;
+  /** Receives what could not be examined. */
+  readonly omissions: { add(text: string): void };
+}
+
+/** Checks a member's settings, and examines the files and hosts that they name. */
+export async function examineSettings(
+  written: WrittenSettings,
+  { fs, knowledge, loggedVersion, omissions }: SettingsOptions,
+): Promise<SettingsFacts> {
+  const { file, home, launch } = written;
+  const { form, program, image, volumes } = launch;
+  const tagged = /:v?(3\.\d+(?:\.\d+)?)[^/]*$/.exec(image?.name.replace(/@.*/, '') ?? '')?.[1];
+  const version = program === 'etcd' ? (tagged ?? loggedVersion) : undefined;
+  const checked = checkSettings(written, version ?? program, knowledge);
+  const hosts = await hostsOf(checked);
+  const dataDirectory = pathOf(launch, textOf(checked, 'data-dir') ?? '$UNKNOWN');
+  const account = await accountFor(fs, launch, dataDirectory);
+  const files: NamedFile[] = [];
+  for (const setting of [...DIRECTORIES, ...FILES]) {
+    const value = textOf(checked, setting);
+    try {
+      const found = value ? await examineFile(fs, launch, setting, value, account) : undefined;
+      if (found !== undefined) files.push(found);
+    } catch (error) {
+      if (!isErrno(error, 'EACCES', 'EPERM')) throw error;
+      omissions.add(`${value}: permission denied; run the doctor as root`);
+    }
+  }
+  const isAdvertisedHere = urlsOf(checked, 'initial-advertise-peer-urls').some(
+    (url) => hosts[urlParts(url)?.host ?? '']?.isLocal,
+  );
+  const isOfThisMachine =
+    isAdvertisedHere || files.some(({ fault }) => fault !== 'missing' && fault !== 'unmounted');
+  if (!isOfThisMachine) {
+    omissions.add(`the files and ports that ${file} names: they are not on this machine`);
+  }
+  const facts = { file, form, home, program, version, image, account, volumes, ...checked };
+  return {
+    ...facts,
+    isOfThisMachine,
+    hosts,
+    files: isOfThisMachine ? await withPairs(fs, files) : [],
+  };
+}
+
+async function hostsOf(settings: Pick<SettingsFacts, 'settings'>): Promise<SettingsFacts['hosts']> {
+  const urls = [
+    ...[...LISTEN_SETTINGS, 'initial-advertise-peer-urls', 'advertise-client-urls'].flatMap(
+      (name) => urlsOf(settings, name),
+    ),
+    ...initialCluster(settings).map(({ url }) => url),
+  ];
+  const hosts = [...new Set(urls.flatMap((url) => urlParts(url)?.host || []))].slice(0, MAX_HOSTS);
+  const found = hosts.map(async (host) => [host, await hostAddresses(host, LOOKUP_MILLIS)]);
+  return Object.fromEntries(await Promise.all(found));
+}
+
+/** A file that names no user belongs to a service, which runs as the owner of the data. */
+async function accountFor(
+  fs: Fs,
+  { form, user, groups = [] }: Launch,
+  dataDirectory: string | undefined,
+): Promise<Account | undefined> {
+  if (form === 'manifest') {
+    return Number(user) > 0 ? { uid: Number(user), gids: groups.map(Number) } : undefined;
+  }
+  if (form === 'unit') return user === undefined ? undefined : accountOf(user, groups);
+  // An error is reported when the directory itself is examined.
+  const stat = dataDirectory && (await fs.stat(dataDirectory).catch(() => undefined));
+  if (!dataDirectory || !stat) return undefined;
+  const [uid = '0', gid = ''] = (await ownershipOf(dataDirectory, [])).user.split(':');
+  return uid === '0' ? undefined : accountOf(uid, [gid]);
+}
+
+/** Returns undefined if the place of the file on this machine is not known. */
+async function examineFile(
+  fs: Fs,
+  launch: Launch,
+  setting: string,
+  value: string,
+  account: Account | undefined,
+): Promise<NamedFile | undefined> {
+  const { volumes = [] } = launch;
+  const volume = volumeAt(volumes, value);
+  if (volumes.length > 0 && volume === undefined)
+    return { setting, path: value, fault: 'unmounted' };
+  const path = pathOf(launch, value);
+  if (path === undefined) return undefined;
+  const isDirectory = DIRECTORIES.includes(setting);
+  const exists = (await fs.stat(path)) !== undefined;
+  // etcd makes a missing directory, for which it must write to the one above.
+  const paths = !isDirectory ? [path] : exists ? [path, `${path}/member`] : [dirname(path)];
+  const isMadeByKubelet = !exists && volume?.hostPath === path;
+  for (const each of account === undefined || isMadeByKubelet ? [] : paths) {
+    const access = isDirectory ? 'write' : 'read';
+    const top = volume?.hostPath ?? (launch.form === 'manifest' ? each : undefined);
+    const obstacle = account && (await obstacleTo(each, account, access, top));
+    if (obstacle !== undefined) return { setting, path, fault: 'denied', obstacle };
+  }
+  if (!exists) return { setting, path, fault: 'missing' };
+  if (isDirectory) return { setting, path };
+  return { setting, path, ...(await contentOf(fs, setting, path)) };
+}
+
+async function contentOf(fs: Fs, setting: string, path: string): Promise<Partial<NamedFile>> {
+  try {
+    const bytes = (await readSmallFile(fs, path)) ?? Buffer.alloc(0);
+    if (setting.endsWith('key-file')) return {};
+    const found = parseCertificates(bytes).slice(0, setting.endsWith('ca-file') ? undefined : 1);
+    if (found.length === 0) return { fault: 'invalid', reason: 'it has no certificate in it' };
+    return { certificates: found.map((each) => certificateFacts(each, nodeClock.wallMillis())) };
+  } catch (error) {
+    if (isErrno(error, 'EACCES', 'EPERM')) throw error;
+    return { fault: 'invalid', reason: errorMessage(error) };
+  }
+}
+
+/** Marks the keys that do not belong to their certificates. */
+async function withPairs(fs: Fs, files: readonly NamedFile[]): Promise<NamedFile[]> {
+  const checked = files.map(async (key): Promise<NamedFile> => {
+    const wanted = key.setting.replace(/key-file$/, 'cert-file');
+    const certificate = files.find(({ setting }) => setting === wanted);
+    if (certificate === undefined || certificate === key || key.fault || certificate.fault)
+      return key;
+    try {
+      await keyPairIn(fs, certificate, key);
+      return key;
+    } catch (error) {
+      return { ...key, fault: 'invalid', reason: errorMessage(error) };
+    }
+  });
+  return Promise.all(checked);
+}
+
+async function keyPairIn(fs: Fs, certificate: NamedFile, key: NamedFile) {
+  const read = async ({ path }: NamedFile) => (await readSmallFile(fs, path)) ?? Buffer.alloc(0);
+  return loadKeyPair(await read(certificate), await read(key));
+}
+
+/** How a member presents itself to the other members, and whom it trusts. */
+export interface PeerIdentity {
+  /** The file of the member's settings. */
+  readonly file: string;
+  readonly cert?: string;
+  readonly key?: string;
+  readonly ca?: Buffer | undefined;
+}
+
+/** Reads a member's certificates for peer connections, as far as they are usable. */
+export async function peerIdentityOf(fs: Fs, settings: SettingsFacts): Promise<PeerIdentity> {
+  const usable = (name: string) => {
+    const file = fileOf(settings, name);
+    return file?.fault === undefined ? file : undefined;
+  };
+  const side = textOf(settings, 'peer-client-cert-file') ? 'peer-client' : 'peer';
+  const [certificate, key] = [usable(`${side}-cert-file`), usable(`${side}-key-file`)];
+  const pair = certificate && key && (await keyPairIn(fs, certificate, key));
+  const authorities = usable('peer-trusted-ca-file');
+  return {
+    file: settings.file,
+    ...(pair && { cert: pair.certificate, key: pair.key }),
+    ca: authorities && (await readSmallFile(fs, authorities.path)),
+  };
+}

@@ -1,0 +1,45 @@
+import type { DirectoryFacts, Facts, MemberFacts } from './facts.js';
+import { textOf, urlsOf } from './settings.js';
+import type { SettingsFacts } from './start-facts.js';
+import { shareAddress } from './urls.js';
+
+/** Returns the best list of members: the cluster's, or else that of a peer port or a directory. */
+export function knownMembers({ members, ports = [], directories }: Facts): readonly MemberFacts[] {
+  const lists = [members, ...[...ports, ...directories].map((each) => each.members ?? [])];
+  return lists.find(({ length }) => length > 0) ?? [];
+}
+
+export function directoryOf(facts: Facts, settings: SettingsFacts): DirectoryFacts | undefined {
+  return facts.directories.find(({ path }) => path === settings.directory);
+}
+
+/** Returns the member that settings are for. Any one of name, URL and directory may be wrong. */
+export function memberOf(facts: Facts, settings: SettingsFacts): MemberFacts | undefined {
+  const members = knownMembers(facts);
+  const name = textOf(settings, 'name');
+  const urls = urlsOf(settings, 'initial-advertise-peer-urls');
+  const { memberId } = directoryOf(facts, settings) ?? {};
+  const atUrl = members.find(({ peerUrls }) => shareAddress(peerUrls, urls, settings.hosts));
+  const named = members.find((member) => member.name === name);
+  // A member that was added has no name until it has started.
+  if (atUrl !== undefined && (atUrl === named || atUrl.name === '')) return atUrl;
+  return members.find(({ id }) => id === memberId) ?? named ?? atUrl;
+}
+
+/** Finds the settings of a member, also of one that the cluster does not list. */
+export function settingsOf(
+  facts: Facts,
+  member: MemberFacts,
+  directory?: DirectoryFacts,
+): SettingsFacts | undefined {
+  return facts.settings?.find(
+    (settings) =>
+      (directory !== undefined && settings.directory === directory.path) ||
+      memberOf(facts, settings)?.id === member.id ||
+      shareAddress(
+        member.peerUrls,
+        urlsOf(settings, 'initial-advertise-peer-urls'),
+        settings.hosts,
+      ),
+  );
+}

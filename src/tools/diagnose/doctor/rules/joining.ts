@@ -1,0 +1,286 @@
+import {
+  clusterCommand,
+  commandLine,
+  initialClusterOf,
+  nameOf,
+  OTHER_FLAGS,
+  rejoinSteps,
+  startCommand,
+} from '../advice.js';
+import type { Facts, MemberFacts } from '../facts.js';
+import { knownMembers } from '../member-settings.js';
+import { initialCluster, settingOf, settingText, textOf, urlsOf } from '../settings.js';
+import { setSteps, startStep } from '../settings-advice.js';
+import type { SettingsFacts } from '../start-facts.js';
+import {
+  hasLeader,
+  isExplained,
+  listText,
+  othersText,
+  portsAt,
+  type Subject,
+  type SubjectRule,
+  subjectsOf,
+} from '../subjects.js';
+import { isSameUrl, shareAddress } from '../urls.js';
+import type { Step, SymptomRule, Verdict } from '../verdict.js';
+import { replacementSteps } from './recovery.js';
+
+/** Reports why a member without data does not join the members that run. */
+export const failedJoin: SubjectRule = (subject, facts) => {
+  const { member, settings, directory, condition } = subject;
+  if (condition !== 'stopped' || directory?.isEmpty !== true) return [];
+  if (facts.clusterId === undefined) return settings ? nobodyToJoin(subject, settings, facts) : [];
+  // etcdkit adds or replaces itself with --join, and refills an emptied directory.
+  if (
+    settings?.program === 'etcdkit' &&
+    (member?.clientUrls.length || settingOf(settings, 'join'))
+  ) {
+    return [];
+  }
+  if (member === undefined) return settings ? notAdded(subject, settings, facts) : [];
+  if (member.clientUrls.length === 0)
+    return settings ? wrongMembers(subject, member, settings, facts) : [];
+  return [
+    {
+      id: 'data-emptied',
+      title: `${subject.name} has lost its data, so it must be replaced`,
+      evidence: [
+        `it has run in its cluster, but ${directory.path} is empty`,
+        'it has forgotten its votes, so etcd stops with "has already been bootstrapped" or "tocommit is out of range"',
+        ...othersText(facts, subject),
+      ],
+      next: [
+        {
+          text: `If its data is only elsewhere, as on a disk that is not mounted, put that at ${directory.path} instead of the next steps`,
+          optional: true,
+        },
+        ...replacementSteps(facts, member, directory),
+      ],
+    },
+  ];
+};
+
+function notAdded(subject: Subject, settings: SettingsFacts, facts: Facts): readonly Verdict[] {
+  const { name, peerUrls, directory } = subject;
+  if (peerUrls.length === 0) return [];
+  const members = knownMembers(facts);
+  const evidence = [`the members are ${members.map(memberText).join(', ')}`];
+  const listed = initialCluster(settings).map(({ url }) => url);
+  const [added, ...more] = members.filter(
+    (member) => member.name === '' && !shareAddress(member.peerUrls, listed, settings.hosts),
+  );
+  if (added !== undefined && more.length === 0) {
+    // The other members cannot change their list without a majority; another rule has that case.
+    if (!hasLeader(facts)) return [];
+    const words = ['member', 'update', added.id, `--peer-urls=${peerUrls.join()}`];
+    const corrected = members.map((member) =>
+      member === added ? { ...added, name, peerUrls } : member,
+    );
+    return [
+      {
+        id: 'peer-url-differs',
+        members: [name, added.id],
+        title: `${name} cannot join: it advertises ${peerUrls.join()}, but was added with the peer URL ${added.peerUrls.join()}`,
+        evidence,
+        next: [
+          { text: 'Tell the cluster the right URL', command: clusterCommand(facts, words) },
+          ...joinSettings(subject, corrected),
+          startStep(subject, 'start'),
+        ],
+      },
+    ];
+  }
+  const member = { id: '', name, peerUrls, clientUrls: [], isLearner: false };
+  return [
+    {
+      id: 'member-not-added',
+      title: `${name} cannot join: the cluster has no member at ${peerUrls.join()}, so it must be added first`,
+      evidence,
+      next: rejoinSteps(facts, member, directory),
+    },
+  ];
+}
+
+function memberText(member: MemberFacts): string {
+  return `${nameOf(member)} at ${member.peerUrls.join()}`;
+}
+
+function joinSettings(subject: Subject, members: readonly MemberFacts[]): readonly Step[] {
+  return [
+    ...setSteps(subject, 'initial-cluster', initialClusterOf(members)),
+    ...setSteps(subject, 'initial-cluster-state', 'existing'),
+  ];
+}
+
+/** A member that joins compares its `--initial-cluster` with the list of the running members. */
+function wrongMembers(
+  subject: Subject,
+  own: MemberFacts,
+  settings: SettingsFacts,
+  facts: Facts,
+): readonly Verdict[] {
+  const [listing, state] = ['initial-cluster', 'initial-cluster-state'].map((each) =>
+    settingOf(settings, each),
+  );
+  const isDiscovered = settings.settings.some(({ name }) =>
+    /^discovery(-srv|-endpoints)?$/.test(name),
+  );
+  if (isDiscovered || [listing, state].some((each) => each && each.value === undefined)) return [];
+  const name = textOf(settings, 'name') ?? subject.name;
+  const members = knownMembers(facts);
+  const entries = initialCluster(settings);
+  const isSame = (one: string) => (other: string) => isSameUrl(one, other, settings.hosts);
+  const lacking = members.filter(({ peerUrls }) =>
+    peerUrls.some((url) => !entries.map((entry) => entry.url).some(isSame(url))),
+  );
+  const surplus = entries.filter(
+    ({ url }) => !members.flatMap(({ peerUrls }) => peerUrls).some(isSame(url)),
+  );
+  const isOwnEntry = entries.some(
+    (entry) => entry.name === name && own.peerUrls.some(isSame(entry.url)),
+  );
+  const problems = [
+    ...(lacking.length > 0
+      ? [`its --initial-cluster lacks ${listText(lacking.map(memberText))}`]
+      : []),
+    ...surplus.map(
+      ({ name, url }) => `its --initial-cluster has ${name}=${url}, which differs from all members`,
+    ),
+    ...(isOwnEntry || lacking.includes(own)
+      ? []
+      : [`its --initial-cluster does not have its --name, ${name}, with its URL`]),
+    // Only a member of the first --initial-cluster has a name before it has started.
+    ...(own.name === '' && state?.value !== 'existing'
+      ? ['its --initial-cluster-state is not "existing", so it would form a cluster of its own']
+      : []),
+  ];
+  const [problem, ...more] = problems;
+  if (problem === undefined) return [];
+  const named = members.map((member) => (member === own ? { ...own, name } : member));
+  return [
+    {
+      id: 'initial-cluster-differs',
+      title: `${subject.name} cannot join: ${problem}`,
+      evidence: [
+        ...more,
+        ...[listing, state].flatMap((each) => (each ? settingText(each) : [])),
+        `the members are ${named.map(memberText).join(', ')}`,
+        `${subject.directory?.path} has no data yet, so nothing is lost`,
+      ],
+      next: [...joinSettings(subject, named), startStep(subject, 'start')],
+    },
+  ];
+}
+
+function nobodyToJoin(subject: Subject, settings: SettingsFacts, facts: Facts): readonly Verdict[] {
+  const state = settingOf(settings, 'initial-cluster-state');
+  if (state?.value !== 'existing') return [];
+  const own = urlsOf(settings, 'initial-advertise-peer-urls');
+  const urls = initialCluster(settings).flatMap(({ url }) =>
+    shareAddress([url], own, settings.hosts) ? [] : url,
+  );
+  const ports = portsAt(facts, 'peer', urls);
+  if (ports.some(({ state }) => state === 'etcd' || state === 'open')) return [];
+  const create = [
+    ...setSteps(subject, 'initial-cluster-state', 'new'),
+    startStep(subject, 'start'),
+  ];
+  const text =
+    'If the cluster exists, bring its members back instead, and let --initial-cluster name them. The next steps are for a cluster that has never run, and create it without keys';
+  return [
+    {
+      id: 'initial-cluster-differs',
+      title: `${subject.name} cannot start: it is to join an existing cluster (--initial-cluster-state), but no other member answers`,
+      evidence: [
+        settingText(state),
+        ...ports.map(({ url, state }) => `${url} is ${state}`),
+        `${subject.directory?.path} has no data`,
+      ],
+      next: [{ text, optional: true }, ...create],
+    },
+  ];
+}
+
+/** Reports the directory of a failed first start, if nothing tells why that has failed. */
+export const emptyDirectories: SymptomRule = (facts, causes) =>
+  facts.directories
+    .filter(
+      ({ isEmpty, path }) => isEmpty && !facts.settings?.some((each) => each.directory === path),
+    )
+    .filter((directory) => {
+      return !subjectsOf(facts).some(
+        (each) => each.directory === directory && isExplained(each, causes),
+      );
+    })
+    .map(({ path }) => ({
+      id: 'data-empty',
+      title: `${path} has no data: no member has joined or formed a cluster with it`,
+      evidence: [
+        'it has neither a log nor keys, as after a start that ended early. Nothing in it is damaged',
+      ],
+      next: [
+        {
+          text: 'The settings and the log of the member, and the members that run, tell why',
+          command: `${commandLine(['etcdkit', 'doctor', path, ...facts.connectionFlags])} --settings=FILE --log=FILE --endpoints=OTHER_MEMBERS`,
+          optional: true,
+        },
+      ],
+    }));
+
+/** Reports a cluster that `member add` has cost its majority, because the new member never came. */
+export const absentNewcomer: SymptomRule = (facts, causes) => {
+  const voters = subjectsOf(facts).filter(({ member }) => member?.isLearner === false);
+  const absent = voters.filter(({ member, condition }) => {
+    return member?.name === '' && member.peerUrls.length > 0 && condition === 'stopped';
+  });
+  const started = voters.filter((each) => !absent.includes(each));
+  const survivor = started.find(({ settings, directory }) => settings ?? directory) ?? started[0];
+  if (absent.length === 0 || survivor?.member === undefined) return [];
+  if (2 * started.length > voters.length || hasLeader(facts)) return [];
+  if (absent.some((each) => isExplained(each, causes)) || survivor.directory?.damage.length)
+    return [];
+  const urls = listText(absent.flatMap(({ peerUrls }) => peerUrls));
+  return [
+    {
+      id: 'member-never-started',
+      members: voters.map(({ name }) => name),
+      title: `${listText(started.map(({ name }) => name))} cannot serve without the member at ${urls}, which was added but has never started`,
+      evidence: [
+        `the cluster has ${voters.length} voters since then, and needs ${Math.floor(voters.length / 2) + 1} of them`,
+        'without a majority, `member remove` and `member update` fail too',
+      ],
+      next: [
+        {
+          text: `If that URL is right, start the new member there with the settings that \`member add\` printed, while ${survivor.name} runs. Otherwise take the next steps, which keep all keys`,
+          optional: true,
+        },
+        ...forceSteps(survivor, survivor.member),
+        ...(started.length > 1
+          ? [
+              {
+                text: `Then stop the others, and let them join ${survivor.name} again: the doctor prints the commands`,
+              },
+            ]
+          : []),
+      ],
+    },
+  ];
+};
+
+function forceSteps(survivor: Subject, member: MemberFacts): readonly Step[] {
+  const { name, settings, directory, condition } = survivor;
+  const [force] = setSteps(survivor, 'force-new-cluster', 'true');
+  const undo: Step = {
+    text: `Once ${name} serves, remove --force-new-cluster again: at each start it drops all other members`,
+    member: name,
+    change: { setting: 'force-new-cluster', value: null, file: force?.change?.file },
+  };
+  if (settings === undefined && directory !== undefined && condition === 'stopped') {
+    const command = startCommand(directory, member, ['--force-new-cluster']);
+    const text = `Start ${name} once as the only member, ${OTHER_FLAGS}`;
+    return [{ text, command, member: name, action: 'start' }, undo];
+  }
+  const start = startStep(survivor, condition === 'stopped' ? 'start' : 'restart');
+  return [...(force ? [force] : []), start, undo];
+}

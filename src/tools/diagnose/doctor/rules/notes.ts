@@ -1,0 +1,66 @@
+import { clusterCommand } from '../advice.js';
+import type { Facts } from '../facts.js';
+import { directoryNotes } from '../report.js';
+import { placeText } from '../settings.js';
+import { type Subject, subjectsOf } from '../subjects.js';
+import { electionNotes } from './elections.js';
+import { meaningOf } from './log.js';
+import { fileProblem, isUnusable } from './start-resources.js';
+import { refusalText } from './start-settings.js';
+
+const MAX_IGNORED_SETTINGS = 5;
+
+/** Returns what is worth knowing, but is no problem now. */
+export function notesOf(facts: Facts): readonly string[] {
+  return [
+    ...directoryNotes(facts),
+    ...subjectsOf(facts).flatMap((each) => [...settingNotes(each), ...runningNotes(each, facts)]),
+    ...electionNotes(facts),
+  ];
+}
+
+function settingNotes({ name, settings, condition }: Subject): readonly string[] {
+  if (settings === undefined) return [];
+  const { ignored, refusals, files, home } = settings;
+  const places = ignored
+    .slice(0, MAX_IGNORED_SETTINGS)
+    .map((each) => `${each.spelling} (${placeText(each)})`);
+  const more = ignored.length > places.length ? `, and ${ignored.length - places.length} more` : '';
+  const isOverruled = ignored.some(({ file }) => home.syntax === 'key' && file !== home.file);
+  const reason = isOverruled
+    ? 'a configuration file replaces all flags and variables'
+    : 'it has no such setting';
+  const problems = [
+    ...(condition === 'stopped' ? [] : refusals.map((refusal) => refusalText(settings, refusal))),
+    ...(condition === 'serving' ? files.filter(isUnusable).map(fileProblem) : []),
+  ];
+  return [
+    ...(places.length === 0
+      ? []
+      : [`${settings.program} ignores ${places.join(', ')}${more}: ${reason}`]),
+    ...problems.map(
+      (problem) => `${name} runs, but would not start with ${settings.file}: ${problem}`,
+    ),
+  ];
+}
+
+function runningNotes({ name, member, condition, log }: Subject, facts: Facts): readonly string[] {
+  if (condition !== 'serving') return [];
+  const event = log?.events.findLast((each) => meaningOf(each) !== undefined);
+  const promote =
+    member?.isLearner && clusterCommand(facts, ['member', 'promote', member.id], voters(facts));
+  return [
+    ...(promote
+      ? [`${name} is a learner, and has no vote until it is promoted: \`${promote}\``]
+      : []),
+    ...(event ? [`${name} serves, although its log says: ${event.text}`] : []),
+  ];
+}
+
+function voters({ servers, members }: Facts) {
+  return servers.filter(({ status, memberId }) => {
+    return (
+      status !== undefined && members.some(({ id, isLearner }) => id === memberId && !isLearner)
+    );
+  });
+}

@@ -1,0 +1,49 @@
+import { answering, clusterCommand, commandLine, serverName } from '../advice.js';
+import type { Rule } from '../verdict.js';
+
+/** With more committed entries than this waiting, etcd answers writes with "too many requests". */
+const MAX_UNAPPLIED = 5000;
+
+/** Reports errors and alarms in a member's status that no other rule knows. */
+export const serverErrors: Rule = (facts) => {
+  const evidence = answering(facts).flatMap((server) =>
+    (server.status?.errors ?? []).map((error) => `${serverName(facts, server)}: ${error}`),
+  );
+  if (evidence.length === 0) return [];
+  const text =
+    'The log of that member says more. This lists the alarms, which make the cluster refuse writes';
+  return [
+    {
+      id: 'server-error',
+      title: 'A member reports an error or alarm that the doctor does not know',
+      evidence,
+      next: [{ text, command: clusterCommand(facts, ['alarm', 'list']), optional: true }],
+    },
+  ];
+};
+
+/** Reports a voter that refuses writes because it applies them too slowly. */
+export const laggingApply: Rule = (facts) =>
+  answering(facts).flatMap((server) => {
+    const { committedIndex = 0, appliedIndex = 0 } = server.status ?? {};
+    const {
+      etcd_server_proposals_committed_total: committed,
+      etcd_server_proposals_applied_total: applied,
+    } = server.metrics?.last ?? {};
+    const waiting = Math.min(
+      committedIndex - appliedIndex,
+      (committed ?? committedIndex) - (applied ?? appliedIndex),
+    );
+    const isLearner = facts.members.some(
+      ({ id, isLearner }) => isLearner && id === server.memberId,
+    );
+    if (waiting <= MAX_UNAPPLIED || isLearner) return [];
+    const text =
+      'If it has just started, let it catch up. Otherwise see on its machine what slows its disk';
+    return {
+      id: 'apply-lags',
+      title: `${serverName(facts, server)} is behind with applying writes, and refuses new ones with "too many requests"`,
+      evidence: [`${waiting} committed entries wait to be applied`],
+      next: [{ text, command: commandLine(['iostat', '-x', '1', '5']), optional: true }],
+    };
+  });

@@ -1,0 +1,249 @@
+import { dirname } from 'node:path';
+import { answering, commandLine } from '../advice.js';
+import type { Facts, PortFacts } from '../facts.js';
+import {
+  fileOf,
+  isOn,
+  LISTEN_SETTINGS,
+  placeText,
+  settingOf,
+  settingText,
+  urlsOf,
+} from '../settings.js';
+import { setSteps, startStep } from '../settings-advice.js';
+import type { NamedFile, SettingsFacts } from '../start-facts.js';
+import { othersText, portsAt, type Subject, type SubjectRule } from '../subjects.js';
+import { isWildcard, urlParts, urlText } from '../urls.js';
+import type { Step, Verdict } from '../verdict.js';
+
+const ACCEPTING: readonly PortFacts['state'][] = ['silent', 'open', 'foreign', 'etcd'];
+
+/** Whether a file keeps a member from starting or from making connections. */
+export function isUnusable({ setting, fault }: NamedFile): boolean {
+  // etcd makes a missing directory, and the rules for directories report one in no volume.
+  return setting.endsWith('-dir') ? fault === 'denied' : fault !== undefined;
+}
+
+export function fileProblem({ setting, path, fault, obstacle, reason }: NamedFile): string {
+  const file = `${path} (--${setting})`;
+  if (fault === 'missing') return `${file} does not exist`;
+  if (fault === 'unmounted') return `${file} is in no volume of the pod, so etcd does not see it`;
+  if (fault === 'invalid') return `${file} cannot be used: ${reason}`;
+  const verb = setting.endsWith('-dir') ? 'write to' : 'read';
+  return `its user has no permission to ${verb} ${file}${obstacle === path ? '' : `, because of ${obstacle}`}`;
+}
+
+/** Reports certificates, keys and directories that a member cannot use. */
+export const unusableFiles: SubjectRule = (subject, facts) => {
+  const { name, settings, condition } = subject;
+  if (settings === undefined || condition === 'serving') return [];
+  const files = settings.files.filter(isUnusable);
+  const [first] = files;
+  if (first === undefined)
+    return condition === 'stopped' ? missingCertificate(subject, settings) : [];
+  const isStopped = condition === 'stopped';
+  const user = files.some(({ fault }) => fault === 'denied') ? settings.account?.uid : undefined;
+  return [
+    {
+      id: 'file-unusable',
+      title: `${name} cannot ${isStopped ? 'start' : 'make TLS connections'}: ${fileProblem(first)}`,
+      evidence: [
+        ...files.slice(1).map(fileProblem),
+        ...files.flatMap(({ setting }) => settingOf(settings, setting) ?? []).map(settingText),
+        ...(user === undefined ? [] : [`${name} runs as the user ${user}`]),
+        ...othersText(facts, subject),
+      ],
+      next: [
+        ...files.map((file) => fileRemedy(subject, settings, file)),
+        startStep(subject, isStopped ? 'start' : 'restart'),
+      ],
+    },
+  ];
+};
+
+function fileRemedy(subject: Subject, settings: SettingsFacts, file: NamedFile): Step {
+  const { setting, path, fault, obstacle = path } = file;
+  const { uid, gids = [] } = settings.account ?? {};
+  const owner = [uid, ...gids.slice(0, 1)].join(':');
+  if (fault === 'unmounted') {
+    return {
+      text: `In ${settings.file}, mount ${dirname(path)} with a hostPath volume, or correct --${setting}`,
+    };
+  }
+  if (fault === 'denied' && setting.endsWith('-dir') && !path.startsWith(`${obstacle}/`)) {
+    return {
+      text: 'Give the directory to that user',
+      command: commandLine(['chown', '-R', owner, path]),
+    };
+  }
+  if (fault === 'denied' && setting.endsWith('-dir') && obstacle === dirname(path)) {
+    const command = [
+      ['mkdir', '-p', path],
+      ['chown', '-R', owner, path],
+      ['chmod', 'o+x', obstacle],
+    ];
+    return {
+      text: 'Give that user the directory, and let it reach it',
+      command: command.map(commandLine).join(' && '),
+    };
+  }
+  if (fault === 'denied') {
+    return obstacle === path
+      ? {
+          text: 'Give the file to that user',
+          command: `${commandLine(['chown', owner, path])} && ${commandLine(['chmod', 'u+r', path])}`,
+        }
+      : {
+          text: 'Let that user pass through the directory',
+          command: commandLine(['chmod', 'o+x', obstacle]),
+        };
+  }
+  const written = settingOf(settings, setting);
+  const place = written === undefined ? settings.file : placeText(written);
+  const restore = `Put the right file at ${path}, or correct its path in ${place}`;
+  if (setting.endsWith('ca-file')) return { text: `${restore}. The other members have a copy` };
+  const pair = setting.replace(/(cert|key)-file$/, '');
+  const [certificate, key] = [
+    fileOf(settings, `${pair}cert-file`),
+    fileOf(settings, `${pair}key-file`),
+  ];
+  const urls = pair.startsWith('peer') ? subject.peerUrls : subject.clientUrls;
+  const issuer = (
+    certificate?.certificates?.[0] ?? fileOf(settings, `${pair}trusted-ca-file`)?.certificates?.[0]
+  )?.issuer;
+  return {
+    text: `${restore}. If it is lost, have a new certificate and key issued`,
+    member: subject.name,
+    certificate: { file: certificate?.path, key_file: key?.path, issuer, hosts: hostsIn(urls) },
+  };
+}
+
+export function hostsIn(urls: readonly string[]): readonly string[] {
+  const hosts = urls.flatMap((url) => urlParts(url)?.host ?? []);
+  return [...new Set(hosts)].filter((host) => !isWildcard(host));
+}
+
+function missingCertificate(subject: Subject, settings: SettingsFacts): readonly Verdict[] {
+  if (settings.form === 'variables' && subject.log?.events.length === 0) return [];
+  return (['peer', 'client'] as const).flatMap((side): Verdict[] => {
+    const prefix = side === 'peer' ? 'peer-' : '';
+    const listened = settingOf(settings, `listen-${side}-urls`);
+    const lacking = ['cert-file', 'key-file']
+      .map((name) => prefix + name)
+      .filter((name) => {
+        return (settingOf(settings, name) ?? { value: '' }).value === '';
+      });
+    if (!listened?.value?.includes('https://') || lacking.length === 0) return [];
+    if (isOn(settings, `${prefix}auto-tls`)) return [];
+    const flags = lacking.map((name) => `--${name}`).join(' and ');
+    const expected = side === 'peer' ? subject.member?.peerUrls : subject.member?.clientUrls;
+    const isPlain = expected?.length && expected.every((url) => url.startsWith('http://'));
+    const next = isPlain
+      ? setSteps(subject, listened.name, listened.value.replaceAll('https://', 'http://'))
+      : [{ text: `In ${settings.home.file}, set ${flags}` }];
+    return [
+      {
+        id: 'settings-invalid',
+        title: `${subject.name} cannot start: it is to listen with TLS, but has no certificate and key (${flags})`,
+        evidence: [settingText(listened)],
+        next: [...next, startStep(subject, 'start')],
+      },
+    ];
+  });
+}
+
+/** Reports the addresses at which a stopped member cannot listen. */
+export const unusablePorts: SubjectRule = (subject, facts) => {
+  if (subject.condition !== 'stopped') return [];
+  return [...foreignAddresses(subject, facts), ...takenPorts(subject, facts)];
+};
+
+function foreignAddresses(subject: Subject, facts: Facts): readonly Verdict[] {
+  const { name, settings } = subject;
+  if (settings?.isOfThisMachine !== true) return [];
+  // A pod without the machine's network, or a container, has addresses of its own.
+  const isForeign = (url: string) => {
+    const { host = '' } = urlParts(url) ?? {};
+    return settings.hosts[host]?.isLocal === false && settings.hosts[host].addresses.includes(host);
+  };
+  const wrong = LISTEN_SETTINGS.filter((setting) => urlsOf(settings, setting).some(isForeign));
+  const [host] = hostsIn(wrong.flatMap((setting) => urlsOf(settings, setting).filter(isForeign)));
+  if (host === undefined) return [];
+  const own = hostsIn([...urlsOf(settings, 'initial-advertise-peer-urls'), ...subject.peerUrls])
+    .map((each) => settings.hosts[each])
+    .find((each) => each?.isLocal)?.addresses[0];
+  const steps = wrong.flatMap((setting) => {
+    const urls = urlsOf(settings, setting);
+    const corrected = urls.map((url) => {
+      const parts = urlParts(url);
+      return parts && isForeign(url) ? urlText({ ...parts, host: own ?? '0.0.0.0' }) : url;
+    });
+    // A wildcard cannot share its port with another address.
+    const kept = own ? corrected : corrected.filter((url) => url.includes('//0.0.0.0:'));
+    return setSteps(subject, setting, [...new Set(kept)].join());
+  });
+  const moved: Step = {
+    text: `If the machine has a new address, also put that into the advertised URLs. The doctor then prints the command that tells the other members`,
+    optional: true,
+  };
+  return [
+    {
+      id: 'address-not-local',
+      title: `${name} cannot start: it is to listen at ${host}, which is no address of this machine`,
+      evidence: [
+        ...wrong.flatMap((setting) => settingOf(settings, setting) ?? []).map(settingText),
+        ...othersText(facts, subject),
+      ],
+      next: [...steps, ...(own ? [] : [moved]), startStep(subject, 'start')],
+    },
+  ];
+}
+
+function takenPorts(subject: Subject, facts: Facts): readonly Verdict[] {
+  const { name, settings } = subject;
+  const listened = LISTEN_SETTINGS.flatMap((each) =>
+    settings?.isOfThisMachine ? urlsOf(settings, each) : [],
+  );
+  const at = (urls: readonly string[]) =>
+    (['peer', 'client', 'metrics'] as const).flatMap((role) => portsAt(facts, role, urls));
+  // At an advertised URL, a proxy may accept connections for a member that is stopped, and ends them.
+  const isTaken = ({ state, process }: PortFacts) =>
+    listened.length > 0
+      ? ACCEPTING.includes(state)
+      : state === 'foreign' ||
+        (state === 'silent' &&
+          subject.directory !== undefined &&
+          !/etcd|node|k3s|rke2/.test(process?.name ?? 'etcd'));
+  const taken = at(
+    listened.length > 0 ? listened : [...subject.peerUrls, ...subject.clientUrls],
+  ).filter(isTaken);
+  const [port] = taken;
+  if (port === undefined) return [];
+  const { url, state, detail, process, version } = port;
+  const number = urlParts(url)?.port ?? url;
+  const other =
+    state === 'etcd' ? `another etcd (${version ?? 'with metrics'})` : 'another program';
+  const setting = LISTEN_SETTINGS.find((each) => urlsOf(settings, each).includes(url));
+  const written = setting && settingOf(settings, setting);
+  const isMember = answering(facts).some(({ endpoint }) => urlParts(endpoint)?.port === number);
+  const stop: Step = process
+    ? { text: `Stop ${process.name}, or give it another port`, command: `kill ${process.id}` }
+    : {
+        text: `Stop that program, or give it another port. On that machine, this names it`,
+        command: commandLine(['ss', '-ltnp', `sport = :${number}`]),
+      };
+  const move: Step = { text: `Unless that server is to be stopped, give ${name} other ports` };
+  return [
+    {
+      id: 'port-in-use',
+      title: `${name} cannot start: its port ${number} is in use by ${other}`,
+      evidence: [
+        ...(process ? [`${process.name} (process ${process.id}) listens at ${url}`] : []),
+        ...(state === 'foreign' ? [`${url} answers as ${detail}`] : []),
+        ...(written ? [settingText(written)] : []),
+        ...othersText(facts, subject),
+      ],
+      next: [state === 'etcd' && isMember ? move : stop, startStep(subject, 'start')],
+    },
+  ];
+}

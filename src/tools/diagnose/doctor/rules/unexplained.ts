@@ -1,0 +1,122 @@
+import {
+  answering,
+  commandLine,
+  endpointsFlag,
+  moveLeaderSteps,
+  OTHER_FLAGS,
+  serverName,
+  startCommand,
+} from '../advice.js';
+import type { Facts } from '../facts.js';
+import { startStep, unitOf } from '../settings-advice.js';
+import { hasLeader, listText, portsAt, type Subject } from '../subjects.js';
+import type { Step } from '../verdict.js';
+
+/** Lists what was examined without finding the cause of a member's trouble. */
+export function checkedTexts(facts: Facts, subject: Subject | undefined): readonly string[] {
+  const { settings, directory, log, peerUrls = [], member } = subject ?? {};
+  const peers = portsAt(facts, 'peer', peerUrls);
+  const others = answering(facts).filter(
+    ({ memberId, metrics }) => metrics && memberId !== member?.id,
+  );
+  const hasCertificates =
+    peers.some(({ certificate }) => certificate) ||
+    settings?.files.some((file) => file.certificates);
+  const parts: readonly (readonly [string, unknown])[] = [
+    ['its settings', settings],
+    ['its files', directory && !directory.isInUse],
+    ['its log', log?.isOfEtcd],
+  ];
+  const checked = [
+    ...parts.flatMap(([text, isChecked]) => (isChecked ? text : [])),
+    peers.length > 0 ? 'its client and peer port' : 'its client port',
+    ...(hasCertificates ? ['the certificates'] : []),
+    ...(others.length > 0
+      ? [`the view of ${listText(others.map((each) => serverName(facts, each)))}`]
+      : []),
+  ];
+  const unchecked = parts.flatMap(([text, isChecked]) =>
+    isChecked || (text === 'its files' && directory) ? [] : text,
+  );
+  const last = log?.events.at(-1);
+  return [
+    `checked: ${checked.join(', ')}`,
+    ...(unchecked.length > 0 ? [`not checked: ${unchecked.join(', ')}`] : []),
+    ...(last === undefined ? [] : [`the last trouble in its log: ${last.text}`]),
+  ];
+}
+
+/** Returns the step that gives the doctor what it has not seen of a member; none if it has all. */
+export function moreEvidenceSteps(facts: Facts, subject: Subject | undefined): readonly Step[] {
+  const { settings, directory, log } = subject ?? {};
+  if (log?.isOfEtcd && settings !== undefined) return [];
+  const named = facts.servers.filter(({ isNamed }) => isNamed).map(({ endpoint }) => endpoint);
+  const isInFlags = facts.connectionFlags.some((flag) => /^--(kubeadm|static-pod)/.test(flag));
+  const doctor = commandLine([
+    ...['etcdkit', 'doctor'],
+    ...(directory && !settings ? [directory.path] : []),
+    ...(settings && !isInFlags ? [`--settings=${settings.file}`] : []),
+    ...(log?.isOfEtcd ? ['--settings=FILE'] : []),
+    `--log=${log?.isOfEtcd ? log.source : '-'}`,
+    ...endpointsFlag(named),
+    ...facts.connectionFlags,
+  ]);
+  if (log?.isOfEtcd) {
+    const text =
+      'Its settings may say more: on its machine, name its manifest, unit, configuration file or file of variables';
+    return [{ text, command: doctor, optional: true }];
+  }
+  const source =
+    settings?.form === 'manifest'
+      ? 'crictl logs --tail=200 "$(crictl ps -a -q --name=etcd | head -n 1)" 2>&1'
+      : commandLine(['journalctl', '-u', unitOf(settings) ?? 'etcd', '-n', '200']);
+  const text = settings
+    ? 'Its log may say more'
+    : 'Its log and its settings may say more. On its machine, run this, with --kubeadm or --settings=FILE';
+  return [{ text, command: `${source} | ${doctor}`, optional: true }];
+}
+
+/** Returns the step that starts a stopped member, unless something shows that it was tried. */
+export function firstStartSteps(subject: Subject): readonly Step[] {
+  const { name, settings, directory, member, log } = subject;
+  const wasStopped = log?.events.at(-1)?.kind === 'stopped';
+  if (settings?.form === 'manifest') {
+    const text = `If its log is old or empty, the kubelet does not start it: ${settings.file} must be in the kubelet's directory of manifests, and \`journalctl -u kubelet\` says why it is not run`;
+    return [{ text, member: name, action: 'start' }];
+  }
+  const text = wasStopped
+    ? `Start ${name} again`
+    : `If nobody has tried to start ${name} since it stopped, start it`;
+  const own = member?.peerUrls.length ? member : directory?.self;
+  if (settings !== undefined || directory === undefined || directory.isEmpty || own === undefined) {
+    return [{ ...startStep(subject, 'start'), text }];
+  }
+  return [
+    {
+      text: `${text} ${OTHER_FLAGS}`,
+      command: startCommand(directory, own),
+      member: name,
+      action: 'start',
+    },
+  ];
+}
+
+/**
+ * Files that went back in time look like those of a member that was stopped then. Only the leader
+ * knows better, and it remembers what a member had only as long as it leads.
+ */
+export function rollbackSteps(
+  facts: Facts,
+  { name, directory, log, member }: Subject,
+): readonly Step[] {
+  const leader = answering(facts).find(
+    ({ status, memberId }) => status?.leaderId === memberId,
+  )?.status;
+  if (log?.isOfEtcd || directory?.program !== 'etcd' || !member || !hasLeader(facts)) return [];
+  if ((directory.lastIndex ?? Number.POSITIVE_INFINITY) >= (leader?.committedIndex ?? 0)) return [];
+  return moveLeaderSteps(facts, [member.id, leader?.memberId ?? '']).map(({ command }) => ({
+    text: `If it ends with "tocommit is out of range", its files have gone back in time, as with a snapshot of its machine. Then replace it, or let another member lead, which sends ${name} the entries again`,
+    command,
+    optional: true,
+  }));
+}

@@ -1,0 +1,52 @@
+import type { NamedFile, Setting, SettingsFacts } from './start-facts.js';
+
+type WithSettings = Pick<SettingsFacts, 'settings'>;
+
+/** The settings with the URLs at which a member listens. */
+export const LISTEN_SETTINGS = [
+  'listen-peer-urls',
+  'listen-client-urls',
+  'listen-client-http-urls',
+  'listen-metrics-urls',
+] as const;
+
+/** If a setting is given twice, the last one counts. */
+export function settingOf(from: WithSettings | undefined, name: string): Setting | undefined {
+  return from?.settings.findLast((setting) => setting.name === name);
+}
+
+export function textOf(from: WithSettings | undefined, name: string): string | undefined {
+  return settingOf(from, name)?.value;
+}
+
+export function isOn(from: WithSettings | undefined, name: string): boolean {
+  return /^(1|t|true|yes|on)$/i.test(textOf(from, name) ?? '');
+}
+
+export function urlsOf(from: WithSettings | undefined, name: string): readonly string[] {
+  return (textOf(from, name) ?? '').split(',').flatMap((url) => url.trim() || []);
+}
+
+/** Returns the entries of `--initial-cluster`. A member with several URLs has several. */
+export function initialCluster(
+  from: WithSettings | undefined,
+): readonly { readonly name: string; readonly url: string }[] {
+  return urlsOf(from, 'initial-cluster').map((entry) => {
+    const [name = '', ...url] = entry.split('=');
+    return { name, url: url.join('=') };
+  });
+}
+
+export function fileOf(from: SettingsFacts | undefined, setting: string): NamedFile | undefined {
+  return from?.files.find((file) => file.setting === setting);
+}
+
+export function placeText({ file, line }: Pick<Setting, 'file' | 'line'>): string {
+  return `${file}, line ${line}`;
+}
+
+/** Returns a setting with its place, as evidence. */
+export function settingText(setting: Setting): string {
+  const { spelling, value } = setting;
+  return `${placeText(setting)}: ${spelling}${value === undefined ? '' : `=${value}`}`;
+}

@@ -1,0 +1,25 @@
+import { posix } from 'node:path';
+import type { Volume } from './start-facts.js';
+
+function isWithin(path: string, directory: string): boolean {
+  return path === directory || path.startsWith(`${directory.replace(/\/$/, '')}/`);
+}
+
+/** Returns the innermost volume that holds a path in a container. */
+export function volumeAt(volumes: readonly Volume[], path: string): Volume | undefined {
+  return volumes
+    .filter(({ mountPath }) => isWithin(posix.resolve('/', path), mountPath))
+    .sort((a, b) => b.mountPath.length - a.mountPath.length)[0];
+}
+
+/** Translates a path in a container. Undefined if no directory of the machine holds it. */
+export function pathOnMachine(volumes: readonly Volume[], path: string): string | undefined {
+  const { mountPath = '', hostPath } = volumeAt(volumes, path) ?? {};
+  return hostPath && posix.join(hostPath, posix.relative(mountPath, posix.resolve('/', path)));
+}
+
+/** Translates a path of the machine. Undefined if the container does not see it. */
+export function pathInContainer(volumes: readonly Volume[], path: string): string | undefined {
+  const volume = volumes.find(({ hostPath }) => hostPath && isWithin(path, hostPath));
+  return volume && posix.join(volume.mountPath, posix.relative(volume.hostPath ?? '', path));
+}
