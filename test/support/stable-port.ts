@@ -11,7 +11,9 @@ const taken = new Set<number>();
 
 /** Finds a free port that stays free while its member is down. */
 export async function stablePort(): Promise<number> {
-  const range = (Number(process.env.VITEST_POOL_ID ?? 1) - 1) % PORTS.ranges;
+  // Test runs at the same time on one machine can keep apart by skipping some of the subranges.
+  const skipped = Number(process.env.ETCDKIT_SKIPPED_PORT_RANGES ?? 0);
+  const range = (skipped + Number(process.env.VITEST_POOL_ID ?? 1) - 1) % PORTS.ranges;
   const lowest = PORTS.lowest + range * PORTS.count;
   for (;;) {
     const port = lowest + Math.floor(Math.random() * PORTS.count);
