@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import Doctor from '../../src/commands/doctor.js';
 import { startEtcd } from '../../src/testing.js';
+import { startTestProxy } from '../support/grpc-proxy.js';
 import { freePort } from '../support/loopback.js';
 import { runCommand } from '../support/run-command.js';
 
@@ -16,4 +17,14 @@ it('doctor reads the metrics at the one of --metrics-urls that belongs to the me
   };
   expect(await omissions(other.url)).toMatch(/metrics of .* name it with --metrics-urls/);
   expect(await omissions(`${other.url},${url}`)).not.toContain('metrics of');
+});
+
+it('doctor finds no problem behind a gRPC proxy, which lists itself as the only member', async () => {
+  const etcd = await startEtcd();
+  onTestFinished(() => etcd.stop());
+  const proxy = await startTestProxy(etcd.endpoint);
+  onTestFinished(() => proxy.close());
+  const { stdout } = await runCommand(Doctor, [proxy.address, '--command-timeout=60s', '-w=json']);
+  expect(JSON.parse(stdout)).toMatchObject({ healthy: true });
+  expect(stdout).toContain(`the other members: ${proxy.address} is a proxy`);
 });

@@ -25,7 +25,6 @@ export interface ServerStatus {
   readonly leaderId: string;
   readonly version: string;
   readonly revision: number;
-  readonly term?: number | undefined;
   readonly committedIndex: number;
   readonly appliedIndex: number;
   readonly databaseBytes: number;
@@ -262,8 +261,8 @@ export interface DirectoryFacts {
   readonly isFreshlyRestored?: boolean;
   /** The newest revision in its database. */
   readonly revision?: number | undefined;
-  /** The last Raft term of which the member has heard. */
-  readonly term?: number | undefined;
+  /** Whether its newest `.snap` file has keys of etcd's v2 API. */
+  readonly hasV2Keys?: boolean;
   /** The version at which its cluster ran, such as `3.5.0`. */
   readonly clusterVersion?: string | undefined;
   /** How its keys differ from those in other directories, unless it is proved to be right. */

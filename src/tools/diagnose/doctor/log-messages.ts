@@ -37,6 +37,7 @@ export const LOG_MESSAGES = {
   'missing-file': /open \S+: no such file or directory/,
   'invalid-settings':
     /failed to verify flags|error verifying flags|invalid (boolean )?value .* for|is not a valid flag/,
+  'other-history': /belongs to another history of the cluster/,
   'other-cluster': /cluster ID mismatch/i,
   'expired-certificate': /certificate has expired or is not yet valid|tls: expired certificate/,
   'unknown-authority': /signed by unknown authority|tls: unknown certificate authority/,

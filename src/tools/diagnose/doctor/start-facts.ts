@@ -74,6 +74,8 @@ export interface SettingsFacts {
   /** Undefined if the member runs as root, or its user is unknown. */
   readonly account?: Account | undefined;
   readonly volumes?: readonly Volume[] | undefined;
+  /** Copies of the manifest beside it, which the kubelet reads too. */
+  readonly copies?: readonly string[];
   /** The settings in force. */
   readonly settings: readonly Setting[];
   /** Variables and keys that etcd does not know, or that a configuration file overrules. */

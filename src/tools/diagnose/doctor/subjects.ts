@@ -153,8 +153,14 @@ export function isMemberPort(facts: Facts, port: PortFacts): boolean {
 }
 
 /** Returns the servers whose metrics show no connection to a member, at either time they were read. */
-export function serversWithoutLink(facts: Facts, { member }: Subject): readonly ServerFacts[] {
-  return answering(facts).filter(({ memberId, metrics }) => {
+export function serversWithoutLink(
+  facts: Facts,
+  { member, condition }: Subject,
+): readonly ServerFacts[] {
+  return answering(facts).filter((server) => {
+    const { memberId, metrics } = server;
+    // Between a member that serves and one that does not, the fault is with the second.
+    if (condition === 'serving' && isLeaderless(server)) return false;
     if (member === undefined || memberId === member.id || metrics === undefined) return false;
     // A proxy has metrics of its own.
     if (total(metrics.last, 'etcd_server_id') === undefined) return false;

@@ -171,7 +171,7 @@ async function readFacts(
     isBlank: isBlank(examination),
     isFreshlyRestored: outline?.lastTerm === 1 && !isBlank(examination),
     revision: database?.verdict?.isSound ? database.verdict.checked.revision : undefined,
-    term: outline && Number(outline.hardState.term),
+    hasV2Keys: examination.hasV2Keys,
     clusterVersion: await clusterVersionIn(fs, examination),
     uncheckedRevision: database?.agreement?.uncheckedRevision ?? 0,
     isRepairable: program === 'etcdkit' && !isFailing && fatal.length > 0 && !isMixed,

@@ -2,6 +2,7 @@ import { isErrno } from '../../../../base/platform/errno.js';
 import { goErrorText } from '../../../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
 import { realPathOf } from '../../../../base/platform/files/ownership.js';
+import { walDirectoryOf } from '../../../logs/log-directory.js';
 import type { MemberPlace } from '../../../replay/examination/member-files.js';
 import { fileOf } from '../settings.js';
 import type { LogFacts, SettingsFacts } from '../start-facts.js';
@@ -78,7 +79,15 @@ async function addDirectory(
       return undefined;
     }
   }
-  const { dataDirectory = data.path, walDirectory = log?.path } = places[at] ?? {};
+  const isLogInData =
+    log && !(await hasLog(fs, log.path)) && (await hasLog(fs, walDirectoryOf(data.path)));
+  const { dataDirectory = data.path, walDirectory = isLogInData ? undefined : log?.path } =
+    places[at] ?? {};
   places[at < 0 ? places.length : at] = { dataDirectory, walDirectory };
   return dataDirectory;
+}
+
+async function hasLog(fs: Fs, directory: string): Promise<boolean> {
+  if ((await fs.stat(directory))?.isDirectory !== true) return false;
+  return (await fs.readDirectory(directory)).some((name) => name.endsWith('.wal'));
 }

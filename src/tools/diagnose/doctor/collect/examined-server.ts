@@ -404,7 +404,6 @@ function statusOf(response: StatusResponse): ServerStatus {
     leaderId: leader === 0n ? '' : formatId(leader),
     version: response.version,
     revision: header?.revision ?? 0,
-    term: Number(response.raftTerm),
     committedIndex: response.raftIndex,
     appliedIndex: response.raftAppliedIndex,
     databaseBytes: response.dbSize,

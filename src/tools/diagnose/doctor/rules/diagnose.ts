@@ -1,17 +1,18 @@
 import type { Facts } from '../facts.js';
 import { forEachSubject, isExplained, subjectsOf } from '../subjects.js';
 import type { Rule, SymptomRule, Verdict } from '../verdict.js';
+import { absentNewcomer } from './absent-newcomer.js';
 import { wrongClientAddress, wrongPeerAddress } from './addresses.js';
 import { expiredCertificates, expiringCertificates } from './certificates.js';
 import { largeReads, runawayWatcher } from './clients.js';
 import { clocks } from './clocks.js';
-import { otherClusters, unusedDirectories } from './clusters.js';
+import { copiedDirectory, otherClusters } from './clusters.js';
 import { connection } from './connection.js';
 import { damagedDirectories, fullDirectories, removedMembers } from './directories.js';
 import { slowDisk } from './disk.js';
 import { frequentElections } from './elections.js';
 import { laggingCopy, lateWrites, savedCopies } from './following.js';
-import { absentNewcomer, emptyDirectories, failedJoin } from './joining.js';
+import { emptyDirectories, failedJoin } from './joining.js';
 import { differentKeys } from './keys.js';
 import { loggedTrouble, withLogLine } from './log.js';
 import { stuckNamespaces } from './namespaces.js';
@@ -23,7 +24,8 @@ import { laggingApply, serverErrors } from './server-errors.js';
 import { fragmentation, fullDatabase, missingCompaction, nearlyFull } from './space.js';
 import { unusableFiles, unusablePorts } from './start-resources.js';
 import { leftForce, refusedSettings, wrongSelf } from './start-settings.js';
-import { versionStep, versions } from './versions.js';
+import { unusedDirectories, unusedLog } from './unused-directories.js';
+import { v2Keys, versionStep, versions } from './versions.js';
 
 /**
  * The rules that find why a member does not start or is cut off, in the order in which etcd meets
@@ -38,10 +40,13 @@ const CLUSTER_CAUSES: readonly Rule[] = [
   forEachSubject(unusedDirectories),
   otherClusters,
   ...[
+    copiedDirectory,
+    unusedLog,
     unusablePorts,
     wrongSelf,
     failedJoin,
     versionStep,
+    v2Keys,
     wrongPeerAddress,
     refusedCertificates,
     wrongClientAddress,

@@ -1,12 +1,4 @@
-import {
-  clusterCommand,
-  commandLine,
-  initialClusterOf,
-  nameOf,
-  OTHER_FLAGS,
-  rejoinSteps,
-  startCommand,
-} from '../advice.js';
+import { clusterCommand, commandLine, initialClusterOf, nameOf, rejoinSteps } from '../advice.js';
 import type { Facts, MemberFacts } from '../facts.js';
 import { knownMembers } from '../member-settings.js';
 import { initialCluster, settingOf, settingText, textOf, urlsOf } from '../settings.js';
@@ -227,60 +219,3 @@ export const emptyDirectories: SymptomRule = (facts, causes) =>
         },
       ],
     }));
-
-/** Reports a cluster that `member add` has cost its majority, because the new member never came. */
-export const absentNewcomer: SymptomRule = (facts, causes) => {
-  const voters = subjectsOf(facts).filter(({ member }) => member?.isLearner === false);
-  const absent = voters.filter(({ member, condition }) => {
-    return member?.name === '' && member.peerUrls.length > 0 && condition === 'stopped';
-  });
-  const started = voters.filter((each) => !absent.includes(each));
-  const survivor = started.find(({ settings, directory }) => settings ?? directory) ?? started[0];
-  if (absent.length === 0 || survivor?.member === undefined) return [];
-  if (2 * started.length > voters.length || hasLeader(facts)) return [];
-  if (absent.some((each) => isExplained(each, causes)) || survivor.directory?.damage.length)
-    return [];
-  const urls = listText(absent.flatMap(({ peerUrls }) => peerUrls));
-  return [
-    {
-      id: 'member-never-started',
-      members: voters.map(({ name }) => name),
-      title: `${listText(started.map(({ name }) => name))} cannot serve without the member at ${urls}, which was added but has never started`,
-      evidence: [
-        `the cluster has ${voters.length} voters since then, and needs ${Math.floor(voters.length / 2) + 1} of them`,
-        'without a majority, `member remove` and `member update` fail too',
-      ],
-      next: [
-        {
-          text: `If that URL is right, start the new member there with the settings that \`member add\` printed, while ${survivor.name} runs. Otherwise take the next steps, which keep all keys`,
-          optional: true,
-        },
-        ...forceSteps(survivor, survivor.member),
-        ...(started.length > 1
-          ? [
-              {
-                text: `Then stop the others, and let them join ${survivor.name} again: the doctor prints the commands`,
-              },
-            ]
-          : []),
-      ],
-    },
-  ];
-};
-
-function forceSteps(survivor: Subject, member: MemberFacts): readonly Step[] {
-  const { name, settings, directory, condition } = survivor;
-  const [force] = setSteps(survivor, 'force-new-cluster', 'true');
-  const undo: Step = {
-    text: `Once ${name} serves, remove --force-new-cluster again: at each start it drops all other members`,
-    member: name,
-    change: { setting: 'force-new-cluster', value: null, file: force?.change?.file },
-  };
-  if (settings === undefined && directory !== undefined && condition === 'stopped') {
-    const command = startCommand(directory, member, ['--force-new-cluster']);
-    const text = `Start ${name} once as the only member, ${OTHER_FLAGS}`;
-    return [{ text, command, member: name, action: 'start' }, undo];
-  }
-  const start = startStep(survivor, condition === 'stopped' ? 'start' : 'restart');
-  return [...(force ? [force] : []), start, undo];
-}

@@ -149,8 +149,13 @@ const MEANINGS: Readonly<Partial<Record<LogKind, Meaning>>> = {
   ),
   'v2-data': atStart(
     'version-step',
-    'it has keys of the v2 API, which etcd 3.6 and later refuse',
+    'it has keys of the v2 API, which etcd 3.6 refuses',
     'Run it with etcd 3.5 and --enable-v2, and delete the v2 keys before the upgrade',
+  ),
+  'other-history': atPeers(
+    'other-cluster',
+    'its data and that of the others are from before and after a restore',
+    'If it was restored, restore the others from the same snapshot. If they were, stop it, move its data directory aside, and start it with --initial-cluster-state=existing',
   ),
   'other-cluster': atPeers(
     'other-cluster',

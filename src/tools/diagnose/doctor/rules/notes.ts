@@ -38,6 +38,10 @@ function settingNotes({ name, settings, condition }: Subject): readonly string[]
     ...(places.length === 0
       ? []
       : [`${settings.program} ignores ${places.join(', ')}${more}: ${reason}`]),
+    ...(settings.copies ?? []).map(
+      (copy) =>
+        `the kubelet also reads ${copy}, and may run that in place of ${settings.file}; move it out of that directory`,
+    ),
     ...problems.map(
       (problem) => `${name} runs, but would not start with ${settings.file}: ${problem}`,
     ),

@@ -1,6 +1,7 @@
+import type { CertificateFacts } from '../../../../protocol/tls/certificate-facts.js';
 import type { Facts, PortFacts } from '../facts.js';
-import { fileOf, settingOf, settingText } from '../settings.js';
-import { startStep } from '../settings-advice.js';
+import { fileOf, settingOf, settingText, urlsOf } from '../settings.js';
+import { setSteps, startStep } from '../settings-advice.js';
 import {
   isMemberPort,
   listText,
@@ -20,116 +21,180 @@ interface Peer extends PortFacts {
   readonly isServing: boolean;
 }
 
-/** Reports a member that is cut off because it and the others do not accept each other's certificates. */
+/** How a member's certificates compare with those of the others. */
+interface Comparison {
+  readonly subject: Subject;
+  readonly certificate: CertificateFacts;
+  /** Its own peer port; undefined if it does not run. */
+  readonly port: PortFacts | undefined;
+  readonly peers: readonly Peer[];
+  /** The member to take as an example, which serves if any does. */
+  readonly model: Peer;
+  /** What the others did when the doctor presented the member's certificate to them. */
+  readonly reception: 'refused' | 'accepted' | 'unknown';
+  /** Whether the member's authorities know none of the others' certificates. */
+  readonly trustsNone: boolean;
+}
+
+type Finding = Omit<Verdict, 'id'> | undefined;
+
+/** Reports a member that is cut off because it and the others refuse each other's certificates. */
 export const refusedCertificates: SubjectRule = (subject, facts) => {
+  const comparison = compare(subject, facts);
+  if (comparison === undefined) return [];
   const isJoining = subject.condition === 'stopped' && subject.settings !== undefined;
-  if (!isJoining && !isCutOff(facts, subject)) return [];
-  const peers = peersOf(facts, subject);
-  const own = tlsPortOf(facts, subject);
-  const certificate =
-    own?.certificate ?? fileOf(subject.settings, 'peer-cert-file')?.certificates?.[0];
-  // An expired certificate has its own rule, and --peer-auto-tls checks none.
-  const isUnchecked =
-    certificate?.subject === 'O=etcd' && certificate.issuer === certificate.subject;
-  if (peers.length === 0 || certificate === undefined || certificate.daysLeft < 0 || isUnchecked)
-    return [];
-  const { file } = subject.settings ?? {};
-  const distrusted = peers.filter(({ trust }) => {
-    return (
-      file !== undefined &&
-      trust?.file === file &&
-      /authority|self-signed/.test(trust.flaw?.fault ?? '')
-    );
-  });
-  const refusing = peers.filter(
-    ({ askedAs, state }) => file !== undefined && askedAs === file && state === 'open',
-  );
-  const isAccepted = peers.some(
-    ({ askedAs, state }) => file !== undefined && askedAs === file && state === 'etcd',
-  );
-  const [model = peers[0] as Peer] = peers.filter(({ isServing }) => isServing);
-  const isOther = (peer: Peer) =>
-    peer.certificate?.issuer !== certificate.issuer ||
-    Boolean(
-      own?.authorityKeyId && peer.authorityKeyId && own.authorityKeyId !== peer.authorityKeyId,
-    );
-  // Where no member serves, the one that differs from all others is taken to be wrong.
-  const isOdd =
-    peers.every(isOther) &&
-    (model.isServing || file !== undefined || peers.length === 1 || haveOneAuthority(peers));
-  const isOtherAuthority =
-    refusing.length === peers.length
-      ? isOdd ||
-        refusing.some(({ detail }) => detail === 'unknown ca') ||
-        distrusted.length === peers.length
-      : isOdd && subject.condition === 'waiting' && !isAccepted;
-  const trusts = distrusted.length === peers.length ? [trustStep(subject, model)] : [];
-  const verdict = (
-    problem: string,
-    evidence: readonly string[],
-    steps: readonly Step[],
-  ): Verdict[] => [
+  // A member goes on serving if only the connections that it opens itself are refused.
+  const isHalfConnected = comparison.reception === 'refused' && comparison.port?.flaw !== undefined;
+  if (!isJoining && !isHalfConnected && !isCutOff(facts, subject)) return [];
+  const found =
+    otherAuthority(comparison) ??
+    distrust(comparison) ??
+    flawedCertificate(comparison, facts.atMillis) ??
+    unwantedNames(comparison) ??
+    unexplainedRefusal(comparison);
+  if (found === undefined) return [];
+  return [
     {
       id: 'certificate-refused',
-      title: problem,
-      evidence: [...evidence, ...linkTexts(facts, subject), ...othersText(facts, subject)],
-      next: [...steps, startStep(subject, isJoining ? 'start' : 'restart')],
+      title: found.title,
+      evidence: [...found.evidence, ...linkTexts(facts, subject), ...othersText(facts, subject)],
+      next: [...found.next, startStep(subject, isJoining ? 'start' : 'restart')],
     },
   ];
-  const refused = `The other members refuse the peer certificate of ${subject.name}`;
-  const written = (name: string) =>
-    [settingOf(subject.settings, name) ?? []].flat().map(settingText);
-  const issuers = [
-    `it is issued by ${certificate.issuer}, and that of ${model.name} by ${model.certificate?.issuer === certificate.issuer ? 'another authority of the same name' : model.certificate?.issuer}`,
-  ];
-  if (isOtherAuthority) {
-    const unknown = file === undefined ? [trustStep(subject, model)] : trusts;
-    return verdict(
-      `${refused}: it is from another authority`,
-      [...issuers, ...written('peer-cert-file')],
-      [issueStep(subject, model.certificate?.issuer), ...unknown],
-    );
-  }
-  if (trusts.length > 0) {
-    const title = `${subject.name} does not trust the authority of the other members' peer certificates`;
-    const evidence = [`that of ${model.name} is issued by ${model.certificate?.issuer}`];
-    return verdict(title, [...evidence, ...written('peer-trusted-ca-file')], trusts);
-  }
-  const isEarly = Date.parse(certificate.notBefore) > facts.atMillis;
-  const flaw = isEarly
-    ? `it is not valid before ${certificate.notBefore}`
-    : flawText(own, isAccepted);
-  if (flaw !== undefined) {
-    const clock: Step = {
-      text: 'If a clock is wrong, here or where it was issued, correct that first',
-      optional: true,
-    };
-    const names = `it is valid for ${certificate.alternativeNames.join(', ') || 'no host'}`;
-    return verdict(
-      `${refused}: ${flaw}`,
-      [names, ...written('peer-cert-file')],
-      [...(isEarly ? [clock] : []), issueStep(subject, certificate.issuer)],
-    );
-  }
-  if (refusing.length < peers.length) return [];
-  const ends = refusing.map(
-    ({ name, detail }) =>
-      `${name} ends the connection${detail ? ` with "${detail}"` : ' after the handshake'}`,
-  );
-  const check: Step = {
-    text: `It must be issued by an authority in their --peer-trusted-ca-file, allow clientAuth, name the address from which ${subject.name} connects, and fit their --peer-cert-allowed-cn or --peer-cert-allowed-hostname. Their log says which it does not`,
-    optional: true,
-  };
-  const evidence = [
-    ...ends,
-    `it is issued for ${certificate.subject} and ${certificate.alternativeNames.join(', ') || 'no host'}; that of ${model.name} for ${model.certificate?.subject}`,
-  ];
-  return verdict(
-    refused,
-    [...evidence, ...written('peer-cert-file')],
-    [check, issueStep(subject, model.certificate?.issuer)],
-  );
 };
+
+/** Returns undefined if there is nothing to compare. */
+function compare(subject: Subject, facts: Facts): Comparison | undefined {
+  const peers = peersOf(facts, subject);
+  const model = peers.find(({ isServing }) => isServing) ?? peers[0];
+  const port = tlsPortOf(facts, subject);
+  const certificate =
+    port?.certificate ?? fileOf(subject.settings, 'peer-cert-file')?.certificates?.[0];
+  if (model === undefined || certificate === undefined) return undefined;
+  // An expired certificate has its own rule, and with --peer-auto-tls nobody checks any.
+  const isAutomatic =
+    certificate.subject === 'O=etcd' && certificate.issuer === certificate.subject;
+  if (certificate.daysLeft < 0 || isAutomatic) return undefined;
+  const isOwn = (file: string | undefined) => file !== undefined && file === subject.settings?.file;
+  const answers = peers.map(({ askedAs, state }) => (isOwn(askedAs) ? state : undefined));
+  const isRefused = answers.every((state) => state === 'open');
+  const reception = answers.includes('etcd') ? 'accepted' : isRefused ? 'refused' : 'unknown';
+  const trustsNone = peers.every(({ trust }) => {
+    return isOwn(trust?.file) && /authority|self-signed/.test(trust?.flaw?.fault ?? '');
+  });
+  return { subject, certificate, port, peers, model, reception, trustsNone };
+}
+
+function refusedText({ name }: Subject): string {
+  return `The other members refuse the peer certificate of ${name}`;
+}
+
+function written({ settings }: Subject, name: string): readonly string[] {
+  const setting = settingOf(settings, name);
+  return setting === undefined ? [] : [settingText(setting)];
+}
+
+function otherAuthority(comparison: Comparison): Finding {
+  const { subject, certificate, port, peers, model, reception, trustsNone } = comparison;
+  const isOther = ({ certificate: theirs, authorityKeyId }: Peer) =>
+    theirs?.issuer !== certificate.issuer ||
+    Boolean(port?.authorityKeyId && authorityKeyId && port.authorityKeyId !== authorityKeyId);
+  const differs = peers.every(isOther);
+  // Members may trust several authorities, so a difference counts only beside a sign of refusal.
+  const isProved =
+    reception === 'refused' &&
+    (differs || trustsNone || peers.some(({ detail }) => detail === 'unknown ca'));
+  const isOddOneOut = differs && (model.isServing || haveOneAuthority(peers));
+  const isLikely = reception === 'unknown' && subject.condition === 'waiting' && isOddOneOut;
+  if (!isProved && !isLikely) return undefined;
+  const { issuer } = model.certificate ?? {};
+  const theirs = issuer === certificate.issuer ? 'another authority of the same name' : issuer;
+  const mayDistrust = trustsNone || subject.settings === undefined;
+  return {
+    title: `${refusedText(subject)}: it is from another authority`,
+    evidence: [
+      `it is issued by ${certificate.issuer}, and that of ${model.name} by ${theirs}`,
+      ...written(subject, 'peer-cert-file'),
+    ],
+    next: [issueStep(subject, issuer), ...(mayDistrust ? [trustStep(subject, model)] : [])],
+  };
+}
+
+function distrust({ subject, model, trustsNone }: Comparison): Finding {
+  if (!trustsNone) return undefined;
+  return {
+    title: `${subject.name} does not trust the authority of the other members' peer certificates`,
+    evidence: [
+      `that of ${model.name} is issued by ${model.certificate?.issuer}`,
+      ...written(subject, 'peer-trusted-ca-file'),
+    ],
+    next: [trustStep(subject, model)],
+  };
+}
+
+function namesText({ alternativeNames }: CertificateFacts): string {
+  return alternativeNames.join(', ') || 'no host';
+}
+
+function flawedCertificate(
+  { subject, certificate, port, reception }: Comparison,
+  nowMillis: number,
+): Finding {
+  const isEarly = Date.parse(certificate.notBefore) > nowMillis;
+  const flaw = isEarly
+    ? `it is not valid yet, only from ${certificate.notBefore}`
+    : flawText(port, reception === 'accepted');
+  if (flaw === undefined) return undefined;
+  const text = 'If a clock is wrong, here or where it was issued, correct that first';
+  return {
+    title: `${refusedText(subject)}: ${flaw}`,
+    evidence: [`it is valid for ${namesText(certificate)}`, ...written(subject, 'peer-cert-file')],
+    next: [
+      ...(isEarly ? [{ text, optional: true } as const] : []),
+      issueStep(subject, certificate.issuer),
+    ],
+  };
+}
+
+function unwantedNames({ subject, peers, model }: Comparison): Finding {
+  const allowed = urlsOf(subject.settings, 'peer-cert-allowed-cn');
+  const names = peers.map(
+    ({ certificate }) => /(?:^|, )CN=([^,]*)/.exec(certificate?.subject ?? '')?.[1] ?? '',
+  );
+  if (allowed.length === 0 || names.some((name) => allowed.includes(name))) return undefined;
+  return {
+    title: `${subject.name} refuses the other members' peer certificates: their common name is not in its --peer-cert-allowed-cn`,
+    evidence: [
+      `that of ${model.name} is issued for ${model.certificate?.subject}`,
+      ...written(subject, 'peer-cert-allowed-cn'),
+    ],
+    next: setSteps(subject, 'peer-cert-allowed-cn', [...new Set(names)].join()),
+  };
+}
+
+/** The others' settings are not known, and they end the connection without saying why. */
+function unexplainedRefusal({
+  subject,
+  certificate,
+  peers,
+  model,
+  reception,
+}: Comparison): Finding {
+  if (reception !== 'refused') return undefined;
+  const text = `It must be issued by an authority in their --peer-trusted-ca-file, allow clientAuth, name the address from which ${subject.name} connects, and fit their --peer-cert-allowed-cn or --peer-cert-allowed-hostname. Their log says which it does not`;
+  return {
+    title: refusedText(subject),
+    evidence: [
+      ...peers.map(
+        ({ name, detail }) =>
+          `${name} ends the connection ${detail ? `with "${detail}"` : 'after the handshake'}`,
+      ),
+      `it is issued for ${certificate.subject} and ${namesText(certificate)}; that of ${model.name} for ${model.certificate?.subject}`,
+      ...written(subject, 'peer-cert-file'),
+    ],
+    next: [{ text, optional: true }, issueStep(subject, model.certificate?.issuer)],
+  };
+}
 
 function tlsPortOf(facts: Facts, { peerUrls }: Subject): PortFacts | undefined {
   return portsAt(facts, 'peer', peerUrls).find((port) => {

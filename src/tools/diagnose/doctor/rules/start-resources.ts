@@ -101,7 +101,7 @@ function fileRemedy(subject: Subject, settings: SettingsFacts, file: NamedFile):
   const written = settingOf(settings, setting);
   const place = written === undefined ? settings.file : placeText(written);
   const restore = `Put the right file at ${path}, or correct its path in ${place}`;
-  if (setting.endsWith('ca-file')) return { text: `${restore}. The other members have a copy` };
+  if (/(ca|crl)-file$/.test(setting)) return { text: `${restore}. The other members have a copy` };
   const pair = setting.replace(/(cert|key)-file$/, '');
   const [certificate, key] = [
     fileOf(settings, `${pair}cert-file`),

@@ -1,6 +1,6 @@
 import { answering, serverName } from '../advice.js';
 import { labelOf } from '../metrics.js';
-import { placeText } from '../settings.js';
+import { placeText, textOf } from '../settings.js';
 import { startStep } from '../settings-advice.js';
 import { othersText, type SubjectRule } from '../subjects.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
@@ -88,6 +88,23 @@ export const versionStep: SubjectRule = (subject, facts) => {
         ...othersText(facts, subject),
       ],
       next: [back, startStep(subject, 'start'), { text: later, optional: true }],
+    },
+  ];
+};
+
+/** Reports keys of the v2 API in the directory of etcd 3.6, the only release that refuses them. */
+export const v2Keys: SubjectRule = (subject) => {
+  const { name, settings, directory, condition } = subject;
+  if (condition !== 'stopped' || !directory?.hasV2Keys || minorOf(settings?.version ?? '') !== 6)
+    return [];
+  if (/drop-data|skip-check/.test(textOf(settings, 'v2-deprecation') ?? '')) return [];
+  const text = `Run ${name} with etcd 3.5 and --enable-v2, and move or delete the v2 keys before the upgrade`;
+  return [
+    {
+      id: 'version-step',
+      title: `${name} cannot start: it has keys of the v2 API, which etcd 3.6 refuses`,
+      evidence: [`the newest .snap file in ${directory.path} has them`],
+      next: [{ text }],
     },
   ];
 };

@@ -1,4 +1,4 @@
-import { dirname } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { errorMessage } from '../../../../../base/errors.js';
 import { isErrno } from '../../../../../base/platform/errno.js';
 import {
@@ -29,9 +29,13 @@ const LOOKUP_MILLIS = 2000;
 const MAX_HOSTS = 32;
 
 const DIRECTORIES = ['data-dir', 'wal-dir'];
-const FILES = ['', 'peer-'].flatMap((side) =>
-  ['cert', 'key', 'client-cert', 'client-key', 'trusted-ca'].map((name) => `${side}${name}-file`),
-);
+const FILES = [
+  ...['', 'peer-'].flatMap((side) =>
+    ['cert', 'key', 'client-cert', 'client-key', 'trusted-ca'].map((name) => `${side}${name}-file`),
+  ),
+  'client-crl-file',
+  'peer-crl-file',
+];
 
 export interface SettingsOptions {
   readonly fs: Fs;
@@ -78,9 +82,22 @@ export async function examineSettings(
   return {
     ...facts,
     isOfThisMachine,
+    copies: form === 'manifest' ? await copiesOf(fs, file) : [],
     hosts,
     files: isOfThisMachine ? await withPairs(fs, files) : [],
   };
+}
+
+/** The kubelet reads every file in its directory whose name does not begin with a dot. */
+async function copiesOf(fs: Fs, manifest: string): Promise<readonly string[]> {
+  const directory = dirname(resolve(manifest));
+  if (basename(directory) !== 'manifests') return [];
+  const names = (await fs.readDirectory(directory)).filter((name) => {
+    return (
+      name !== basename(manifest) && /^etcd\W.*(bak|backup|old|orig|save|copy|\d|~)/.test(name)
+    );
+  });
+  return names.map((name) => join(directory, name));
 }
 
 async function hostsOf(settings: Pick<SettingsFacts, 'settings'>): Promise<SettingsFacts['hosts']> {
@@ -145,7 +162,7 @@ async function examineFile(
 async function contentOf(fs: Fs, setting: string, path: string): Promise<Partial<NamedFile>> {
   try {
     const bytes = (await readSmallFile(fs, path)) ?? Buffer.alloc(0);
-    if (setting.endsWith('key-file')) return {};
+    if (/(key|crl)-file$/.test(setting)) return {};
     const found = parseCertificates(bytes).slice(0, setting.endsWith('ca-file') ? undefined : 1);
     if (found.length === 0) return { fault: 'invalid', reason: 'it has no certificate in it' };
     return { certificates: found.map((each) => certificateFacts(each, nodeClock.wallMillis())) };

@@ -1,6 +1,7 @@
 import { posix } from 'node:path';
 import { type Document, isNode, LineCounter, parseDocument } from 'yaml';
 import type { PlainValue } from '../../../../../base/plain-value.js';
+import { ToolError } from '../../../../../base/tool-error.js';
 import { listAt, textAt } from '../../../../decoding/object-fields.js';
 import type { Volume } from '../../start-facts.js';
 import { commandsIn, expanded, type Launch, serverIn, type Word } from './launch.js';
@@ -10,11 +11,27 @@ type Path = readonly (string | number)[];
 const ETCD_IMAGE = /(^|[/-])(etcd|etcdkit)(-\w+)?([:@]|$)/;
 const SHELL = /(^|\/)(ba|da|a)?sh$/;
 
-/** Returns how a pod starts etcd; undefined if the text is no pod, or one of another program. */
+/**
+ * Returns how a pod starts etcd; undefined if the text is no pod, or one of another program.
+ * @throws ToolError
+ */
 export function launchOfPod(file: string, text: string): Launch | undefined {
   const lineCounter = new LineCounter();
-  const options = { lineCounter, schema: 'failsafe', merge: true, logLevel: 'silent' } as const;
+  const options = {
+    lineCounter,
+    schema: 'failsafe',
+    merge: true,
+    logLevel: 'silent',
+    prettyErrors: false,
+  } as const;
   const document = parseDocument(text, options);
+  // The library's message would quote the line, which may have a secret in it.
+  const error = document.errors.find(({ code }) => code !== 'MULTIPLE_DOCS');
+  if (error !== undefined) {
+    const { line } = lineCounter.linePos(error.pos[0]);
+    const hint = 'the kubelet does not run a manifest that it cannot read; correct that line';
+    throw new ToolError('failed', `${file}: line ${line} is not YAML`, { hint });
+  }
   const pod = contentOf(document);
   const lineOf = (path: Path): number => {
     const node: unknown = document.getIn(['spec', ...path], true);
@@ -54,7 +71,6 @@ export function launchOfPod(file: string, text: string): Launch | undefined {
 }
 
 function contentOf(document: Document): PlainValue {
-  if (document.errors.some(({ code }) => code !== 'MULTIPLE_DOCS')) return null;
   try {
     return document.toJS();
   } catch (error) {
