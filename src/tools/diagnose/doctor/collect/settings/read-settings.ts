@@ -1,5 +1,4 @@
 import { isAbsolute, join } from 'node:path';
-import { errorMessage } from '../../../../../base/errors.js';
 import type { Fs } from '../../../../../base/platform/files/fs.js';
 import { ToolError } from '../../../../../base/tool-error.js';
 import { settingOf } from '../../settings.js';
@@ -116,12 +115,11 @@ function configurationOf(file: string, bytes: Buffer | undefined, knowledge: Set
     const keys = knowledge
       .settingsInFile(bytes ?? Buffer.alloc(0))
       .map(({ name, key, ...rest }) => {
-        return { name: name ?? `unknown key ${key}`, spelling: key, file, ...rest };
+        return { name: name ?? `ignored.${key}`, spelling: key, file, ...rest };
       });
     return { file, bytes, keys };
-  } catch (error) {
+  } catch {
     // The check of the whole file meets the same error, and reports it.
-    if (errorMessage(error) === '') throw error;
     return { file, bytes, keys: [] };
   }
 }
@@ -169,7 +167,7 @@ export function checkSettings(
     const [bare = ''] = spelling.split(/\s/);
     return {
       ...setting,
-      name: withoutSecrets(name.replace(/(?<!^unknown|^unknown key)\s.*/s, ' ...')),
+      name: name.replace(/\s.*/s, ' ...'),
       spelling: bare === spelling ? spelling : `${bare} ...`,
       value: isShown ? withoutSecrets(value) : undefined,
     };
