@@ -1,6 +1,12 @@
 import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
-import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
+import {
+  DECODE_FLAGS,
+  decodeOptions,
+  hidesBookkeeping,
+  MANAGED_FIELDS_FLAG,
+  requireDecrypted,
+} from '../cli/decoding/decode-flags.js';
 import { CommandFailure } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
@@ -38,6 +44,7 @@ const FLAGS = {
   until: timeFlag('the time of the second state'),
   ...OBJECT_FLAGS,
   ...DECODE_FLAGS,
+  ...MANAGED_FIELDS_FLAG,
   ...SOURCE_FLAGS,
 };
 
@@ -105,7 +112,11 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
       onNotice: noticesOn(terminal),
     });
     const second = (await shareSource(left, right)) ? [] : [newer.request];
-    const printer = diffPrinter({ terminal, format, decoding, isSummary: flags.summary });
+    const shown = {
+      ...decoding,
+      hidesBookkeeping: hidesBookkeeping(this.parsedArguments, terminal.outIsTerminal),
+    };
+    const printer = diffPrinter({ terminal, format, decoding: shown, isSummary: flags.summary });
     const counts = await this.answer([older.request, ...second], question, printer);
     requireDecrypted(decoding);
     if (selection !== undefined) requireDecided(selection);

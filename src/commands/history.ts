@@ -7,19 +7,20 @@ import {
   HISTORY_FLAGS,
   type HistoryInput,
   historyArguments,
+  showsActions,
 } from '../cli/history/history-arguments.js';
-import { HistoryPrinter } from '../cli/history/history-printer.js';
+import { HistoryPrinter, revertFlags } from '../cli/history/history-printer.js';
 import { OBJECT_FLAGS, requireDecided, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { stateRequest } from '../cli/sources/state-request.js';
-import { historyQuestion } from '../tools/read/history-question.js';
+import { type HistorySummary, historyQuestion } from '../tools/read/history-question.js';
 
 /** `history`, which only etcdkit has: shows what changed a key. */
 export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
   static override summary = 'Shows the changes of a key: revisions, leases, sizes and values';
   static override description =
-    'Shows each change of a key with the difference to the value before, and says from which revision on changes are known. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it names the gap and shows the net difference across it. With --since, --until or --fields it shows times, and without a key it shows all keys. An etcdkit member, its log and stored changes know the times; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key. For a deleted namespace, the command that brings it back is printed.';
+    'On a terminal, the changes of many keys are grouped into actions, such as an apply, a "helm upgrade" or a deletion with its cascade, each with the command that takes it back. --actions does that in a pipe and in JSON, and --fields lists the single changes.\n\nShows each change of one key with the difference to the value before, and says from which revision on changes are known. Reads the cluster together with the backups and the data directory of its context, or else the sources of --from. Where no source has the changes, it names the gap and shows the net difference across it. With --since, --until or --fields it shows times, and without a key it shows all keys. An etcdkit member, its log and stored changes know the times; under Kubernetes they are estimated from Leases. --namespace, --kind, --name, --selector and --release select Kubernetes objects, in place of the key; beside --namespace, so does KIND/NAME. For a deleted namespace, the command that brings it back is printed.';
   static override knownAs = [
     'log|logs|reflog|whatchanged|changes|events|audit|versions KEY',
     'log|logs|reflog|whatchanged|changes|events|audit => --since 1h # To see what has changed',
@@ -38,6 +39,8 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     '<%= config.bin %> history /app/settings',
     '# Also what the cluster has compacted\n<%= config.bin %> history --context prod -n shop --since yesterday',
     '<%= config.bin %> history /app/ --prefix --summary --from backup.db',
+    '<%= config.bin %> history -n shop deployment/web',
+    '# For a script\n<%= config.bin %> history --since 1h --actions -w jsonl',
     '# When a Kubernetes namespace was deleted\n<%= config.bin %> history --namespace shop --summary',
   ];
   static override section: Section = 'Key-value commands';
@@ -60,13 +63,18 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const { request, wanted } = await stateRequest(names, { terminal, flags, format }, reading);
     const decoding = await decodeOptions(flags);
     const until = period?.until ?? wanted.moment;
-    const hasTimes = (period ?? until) !== undefined;
+    const isGrouped = showsActions(
+      input,
+      asked,
+      format === 'simple' && terminal.outIsTerminal === true,
+    );
+    const hasTimes = (period ?? until) !== undefined || isGrouped;
     const times = {
       decoding,
       registryPrefix: selection?.registryPrefix,
       onNotice: noticesOn(terminal),
     };
-    const question = historyQuestion({
+    const options = {
       range,
       selection,
       decoding,
@@ -74,10 +82,23 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
       from: asked.first,
       to: wanted.state.revision,
       period: hasTimes ? { ...times, since: period?.since, until } : undefined,
-    });
-    const shown = { input, terminal, decoding, hasTimes, format: recordFormatOf(format) };
-    const printer = await HistoryPrinter.create({ ...asked, ...shown });
-    const summary = await this.answer([request], question, printer);
+    };
+    const shown = { ...asked, input, terminal, decoding, format: recordFormatOf(format) };
+    const history = await HistoryPrinter.create({ ...shown, hasTimes: hasTimes && !isGrouped });
+    let summary: HistorySummary;
+    if (isGrouped) {
+      const { actionsQuestion } = await import('../tools/write/actions/actions-question.js');
+      const { ActionPrinter } = await import('../cli/history/action-printer.js');
+      const question = actionsQuestion({ ...options, limit: Number(flags.limit) });
+      const printer = new ActionPrinter({
+        ...shown,
+        history,
+        connection: revertFlags(input, names),
+      });
+      summary = await this.answer([request], question, printer);
+    } else {
+      summary = await this.answer([request], historyQuestion(options), history);
+    }
     if (selection !== undefined) requireDecided(selection);
     summary.requireMatch(names.join(' + ') || 'the cluster');
     requireDecrypted(decoding);

@@ -8,6 +8,7 @@ import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/ar
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import type { Session } from '../cli/frame/connection/session.js';
+import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import { OBJECT_RESTORE_FLAGS } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionOf, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
@@ -57,7 +58,7 @@ const FLAGS = {
 export default class Revert extends SourceCommand<typeof FLAGS> {
   static override summary = 'Takes back a revision, or all changes of some keys since a time';
   static override description =
-    'Gives each changed key the value and lease that it had before, and deletes the keys that were created. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last change of the key. Shows the plan and asks first. A key that was changed again afterwards is a conflict and stays as it is, unless --overwrite is set; so does a key that a live lease holds. With --merge, only a field that was changed again is a conflict. Prints the command that undoes the revert. Kubernetes objects return as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes. With a kubeconfig, existing objects are changed and deleted through the API server; without one, what is not safe is printed as a kubectl or helm command. --release alone takes back the last "helm uninstall" of that release. The exit code is 1 if there is nothing to take back, and 7 if a part was not taken back.';
+    'Gives each changed key the value and lease that it had before, and deletes the keys that were created. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last change of the key, or of an object such as "-n shop deployment/web". Shows the plan and asks first. A key that was changed again afterwards is a conflict and stays as it is, unless --overwrite is set; so does a key that a live lease holds. With --merge, only a field that was changed again is a conflict. Names the parts of an action that the selection leaves out, and prints the command that undoes the revert.\n\nKubernetes objects return as with "undelete"; statuses, Leases and the pods of controllers are left to Kubernetes. With a kubeconfig, existing objects are changed and deleted through the API server; without one, what is not safe is printed as a kubectl or helm command. --release alone takes back the last "helm uninstall" of that release. The exit code is 1 if there is nothing to take back, and 7 if a part was not taken back.';
   static override knownAs = [
     'undo|rollback|reset|checkout|restore KEY => KEY # To take back the last change of a key',
     'undo|rollback|revert|reset REV => --rev REV # To take back a revision',
@@ -74,6 +75,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     '# The last change of a key\n<%= config.bin %> revert /app/color',
     '<%= config.bin %> revert /app/ --prefix --since 10m',
     '# Older than the last compaction\n<%= config.bin %> revert --rev 1200 --from backups',
+    '# The last change of a Kubernetes object\n<%= config.bin %> revert -n shop deployment/web',
     '# Kubernetes objects\n<%= config.bin %> revert --namespace shop --since 14:05 --dry-run',
     '# An old change, with later ones on top\n<%= config.bin %> revert --rev 1200 --merge --kubeconfig admin.conf',
     '# A "helm uninstall"\n<%= config.bin %> revert --release web --namespace shop',
@@ -83,9 +85,10 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, positionals, given } = input;
-    const [prefix, surplus] = positionals;
-    let selection = selectionOf(flags);
+    const { flags, given } = input;
+    const named = withNamedObject(selectionOf(flags), input.positionals);
+    const [prefix, surplus] = named.positionals;
+    let { selection } = named;
     requireAtMostOne(
       given,
       ['rev', 'since', 'time', 'start-rev'],
@@ -104,9 +107,11 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
       throw badArguments(`--${flags.exact ? 'exact' : 'prefix'} needs a key`);
     if ((last ?? Infinity) < (first ?? 0))
       throw badArguments('--end-rev must not be below --start-rev');
-    const isLast = !hasStart && prefix !== undefined && !selection && !period.until && !last;
+    const isOneObject = selection?.names.length === 1 && !selection.content && prefix === undefined;
+    const isOne = selection ? isOneObject : prefix !== undefined;
+    const isLast = !hasStart && isOne && !period.until && !last;
     if (!hasStart && !isLast && flags.release.length === 0)
-      throw badArguments('revert needs --rev, --since or --start-rev, or only a key', {
+      throw badArguments('revert needs --rev, --since or --start-rev, or only a key or an object', {
         hint: '"etcdkit history --since 10m" shows what has changed',
       });
     const isLimited = prefix !== undefined || selection !== undefined;
@@ -124,7 +129,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     await this.withKeys([request], scope, async ([source], session) => {
       const target = { ...(await writeTarget(session, input, terminal)), cluster: source };
       let [start, end] = [first, last];
-      if (!hasStart && selection) {
+      if (!hasStart && !isLast && selection) {
         const { lastUninstall } = await import('../tools/kubernetes/objects/last-uninstall.js');
         const uninstall = await lastUninstall(source, selection, decoding);
         if (uninstall === undefined) {
@@ -140,10 +145,10 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
         decoding,
         registryPrefix: selection?.registryPrefix,
       };
-      const bareKey = bareKeyOf(input);
+      const bareKey = bareKeyOf({ ...input, positionals: named.positionals });
       const ends = { ...period, first: start, last: end };
       const chosen = isLast
-        ? await lastChange({ source, range, decoding, isBare: bareKey !== undefined })
+        ? await lastChange({ source, range, selection, decoding, isBare: bareKey !== undefined })
         : { range, runs: listed.length > 0 ? listed : await runsBetween(source, ends, context) };
       const settings = { takesLeased: flags['take-leased'], asks: !flags.yes, bareKey };
       await runRevert({ ...chosen, ...settings, merges: flags.merge, source, selection }, target);

@@ -7,19 +7,21 @@ import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
 import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
+import { tellLeftOut } from '../cli/write/left-out.js';
 import {
   objectListeners,
   objectOptions,
   objectsJson,
   restoreSelection,
 } from '../cli/write/restore-objects.js';
-import { runRevert } from '../cli/write/run-revert.js';
+import { runRevert, wholeRequest } from '../cli/write/run-revert.js';
 import { requireWritten } from '../cli/write/write-exit.js';
 import { bareKeyOf, countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
 import { WRITE_FLAGS, type WriteTarget, writeTarget } from '../cli/write/write-target.js';
@@ -28,6 +30,7 @@ import { requireSound } from '../tools/sources/completeness.js';
 import { olderBackups } from '../tools/sources/open/stored-history.js';
 import { ALL_KEYS, type SourceRange } from '../tools/sources/source.js';
 import type { SourceState } from '../tools/sources/source-diff.js';
+import { rangeCoverage } from '../tools/write/actions/coverage.js';
 import { planKeyRestore } from '../tools/write/restore-plan.js';
 import { chooseUndeletion } from '../tools/write/undelete-choice.js';
 
@@ -62,7 +65,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override summary = 'Brings back deleted keys or Kubernetes objects';
   static override description =
-    'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last deletion of the key, or reads the latest state of a single --from. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
+    'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last deletion of the key, or reads the latest state of a single --from. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption, and names what else was deleted in the same action. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
   static override knownAs = [
     'restore|recover|unrm|undel|resurrect [KEY] => KEY # To bring back a deleted key',
     'restore|recover|undelete KIND NAME => --kind KIND --name NAME',
@@ -77,7 +80,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     '# After "helm uninstall"\n<%= config.bin %> undelete --release web --namespace shop',
     '# Older than the last compaction\n<%= config.bin %> undelete /app/ --prefix --from backup.db',
     '# A Kubernetes namespace, as it was before its deletion began\n<%= config.bin %> undelete --namespace shop',
-    '<%= config.bin %> undelete --namespace shop --kind deployment --name web --dry-run',
+    '<%= config.bin %> undelete -n shop deployment/web --dry-run',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -103,7 +106,10 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       ['prefix', 'from-key'],
     );
     if (flags.until !== '' && flags.since === '') throw badArguments('--until needs --since');
-    const selection = restoredSelection(flags, given, KEY_FLAGS);
+    const { selection, positionals } = withNamedObject(
+      restoredSelection(flags, given, KEY_FLAGS),
+      input.positionals,
+    );
     const period = periodOf(flags);
     const format = this.requireFormat();
     const reading = { readsChanges: period.since !== undefined };
@@ -116,7 +122,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const onlySource = flags.from.length === 1 ? flags.from[0] : undefined;
     const isChosen = flags.rev !== 0 || flags.time !== '';
     const range = rangeOf(
-      input,
+      { ...input, positionals },
       selection,
       isChosen || flags.since !== '' || onlySource !== undefined,
     );
@@ -125,15 +131,18 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       const opened = await writeTarget(await session.at(flags.to), input, terminal, scope);
       const cluster = request || flags.to ? opened.cluster : source;
       const target = { ...opened, cluster };
-      const bareKey = bareKeyOf(input);
+      const bareKey = bareKeyOf({ ...input, positionals });
       const otherOrigin = onlySource ? 'single' : 'other';
       const choice = await chooseUndeletion({
         source,
+        cluster,
+        location: onlySource,
         origin: source === cluster ? 'own' : otherOrigin,
         range,
         isBare: bareKey !== undefined,
         selection,
         wanted,
+        overwrites: target.overwrites,
         period,
         decoding: target.decoding,
         onNotice: noticesOn(terminal),
@@ -147,7 +156,12 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
           return this.#restoreKeys(choice.state, range, target);
         case 'objects': {
           const olderSources = request && onlySource ? olderBackups(onlySource, request) : [];
-          await restoreSelection({ ...choice, source, olderSources, requireSound }, target);
+          const deletions = { source, selection, onlyDeletions: true, asks: false };
+          await restoreSelection(
+            { ...choice, source, olderSources, requireSound },
+            target,
+            (runs) => runRevert(wholeRequest(deletions, runs), target),
+          );
         }
       }
     });
@@ -168,6 +182,14 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
     const report = await runWrite(plan, { ...target, bareKey, ...objectListeners(target, true) });
     await printReport(report, countsSummary(report, 'restored', objectsJson(report)), target);
     await requireSound(from.source);
+    await tellLeftOut(
+      {
+        source: from.source,
+        revision: from.source === target.cluster ? plan.revision : undefined,
+        coverage: () => rangeCoverage(from, range),
+      },
+      target,
+    );
     await requireWritten(report, 'undelete');
   }
 }

@@ -22,6 +22,9 @@ export interface CommandOptions {
   readonly errorIsTerminal?: boolean;
   /** Whether stdout is a terminal. Default: no. */
   readonly outIsTerminal?: boolean;
+  /** Whether stdin is a terminal. Default: no. */
+  readonly inIsTerminal?: boolean;
+  readonly columns?: number;
   readonly environment?: Readonly<Record<string, string>>;
 }
 
@@ -41,6 +44,8 @@ export async function runCommand(
     typed,
     errorIsTerminal = false,
     outIsTerminal = false,
+    inIsTerminal = false,
+    columns,
     environment = {},
   }: CommandOptions = {},
 ): Promise<CommandResult> {
@@ -50,6 +55,8 @@ export async function runCommand(
     stdin: Readable.from(typed ?? (stdin === '' ? [] : [stdin]), { objectMode: false }),
     errorIsTerminal,
     outIsTerminal,
+    inIsTerminal,
+    columns,
     out: (content: string | Uint8Array) => {
       output.stdout += Buffer.from(content).toString();
     },

@@ -18,6 +18,24 @@ export const DECODE_FLAGS = {
   ...PROVIDER_CONFIG_FLAG,
 };
 
+/** The flag of the commands that show differences. It has kubectl's name. */
+export const MANAGED_FIELDS_FLAG = {
+  'show-managed-fields': boolFlag(
+    'also compare managedFields and last-applied-configuration (default in a pipe)',
+  ),
+};
+
+/** Whether differences leave out the bookkeeping of objects. Scripts have always got it. */
+export function hidesBookkeeping(
+  {
+    flags,
+    given,
+  }: { readonly flags: Readonly<Record<string, unknown>>; readonly given: ReadonlySet<string> },
+  isTerminal: boolean | undefined,
+): boolean {
+  return given.has('show-managed-fields') ? !flags['show-managed-fields'] : isTerminal === true;
+}
+
 /** The options of each command line. The file is read only once, because it may be a pipe. */
 const known = new WeakMap<
   object,

@@ -2,7 +2,7 @@ import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declarati
 import { readGoInteger } from '../../base/go-numbers.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import type { SourceRange } from '../../tools/sources/source.js';
-import { DECODE_FLAGS } from '../decoding/decode-flags.js';
+import { DECODE_FLAGS, MANAGED_FIELDS_FLAG } from '../decoding/decode-flags.js';
 import { keyRange } from '../etcdctl/kv/key-range.js';
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
@@ -13,6 +13,7 @@ import {
   sinceFlag,
   timeFlag,
 } from '../frame/args/time-flags.js';
+import { withNamedObject } from '../kubernetes/named-object.js';
 import { OBJECT_FLAGS, selectionOf } from '../kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../logs/log-flags.js';
 import { type ChosenState, chosenState, FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
@@ -27,14 +28,22 @@ export const HISTORY_FLAGS = {
   }),
   since: sinceFlag('show the changes after this time'),
   until: timeFlag('show no changes after this time'),
-  limit: valueFlag('uint', '0', 'show only this many changes, the latest ones (0 to show all)'),
+  limit: valueFlag(
+    'uint',
+    '0',
+    'show only this many changes or actions, the latest ones (0 to show all)',
+  ),
   summary: boolFlag('show only one line for each change, without values'),
   fields: boolFlag(
     'show one line for each change, with its time, author and changed fields (default with --since or --until, except for one key)',
   ),
+  actions: boolFlag(
+    'group the changes into actions, each with the command that takes it back (default on a terminal, except for one key)',
+  ),
   all: boolFlag('with times: also show heartbeats and the bookkeeping of Kubernetes'),
   ...OBJECT_FLAGS,
   ...DECODE_FLAGS,
+  ...MANAGED_FIELDS_FLAG,
   ...SOURCE_FLAGS,
   ...LOG_FLAGS,
 };
@@ -56,8 +65,12 @@ export interface HistoryArguments {
 }
 
 /** @throws CommandFailure */
-export function historyArguments({ flags, positionals, given }: HistoryInput): HistoryArguments {
-  const selection = selectionOf(flags);
+export function historyArguments(input: HistoryInput): HistoryArguments {
+  const { flags, given } = input;
+  const { selection, positionals } = withNamedObject(selectionOf(flags), input.positionals);
+  const other = ['summary', 'fields', 'all'] as const;
+  if (flags.actions && other.some((name) => flags[name]))
+    throw badArguments('--actions excludes --summary, --fields and --all');
   requireAtMostOne(
     given,
     ['since', 'start-rev'],
@@ -66,7 +79,7 @@ export function historyArguments({ flags, positionals, given }: HistoryInput): H
     ['until', 'end-rev'],
   );
   const period = periodOf(flags);
-  const showsTimes = (period.since ?? period.until) !== undefined || flags.fields;
+  const showsTimes = (period.since ?? period.until) !== undefined || flags.fields || flags.actions;
   const isAll = showsTimes && positionals.length === 0 && !flags.prefix;
   const hasKey = (selection === undefined && !isAll) || flags.prefix;
   const [key, argument, surplus] = hasKey ? positionals : ['', ...positionals];
@@ -89,6 +102,23 @@ export function historyArguments({ flags, positionals, given }: HistoryInput): H
     end: chosenState(flags, Number(flags['end-rev'])),
     period: showsTimes ? period : undefined,
   };
+}
+
+/**
+ * Whether the changes are grouped into actions. That is the default where a person looks at many keys;
+ * the history of one key or object shows its differences.
+ * @param isForPerson whether the output is text on a terminal
+ */
+export function showsActions(
+  { flags, given }: HistoryInput,
+  { range, selection, period }: HistoryArguments,
+  isForPerson: boolean,
+): boolean {
+  if (given.has('actions')) return flags.actions;
+  const hasLayout =
+    flags.summary || flags.all || given.has('fields') || given.has('show-managed-fields');
+  const isOneObject = selection?.names.length === 1 && period === undefined;
+  return isForPerson && !hasLayout && range.rangeEnd.length > 0 && !isOneObject;
 }
 
 /**

@@ -5,10 +5,12 @@ import type { HistoryBatch, HistorySummary } from '../../tools/read/history-ques
 import type { ReadResult } from '../../tools/read/read.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
 import { namesCluster } from '../../tools/sources/endpoint-text.js';
+import { hidesBookkeeping } from '../decoding/decode-flags.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import { changeRecord, changeText } from '../output/change-text.js';
 import { type RecordFormat, recordText } from '../output/key-records.js';
 import { mapped, writeOutput } from '../output/output.js';
+import type { ShownOptions } from '../output/shown-value.js';
 import type { TimedView } from '../read/timed-view.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
 import { sourceWords } from '../sources/source-words.js';
@@ -73,6 +75,14 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     for (const hint of this.#hints(summary)) terminal.error(`${hint}\n`);
   }
 
+  get #shownDecoding(): ShownOptions {
+    const { decoding, format, input, terminal } = this.#options;
+    return {
+      ...decoding,
+      hidesBookkeeping: !format && hidesBookkeeping(input, terminal.outIsTerminal),
+    };
+  }
+
   get #isToEnd(): boolean {
     const { end, period } = this.#options;
     return isLatest(end) && period?.until === undefined;
@@ -80,25 +90,23 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
 
   async #timedView(): Promise<TimedView> {
     const { TimedView } = await import('../read/timed-view.js');
-    const { input, names, decoding, format } = this.#options;
+    const { input, names, format } = this.#options;
     const { flags, given } = input;
     const isMany = !this.#isOneKey;
     const hasLines = flags.summary || (given.has('fields') ? flags.fields : isMany);
-    const hasTarget = connectionFlags(input).length > 0 && !names.some(namesCluster);
-    const knowsCluster = names.length === 0 || hasTarget;
     return new TimedView({
-      decoding,
+      decoding: this.#shownDecoding,
       format,
       layout: hasLines ? 'lines' : 'values',
       showsKey: isMany,
       folds: isMany && !flags.all,
-      connection: knowsCluster ? [...sourceWords(input, names), ...clusterFlags(input)] : undefined,
+      connection: revertFlags(input, names),
     });
   }
 
   #textOf(change: OriginalChange): string {
-    const { decoding, format, input } = this.#options;
-    const options = { ...decoding, showsKey: !this.#isOneKey };
+    const { format, input } = this.#options;
+    const options = { ...this.#shownDecoding, showsKey: !this.#isOneKey };
     if (format !== undefined) return changeRecord(change, format, options);
     return `${changeText(change, { ...options, showsValues: !input.flags.summary })}\n`;
   }
@@ -122,6 +130,13 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     }
     if (hasUnreadLog) yield '--start-rev 1 and --since also read what only the log has';
   }
+}
+
+/** Returns the flags with which `revert` reaches the cluster; undefined if that is not known. */
+export function revertFlags(input: HistoryInput, names: readonly string[]): string[] | undefined {
+  const hasTarget = connectionFlags(input).length > 0 && !names.some(namesCluster);
+  const knowsCluster = names.length === 0 || hasTarget;
+  return knowsCluster ? [...sourceWords(input, names), ...clusterFlags(input)] : undefined;
 }
 
 function endRecord(

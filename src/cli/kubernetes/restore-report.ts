@@ -42,6 +42,12 @@ export function planText(source: string, plan: RestorePlan, listsAll: boolean): 
   if (replaced.length > 0) lines.push(`Overwritten: ${summaryOf(replaced)}`);
   const served = servedObjects(plan);
   if (served.length > 0) lines.push(`Through the API server: ${summaryOf(served)}`);
+  return linesText([lines]) + remarksText(plan);
+}
+
+/** Returns the lines of a plan that are not about its writes. */
+export function remarksText(plan: RestorePlan): string {
+  const lines: string[] = [];
   const changed = new Set(plan.changed);
   const unchanged = plan.present.filter((object) => !changed.has(object));
   if (unchanged.length > 0) lines.push(`Already there: ${summaryOf(unchanged)}`);

@@ -6,12 +6,12 @@ import type { RequestOrigin } from '../../tools/sources/source.js';
 import { leaseId } from './go-text.js';
 import { type RecordFormat, recordFields, recordText } from './key-records.js';
 import type { Members } from './record-fields.js';
-import { shownKey, shownValue } from './shown-value.js';
+import { type ShownOptions, shownKey, shownValue } from './shown-value.js';
 import { valueDiff } from './value-diff.js';
 
 const INDENT = '    ';
 
-export interface ChangeTextOptions extends DecodeOptions {
+export interface ChangeTextOptions extends ShownOptions {
   /** Whether to print the key, which is needed when changes of several keys are shown. */
   readonly showsKey: boolean;
   /** Whether the values are shown. */
@@ -55,7 +55,7 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
 export function contentDiff(
   before: KeyValue | undefined,
   after: KeyValue | undefined,
-  decoding: DecodeOptions,
+  decoding: ShownOptions,
 ): string[] {
   const textOf = (keyValue: KeyValue | undefined, earlier?: Buffer) =>
     keyValue && shownValue(keyValue.key, keyValue.value, 'auto', { ...decoding, earlier });

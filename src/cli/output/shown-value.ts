@@ -2,10 +2,15 @@ import { asBuffer } from '../../base/bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import { plainText, shownKey } from '../../base/shown-key.js';
 import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
-import { objectDocument } from '../../tools/decoding/object-document.js';
+import { objectDocument, withoutBookkeeping } from '../../tools/decoding/object-document.js';
 import type { ByteEncoding } from './encoding-flags.js';
 
 export { plainText, shownKey };
+
+export interface ShownOptions extends DecodeOptions {
+  /** Whether to leave out `managedFields` and the like. Default: false. */
+  readonly hidesBookkeeping?: boolean | undefined;
+}
 
 /**
  * Returns a value as text that is safe to print on a terminal. The text may have several lines, and
@@ -16,13 +21,17 @@ export function shownValue(
   key: Uint8Array,
   value: Uint8Array,
   encoding: ByteEncoding = 'auto',
-  options: DecodeOptions = {},
+  options: ShownOptions = {},
 ): string {
   const bytes = asBuffer(value);
   if (encoding === 'hex' || encoding === 'base64') return bytes.toString(encoding);
   if (encoding === 'auto') {
     const decoded = decodeValue(key, bytes, options);
-    if (decoded !== undefined) return objectDocument(decoded).slice(0, -1);
+    if (decoded !== undefined)
+      return objectDocument(options.hidesBookkeeping ? withoutBookkeeping(decoded) : decoded).slice(
+        0,
+        -1,
+      );
   }
   const text = plainText(bytes);
   if (text !== undefined) return text;

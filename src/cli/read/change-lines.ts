@@ -14,12 +14,11 @@ const SHARED_CHARACTERS = 16;
 const DAY_LENGTH = 11;
 const CLOCK_END = 19;
 
-/** Writes one line for each change, below a line with the day whenever that changes. */
-export class ChangeLines {
+/** Writes times of the day, and a line with the day whenever that changes. */
+export class DayClock {
   #day = '';
 
-  line(change: ChangeSummary): string {
-    const { time, revision, action, key, user, manager, gap } = change;
+  read(time: TimeBounds): { readonly heading: string; readonly when: string | undefined } {
     const [start, end] = endsOf(time);
     const day = dayOf(end ?? start);
     const heading = day === this.#day || day === '' ? '' : `${day}\n`;
@@ -32,8 +31,19 @@ export class ChangeLines {
         : end === undefined
           ? `after ${clock(start)}`
           : [...new Set([start, end])].map(clock).join('..');
+    return { heading, when: time.isDoubtful ? `${when} (doubtful)` : when };
+  }
+}
+
+/** Writes one line for each change. */
+export class ChangeLines {
+  readonly #clock = new DayClock();
+
+  line(change: ChangeSummary): string {
+    const { time, revision, action, key, user, manager, gap } = change;
+    const { heading, when } = this.#clock.read(time);
     const parts = [
-      time.isDoubtful ? `${when} (doubtful)` : when,
+      when,
       gap ? `net of revisions ${gap.from}..${gap.to}` : `revision ${revision}`,
       `${action} ${shownKey(key)}`,
       user && `by user ${shownText(user)}`,
@@ -58,7 +68,10 @@ function dayOf(time: string | undefined): string {
 }
 
 /** Returns the first changed fields, with both values, as a part of a line. */
-export function fieldsText({ fields, moreFields }: ChangeSummary): string {
+export function fieldsText({
+  fields,
+  moreFields,
+}: Pick<ChangeSummary, 'fields' | 'moreFields'>): string {
   const shown = fields.slice(0, SHOWN_FIELDS).map(({ path, before, after }) => {
     let shared = 0;
     while (shared < (before?.length ?? 0) && before?.[shared] === after?.[shared]) shared++;
@@ -76,7 +89,9 @@ export function fieldsText({ fields, moreFields }: ChangeSummary): string {
 }
 
 /** Returns what a record of a change has in addition. */
-export function summaryMembers(change: ChangeSummary): Members {
+export function summaryMembers(
+  change: Pick<ChangeSummary, 'time' | 'fields' | 'moreFields'> & Partial<ChangeSummary>,
+): Members {
   const { time, manager, routine, fields, moreFields } = change;
   const iso = (millis: number | undefined) => millis && new Date(millis).toISOString();
   const members = {

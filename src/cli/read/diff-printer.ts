@@ -9,6 +9,7 @@ import { contentDiff } from '../output/change-text.js';
 import { leaseId } from '../output/go-text.js';
 import { type RecordFormat, recordFields, recordText } from '../output/key-records.js';
 import { mapped, writeOutput } from '../output/output.js';
+import type { ShownOptions } from '../output/shown-value.js';
 import { shownKey } from '../output/shown-value.js';
 import type { AnswerPrinter } from '../sources/open-keys.js';
 
@@ -16,7 +17,7 @@ interface DiffPrinterOptions {
   readonly terminal: Terminal;
   /** Undefined for text. */
   readonly format: RecordFormat | undefined;
-  readonly decoding: DecodeOptions;
+  readonly decoding: ShownOptions;
   /** Whether each key gets one line, without its values. */
   readonly isSummary: boolean;
 }
@@ -54,7 +55,7 @@ function coloured(line: string, { green, red, yellow, cyan }: Colours): string {
 function textOf(
   difference: ContentDifference,
   isSummary: boolean,
-  decoding: DecodeOptions,
+  decoding: ShownOptions,
   colours: Colours,
 ): string {
   const { kind, before, after } = difference;

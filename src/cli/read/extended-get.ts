@@ -9,6 +9,7 @@ import { type GET_FLAGS, rangeRequest } from '../etcdctl/kv/get.js';
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 import { type Period, periodOf, requireAtMostOne } from '../frame/args/time-flags.js';
+import { withNamedObject } from '../kubernetes/named-object.js';
 import { requireDecided, selectionOf, selectionScope } from '../kubernetes/selection-flags.js';
 import { noticesOn } from '../sources/named-source.js';
 import { printAnswer, type Reader } from '../sources/open-keys.js';
@@ -28,12 +29,14 @@ export class ExtendedGet {
   readonly #state: ChosenState;
 
   /** @throws CommandFailure */
-  constructor({ flags, positionals, given }: ParsedArguments<Declared>) {
+  constructor(input: ParsedArguments<Declared>) {
+    const { flags, given } = input;
+    const { selection, positionals } = withNamedObject(selectionOf(flags), input.positionals);
     requireAtMostOne(given, ['time', 'rev'], ['since', 'min-mod-rev'], ['until', 'max-mod-rev']);
     this.#flags = flags;
     this.#times = periodOf(flags);
     this.#state = chosenState({ rev: Math.max(0, flags.rev), time: flags.time });
-    this.#selection = selectionOf(flags);
+    this.#selection = selection;
     this.#prefix = argumentBytes(positionals[0] ?? '');
     const hasKey = this.#selection === undefined || positionals.length > 0;
     this.#request = rangeRequest(hasKey ? positionals : [''], flags);

@@ -1,6 +1,5 @@
 import { shellWord } from '../../base/shell-word.js';
 import { recordedRelease } from '../../tools/decoding/content-match.js';
-import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { routineOfKey } from '../../tools/decoding/routine-changes.js';
 import { type ChangeSummary, describeChange } from '../../tools/read/describe-change.js';
 import type { HistoryBatch } from '../../tools/read/history-question.js';
@@ -8,13 +7,14 @@ import { boundsText } from '../../tools/sources/time/choose-revision.js';
 import { isExact } from '../../tools/sources/time/timeline.js';
 import { changeRecord, changeText } from '../output/change-text.js';
 import type { RecordFormat } from '../output/key-records.js';
+import type { ShownOptions } from '../output/shown-value.js';
 import { ChangeLines, summaryMembers } from './change-lines.js';
 
 /** Maximum number of uninstalled releases for which a command is printed. */
 const MAX_RELEASES = 10;
 
 interface TimedViewOptions {
-  readonly decoding: DecodeOptions;
+  readonly decoding: ShownOptions;
   readonly format: RecordFormat | undefined;
   /** `lines`: one for each change, with its fields. Otherwise as without times. */
   readonly layout: 'lines' | 'values';

@@ -1,6 +1,7 @@
 import type { KeyText } from '../../base/bytes.js';
 import { prefixOf } from '../../tools/files/keys/disk-usage.js';
 import type { IndexedChange } from './change-index.js';
+import type { Changes } from './changes.js';
 import type { Activity, Lane } from './page/api.js';
 import type { Query } from './page/query.js';
 import type { ShownSource } from './shown-source.js';
@@ -14,18 +15,23 @@ const OFFERED = { namespaces: 500, changes: 20_000 };
 const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200];
 const DAY_SECONDS = 86_400;
 
-/** Counts the writes and deletions of a span by prefix, and by time or revision. */
+/** Counts the writes and deletions that the list of a span has, by prefix and by time or revision. */
 export async function activity(
   source: ShownSource,
+  list: Changes,
   query: Query,
   signal: AbortSignal,
 ): Promise<Activity> {
   const prefix = source.within(query.prefix);
   const span = await source.span(query, signal);
-  const [{ changes, ...read }] = await Promise.all([
+  const [{ changes: all, ...read }] = await Promise.all([
     source.index.read(prefix, span, signal, query.namespace),
     source.awaitTimes(signal),
   ]);
+  const { changes, countsStatusesBefore } =
+    query.routine === undefined
+      ? await list.unfolded(prefix, all, signal)
+      : { changes: all, countsStatusesBefore: undefined };
   const times = query.axis === 'revision' ? undefined : estimatedTimes(source, changes);
   const places = times ?? changes.map(({ revision }) => revision);
   const gaps = source.gapsOf(read).map((gap) => {
@@ -69,7 +75,7 @@ export async function activity(
       columns[at] = { from: Math.min(from, gap.from), to: Math.max(to, gap.to) };
     }
   }
-  const keys = new Set(changes.slice(-OFFERED.changes).map(({ key }) => key));
+  const keys = new Set(all.slice(-OFFERED.changes).map(({ key }) => key));
   const namespaces = new Set(Array.from(keys, (key) => source.index.namespaceOf(key)));
   const hasRest = [...rest.writes, ...rest.deletions].some((count) => count > 0);
   return {
@@ -83,6 +89,7 @@ export async function activity(
     })),
     namespaces: [...namespaces].filter(Boolean).sort().slice(0, OFFERED.namespaces),
     evidence: source.timeline?.evidence ?? (source.timesFailure === undefined ? undefined : []),
+    countsStatusesBefore,
     isEstimate: changes.some(({ revision, time }) => !source.timeOf(revision, time).isExact),
   };
 }

@@ -1,5 +1,7 @@
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
+import { firstIndex } from '../../base/sorted-keys.js';
 import { ToolError } from '../../base/tool-error.js';
+import { routineOfKey } from '../../tools/decoding/routine-changes.js';
 import { describeChange } from '../../tools/read/describe-change.js';
 import { HistoryReader } from '../../tools/read/history.js';
 import { knownKey } from '../../tools/sources/gaps.js';
@@ -15,6 +17,8 @@ import { shownDiff } from './value-text.js';
 const PAGE_CHANGES = 100;
 /** A page ends after this many changes, also if nearly all of them are folded. */
 const MAX_READ_CHANGES = 10_000;
+/** The timeline reads the values of at most this many changes, which is more than its first view has. */
+const MAX_COUNTED_CHANGES = 2500;
 const KEPT_DESCRIPTIONS = 2 * MAX_READ_CHANGES;
 const SHOWN_FIELDS = 2;
 const FIELD_CHARACTERS = 120;
@@ -78,7 +82,25 @@ export class Changes {
     };
   }
 
-  /** Describes `all.slice(start, end)`, where `all` has each change of a prefix in some span. */
+  /**
+   * Returns the changes that the list does not fold. Their keys give most heartbeats away. A status
+   * shows only in its value, so only the newest changes are read for that.
+   */
+  async unfolded(prefix: KeyText, all: readonly IndexedChange[], signal: AbortSignal) {
+    const others = all.filter(({ key }) => routineOfKey(keyBytes(key)) === undefined);
+    const oldest = all.at(-MAX_READ_CHANGES)?.revision ?? 0;
+    const start = Math.max(
+      others.length - MAX_COUNTED_CHANGES,
+      firstIndex(others, ({ revision }) => revision >= oldest),
+    );
+    const described = await this.#describeAll(prefix, others, start, others.length, signal);
+    return {
+      changes: others.filter((_, at) => described[at - start]?.routine === undefined),
+      countsStatusesBefore: start > 0 ? (others[start]?.revision ?? oldest) : undefined,
+    };
+  }
+
+  /** Describes `all.slice(start, end)`, where `all` has changes of a prefix, in order. */
   async #describeAll(
     prefix: KeyText,
     all: readonly IndexedChange[],

@@ -2,6 +2,7 @@ import { isEtcdError } from '../../protocol/proto/errors.js';
 import { Completeness } from '../../tools/sources/completeness.js';
 import type { Source } from '../../tools/sources/open/open-source.js';
 import { callFailure, type Session } from '../frame/connection/session.js';
+import { listActions } from './actions.js';
 import { activity } from './activity.js';
 import { Changes } from './changes.js';
 import { deletedKeys, keyState, level, search } from './keys.js';
@@ -46,7 +47,8 @@ export function routesOf(options: RouteOptions): Routes {
   let examining: Promise<Health> | undefined;
   return {
     overview: () => overviewOf(options),
-    activity: (query, signal) => activity(source, query, signal),
+    activity: (query, signal) => activity(source, changes, query, signal),
+    actions: (query, signal) => listActions(source, changes, options.takeBack, query, signal),
     changes: (query, signal) => changes.list(query, signal),
     change: (query, signal) => changes.detail(query, signal),
     history: (query, signal) => changes.ofKey(query, signal),

@@ -1,6 +1,8 @@
 import { argumentText } from '../../base/argument-bytes.js';
 import { type KeyText, keyBytes } from '../../base/bytes.js';
 import { shellWord } from '../../base/shell-word.js';
+import { runsText } from '../../tools/write/actions/action.js';
+import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import { revertWords } from '../../tools/write/undo.js';
 import type { Change, Span, TakeBack } from './page/api.js';
 
@@ -12,6 +14,7 @@ const UNTYPABLE: TakeBack = {
 /** The commands that take changes back. */
 export interface TakeBackCommands {
   ofChange(change: Pick<Change, 'key' | 'revision' | 'action' | 'gap'>): TakeBack;
+  ofAction(runs: readonly RevisionRun[]): TakeBack;
   /** Undefined if no single command does it. */
   ofSpan(prefix: KeyText, span: Span, namespace?: string): TakeBack | undefined;
 }
@@ -42,6 +45,10 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
       if (gap !== undefined) words[1] = `--rev=${gap.from}..${gap.to}`;
       return takeBack(key, 'To take it back:', [...program, ...words]);
     },
+    ofAction(runs) {
+      const words = [...program, 'revert', `--rev=${runsText(runs)}`, '--merge', ...connection];
+      return takeBack('', 'It keeps later changes, shows its plan and asks first:', words);
+    },
     ofSpan(prefix, { from, to }, namespace) {
       const selection = namespace ? [`--namespace=${namespace}`] : prefix ? [] : ['--all-keys'];
       const keys = [...selection, ...(prefix ? operand(prefix) : [])];
@@ -71,6 +78,7 @@ export function fromFile(
       const text = 'To write the value from before this change into the running cluster:';
       return takeBack(key, text, [...program, 'undelete', ...flags, ...operand(key)]);
     },
+    ofAction: (runs) => inCluster({ program, connection }, source).ofAction(runs),
     ofSpan: () => undefined,
   };
 }

@@ -1,8 +1,8 @@
-import { isPlainObject, plainObject } from '../../base/plain-value.js';
+import { isPlainObject } from '../../base/plain-value.js';
 import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-value.js';
-import { objectDocument } from '../../tools/decoding/object-document.js';
+import { objectDocument, withoutBookkeeping } from '../../tools/decoding/object-document.js';
 import { valueDiff } from '../output/value-diff.js';
 
 /** A browser becomes slow with more. */
@@ -11,8 +11,6 @@ const MAX_CHARACTERS = 500_000;
 /** Deeper JSON is not indented further, so that its text stays small. */
 const MAX_INDENT = 20;
 const DUMP_WIDTH = 16;
-/** The metadata that an API server changes with every update. */
-const BOOKKEEPING = ['managedFields', 'generation'];
 const CUT = 'Only the beginning is shown. etcdkit get and etcdkit history print all of it.';
 
 interface TextOptions extends DecodeOptions {
@@ -26,12 +24,7 @@ function valueText({ key, value }: KeyValue, options: TextOptions): string {
     const text = plainText(value) ?? withEscapedReturns(value);
     return text === undefined ? hexDump(value) : indentedJson(text);
   }
-  const { metadata } = decoded.object;
-  if (!options.hidesBookkeeping || !isPlainObject(metadata)) return objectDocument(decoded);
-  const kept = plainObject(
-    Object.entries(metadata).filter(([name]) => !BOOKKEEPING.includes(name)),
-  );
-  return objectDocument({ ...decoded, object: { ...decoded.object, metadata: kept } });
+  return objectDocument(options.hidesBookkeeping ? withoutBookkeeping(decoded) : decoded);
 }
 
 /** Returns a text with the line ends of Windows, whose carriage returns are made visible. */

@@ -1,8 +1,8 @@
-import { execFile } from 'node:child_process';
 import { createReadStream } from 'node:fs';
 import { stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { isErrno } from '../../base/platform/errno.js';
 import { temporaryDirectory } from '../../base/platform/files/temporary-directory.js';
 import { shownText } from '../../base/shown-key.js';
 import { ApiServer, type Kubectl } from '../../tools/kubernetes/objects/api-server.js';
@@ -63,25 +63,26 @@ function withServerPath(args: readonly string[], { url, tlsName }: Server): read
   ];
 }
 
-function kubectl(
+async function kubectl(
   args: readonly string[],
   env: NodeJS.ProcessEnv,
   input: string | undefined,
 ): ReturnType<Kubectl> {
-  return new Promise((resolve) => {
-    const options = { env, timeout: TIMEOUT_MILLIS, maxBuffer: MAX_ANSWER_BYTES };
-    const child = execFile('kubectl', args, options, (error, stdout, stderr) => {
-      const cause =
-        error?.code === 'ENOENT'
-          ? 'kubectl is not on the PATH'
-          : error?.killed
-            ? 'it gave no answer'
-            : error?.message;
-      resolve({ failed: error !== null, stdout, stderr: stderr || cause || '' });
-    });
-    // If it ends before it has read its input, its exit code and its message say why.
-    child.stdin?.on('error', () => {}).end(input);
+  const { execa } = await import('execa');
+  const result = await execa('kubectl', args, {
+    env,
+    extendEnv: false,
+    input: input ?? '',
+    reject: false,
+    stripFinalNewline: false,
+    timeout: TIMEOUT_MILLIS,
+    maxBuffer: MAX_ANSWER_BYTES,
   });
+  const { failed, timedOut, stdout, stderr } = result;
+  if (!failed || stderr) return { failed, stdout, stderr };
+  if (isErrno(result, 'ENOENT')) return { failed, stdout, stderr: 'kubectl is not on the PATH' };
+  const cause = result instanceof Error ? result.message : '';
+  return { failed, stdout, stderr: timedOut ? 'it gave no answer' : cause };
 }
 
 /** kubectl reads the file at each start. */

@@ -8,7 +8,9 @@ import {
 } from '../../tools/kubernetes/objects/restore-objects.js';
 import { mayLackKeys } from '../../tools/sources/completeness.js';
 import { keyAt } from '../../tools/sources/source.js';
+import { objectsCoverage } from '../../tools/write/actions/coverage.js';
 import type { ApplyOptions } from '../../tools/write/apply-plan.js';
+import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import type { WriteReport } from '../../tools/write/write-report.js';
 import {
   namespacesWarning,
@@ -18,17 +20,20 @@ import {
   resultText,
 } from '../kubernetes/restore-report.js';
 import { requireDecided } from '../kubernetes/selection-flags.js';
+import { canOffer, offerLeftOut, tellLeftOut } from './left-out.js';
 import { requireWritten } from './write-exit.js';
 import { printReport, runWrite } from './write-keys.js';
 import type { WriteTarget } from './write-target.js';
 
 /**
  * Shows the plan for a selection and, unless `--dry-run` is set, carries it out.
+ * @param undeleteWhole if set, the deletions of the same actions are named, and offered in its place
  * @throws CommandFailure, also if the restore is incomplete
  */
 export async function restoreSelection(
   request: SelectedRestore,
   target: WriteTarget,
+  undeleteWhole?: (runs: readonly RevisionRun[]) => Promise<void>,
 ): Promise<void> {
   const planned = await planSelection(request, objectOptions(target), target.decoding);
   if (planned.hiddenCount > 0) {
@@ -36,6 +41,16 @@ export async function restoreSelection(
       `Warning: the selected objects may own deleted objects that are encrypted (${planned.hiddenCount}); --encryption-provider-config shows their owners\n`,
     );
   }
+  const { source } = request;
+  const selected = {
+    source,
+    revision: source === target.cluster ? (await source.revisions()).current : undefined,
+    coverage: () => objectsCoverage(planned.plan, source),
+  };
+  // A chosen state and --overwrite ask for more than the deletions that would replace them.
+  const isOffered = canOffer(target) && request.revision === undefined && !target.overwrites;
+  const whole = isOffered && undeleteWhole ? await offerLeftOut(selected, target) : undefined;
+  if (whole !== undefined) return undeleteWhole?.(whole);
   const run = { ...target, ...objectListeners(target) };
   const report = await runWrite({ write: (writer) => writer.objects(planned) }, run);
   // Only an encrypted object that is gone can be missing from the restore.
@@ -48,6 +63,7 @@ export async function restoreSelection(
   const done = target.isDryRun ? 'would be restored' : report.written === 0 ? 'restored' : checked;
   const [fields = {}] = report.objects.map(reportObject);
   await printReport(report, { lines: [`${objectCount(report.written)} ${done}`], fields }, target);
+  if (!isOffered && undeleteWhole) await tellLeftOut(selected, target);
   await requireWritten(report, 'undelete');
   requireDecided(request.selection);
 }

@@ -1,4 +1,4 @@
-import type { RevisionRun } from '../../tools/write/touched-keys.js';
+import { joinedRuns, type RevisionRun } from '../../tools/write/touched-keys.js';
 import { badArguments } from '../exit.js';
 
 /**
@@ -12,11 +12,5 @@ export function runsOf(texts: readonly string[]): RevisionRun[] {
       return { first: Number(first), last: Number(last) };
     throw badArguments('--rev must be revisions or ranges, such as 1200 or 1200..1300,1305');
   });
-  const runs: RevisionRun[] = [];
-  for (const run of parsed.sort((a, b) => a.first - b.first)) {
-    const before = runs.at(-1);
-    if (before === undefined || run.first > before.last + 1) runs.push(run);
-    else runs[runs.length - 1] = { first: before.first, last: Math.max(before.last, run.last) };
-  }
-  return runs;
+  return joinedRuns(parsed);
 }

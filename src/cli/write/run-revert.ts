@@ -1,8 +1,13 @@
 import { quoteGo } from '../../base/go-format.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shownKey } from '../../base/shown-key.js';
+import { decodeValue } from '../../tools/decoding/decode-value.js';
+import { objectNameOf } from '../../tools/decoding/object-name.js';
+import { ALL_OBJECTS } from '../../tools/decoding/object-selector.js';
 import { describeChange } from '../../tools/read/describe-change.js';
 import { gapsIn, spanText } from '../../tools/sources/gaps.js';
+import { ALL_KEYS } from '../../tools/sources/source.js';
+import { revertCoverage } from '../../tools/write/actions/coverage.js';
 import { revertWrites } from '../../tools/write/apply-revert.js';
 import {
   planRevert,
@@ -10,6 +15,7 @@ import {
   type RevertPlan,
   type RevertStep,
 } from '../../tools/write/revert-plan.js';
+import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import {
   type KeyOutcome,
   MAX_NAMED_KEYS,
@@ -17,9 +23,10 @@ import {
 } from '../../tools/write/write-report.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { agrees } from '../frame/terminal/prompt.js';
-import { planText, reportObject } from '../kubernetes/restore-report.js';
+import { planText, remarksText, reportObject } from '../kubernetes/restore-report.js';
 import { requireDecided } from '../kubernetes/selection-flags.js';
-import { fieldsText } from '../read/change-lines.js';
+import { briefFields, nameText } from '../read/action-lines.js';
+import { canOffer, offerLeftOut, tellLeftOut } from './left-out.js';
 import { objectListeners } from './restore-objects.js';
 import { requireWritten } from './write-exit.js';
 import {
@@ -40,6 +47,18 @@ interface Request extends Omit<RevertOptions, 'into' | 'nowMillis' | 'decoding'>
   /** Whether the user must agree to the plan. */
   readonly asks: boolean;
   readonly bareKey: WriteRun['bareKey'];
+  /** Whether the revisions are those of whole actions, which the user has accepted. */
+  readonly isWhole?: boolean;
+}
+
+/** Returns the request for all changes of some revisions, in place of the selected ones. */
+export function wholeRequest(
+  request: Omit<Request, 'runs' | 'range' | 'bareKey'>,
+  runs: readonly RevisionRun[],
+): Request {
+  const registryPrefix = request.selection?.registryPrefix;
+  const selection = registryPrefix === undefined ? undefined : { ...ALL_OBJECTS, registryPrefix };
+  return { ...request, runs, range: ALL_KEYS, selection, bareKey: undefined, isWhole: true };
 }
 
 /**
@@ -68,7 +87,7 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
       `Warning: the history has a gap at ${gaps.map(spanText).join(', ')}; ${effect}\n`,
     );
   }
-  if (planned.keyCount === 0) {
+  if (planned.touched.size === 0) {
     const hint = planned.routineCount > 0 ? routineText(planned) : undefined;
     const message =
       runs.length === 0
@@ -76,7 +95,21 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
         : `there are no ${gaps.length > 0 ? 'known ' : ''}${what} of these keys to take back in ${where}`;
     throw new CommandFailure(ExitCode.Error, message, { hint });
   }
-  if (!isJson) await write(`Taking back the ${what} of ${where}:\n`);
+  const first = planned;
+  const selected = {
+    source: request.source,
+    revision: into === request.source ? first.revision : undefined,
+    coverage: () => revertCoverage(first),
+  };
+  const isOffered = canOffer(target) && !request.isWhole;
+  const whole = isOffered ? await offerLeftOut(selected, target) : undefined;
+  if (whole !== undefined) return runRevert(wholeRequest(request, whole), target);
+  let isTold = isOffered || request.isWhole;
+  const tellOnce = async (): Promise<void> => {
+    if (!isTold) await tellLeftOut(selected, target);
+    isTold = true;
+  };
+  if (!isJson && !isBrief(planned, target)) await write(`Taking back the ${what} of ${where}:\n`);
   const named = new Set<string>();
   const lineOf = (outcome: KeyOutcome): string => {
     const line = outcome.change ? '' : outcomeLine(outcome);
@@ -89,6 +122,7 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
   // A value may be too large only for the longer request of a dry run.
   const mayWrite = report.written + report.count('too-large') > 0;
   if (!isDryRun && mayWrite && request.asks) {
+    await tellOnce();
     if (isJson || !(await agrees(terminal, 'Take these changes back?'))) {
       const hint =
         isJson || !terminal.errorIsTerminal
@@ -106,7 +140,14 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
   if (request.onlyDeletions && gaps.length > 0 && request.range.rangeEnd.length > 0)
     report.mayLackKeys = true;
   await printReport(report, summaryOf(report, planned), target);
+  await tellOnce();
   await requireWritten(report, 'revert');
+}
+
+/** On a terminal, the plan for a single key is only that key's line, and any warnings. */
+function isBrief({ touched, objects }: RevertPlan, { terminal }: WriteTarget): boolean {
+  const written = objects.restore?.writes.size ?? 0;
+  return terminal.outIsTerminal === true && touched.size === 1 && written <= 1;
 }
 
 /** The plan that the user sees is a dry run. */
@@ -115,7 +156,7 @@ async function showPlan(plan: RevertPlan, target: WriteTarget & WriteRun): Promi
   const { steps, restore } = plan.objects;
   let count = 0;
   const list = async (step: Sides): Promise<void> => {
-    if (!isJson && (isDryRun || ++count <= LISTED_KEYS)) await write(stepLine(step, target));
+    if (!isJson && (isDryRun || ++count <= LISTED_KEYS)) await write(stepLine(step, plan, target));
   };
   const report = await runWrite(revertWrites(plan), {
     ...target,
@@ -128,8 +169,12 @@ async function showPlan(plan: RevertPlan, target: WriteTarget & WriteRun): Promi
   for (const step of steps) if (step.kind === 'write') await list(step);
   if (count > LISTED_KEYS)
     await write(`and ${keyCount(count - LISTED_KEYS)} more; --dry-run lists all\n`);
-  if (restore !== undefined) await write(planText(plan.options.source.name, restore, isDryRun));
-  if (plan.routineCount > 0) await write(`${routineText(plan)}\n`);
+  const isShort = isBrief(plan, target);
+  if (restore !== undefined)
+    await write(
+      isShort ? remarksText(restore) : planText(plan.options.source.name, restore, isDryRun),
+    );
+  if (plan.routineCount > 0 && !isShort) await write(`${routineText(plan)}\n`);
   return report;
 }
 
@@ -159,9 +204,18 @@ function summaryOf(report: WriteReport, { routineCount }: RevertPlan): Summary {
 
 type Sides = Pick<RevertStep, 'key' | 'wanted' | 'current'>;
 
-function stepLine({ key, wanted, current: previous }: Sides, target: WriteTarget): string {
-  if (wanted === undefined) return `- ${quoteGo(key)} is deleted\n`;
-  if (previous === undefined) return `+ ${quoteGo(key)} comes back\n`;
-  const change = { isDelete: false, keyValue: wanted, previous };
-  return `~ ${quoteGo(key)} ${fieldsText(describeChange(change, target)) || 'is reset'}\n`;
+function stepLine(
+  { key, wanted, current: previous }: Sides,
+  { options }: RevertPlan,
+  target: WriteTarget,
+): string {
+  // Scripts read keys from a pipe, and people know objects by their names.
+  const value = target.terminal.outIsTerminal ? (wanted ?? previous)?.value : undefined;
+  const object = value && objectNameOf(key, decodeValue(key, value, target.decoding));
+  const [namespace, other] = options.selection?.namespaces ?? [];
+  const name = object ? nameText(key, object, other ? undefined : namespace) : quoteGo(key);
+  if (wanted === undefined) return `- ${name} is deleted\n`;
+  if (previous === undefined) return `+ ${name} comes back\n`;
+  const change = describeChange({ isDelete: false, keyValue: wanted, previous }, target);
+  return `~ ${name} ${briefFields(change, object) || 'is reset'}\n`;
 }

@@ -11,6 +11,7 @@ import type { CommandLine } from '../frame/args/flag-set.js';
 import { CONFIRM_FLAGS, TO_FLAG } from '../frame/args/grammar.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
+import { sourceWords } from '../sources/source-words.js';
 import { clusterFlags } from './undo-command.js';
 
 /** The flags of the commands that write many keys. */
@@ -30,9 +31,13 @@ export interface WriteTarget {
   readonly callOptions: () => CallOptions;
   /** The flags with which another command reaches the cluster, and decodes its values. */
   readonly connection: readonly string[];
+  /** The flags with which it reads the same history. */
+  readonly sourceFlags: readonly string[];
   readonly decoding: DecodeOptions;
   readonly apiServer: ApiServer | undefined;
   readonly isDryRun: boolean;
+  /** Whether the user has answered all questions with `--yes`. */
+  readonly isConfirmed: boolean;
   readonly overwrites: boolean;
   readonly addsDependencies: boolean;
   readonly lostLeases: 'skip' | 'drop' | 'grant';
@@ -85,12 +90,14 @@ export async function writeTarget(
     }),
     callOptions,
     connection,
+    sourceFlags: sourceWords(input),
     decoding: await decodeOptions(flags),
     apiServer:
       kubeconfig === 'none'
         ? undefined
         : await (await import('./kubectl.js')).apiServerOf(kubeconfig, terminal),
     isDryRun,
+    isConfirmed: flags.yes === true,
     overwrites: flags.overwrite === true,
     addsDependencies: flags['with-dependencies'] === true,
     lostLeases: flags['with-leases'] ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',

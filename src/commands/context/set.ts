@@ -39,6 +39,9 @@ const FLAGS = {
   kubeconfig: pathFlag(
     'kubeconfig of the API server, through which Kubernetes objects are changed',
   ),
+  'encryption-provider-config': pathFlag(
+    "the API server's EncryptionConfiguration, to decrypt Kubernetes values",
+  ),
 };
 
 /** `context set`, which only etcdkit has: stores the flags of a connection under a name. */

@@ -1,6 +1,27 @@
-import { isPlainObject } from '../../base/plain-value.js';
+import { isPlainObject, type PlainObject, plainObject } from '../../base/plain-value.js';
 import { toYaml } from '../../base/yaml.js';
 import type { DecodedValue } from './decode-value.js';
+
+/** What an API server and `kubectl apply` change in the metadata with every update. */
+const BOOKKEEPING = [
+  'managedFields',
+  'generation',
+  'kubectl.kubernetes.io/last-applied-configuration',
+];
+
+/** Returns an object without the metadata that only repeats its changes. */
+export function withoutBookkeeping(decoded: DecodedValue): DecodedValue {
+  const { metadata } = decoded.object;
+  if (!isPlainObject(metadata)) return decoded;
+  const membersOf = (from: PlainObject) =>
+    Object.entries(from).filter(([name]) => !BOOKKEEPING.includes(name));
+  const kept = membersOf(metadata).flatMap(([name, value]) => {
+    if (name !== 'annotations' || !isPlainObject(value)) return [[name, value] as const];
+    const annotations = membersOf(value);
+    return annotations.length === 0 ? [] : [[name, plainObject(annotations)] as const];
+  });
+  return { ...decoded, object: { ...decoded.object, metadata: plainObject(kept) } };
+}
 
 /**
  * Returns an object as YAML, with a comment if it is damaged or was not decrypted.

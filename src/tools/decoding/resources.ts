@@ -38,6 +38,9 @@ const KINDS: Readonly<Record<string, string>> = {
   'storagemigration.k8s.io': 'StorageVersionMigration',
 };
 
+const CLUSTER_WIDE_KINDS =
+  /^(Cluster|Mutating|Validating|CSI(Driver|Node)|StorageVersion)|Class$|^(Namespace|Node|PersistentVolume|CustomResourceDefinition|APIService|CertificateSigningRequest|FlowSchema|PriorityLevelConfiguration|IPAddress|ServiceCIDR|PodSecurityPolicy|DeviceTaintRule|ResourceSlice|VolumeAttachment)$/;
+
 /** The directories that are not named after the plural of their resource. */
 const DIRECTORIES: ReadonlyMap<string, string> = new Map([
   ['apiservices', 'apiregistration.k8s.io/apiservices'],
@@ -69,6 +72,11 @@ const BY_DIRECTORY: ReadonlyMap<string, Resource> = new Map(
 /** Returns the built-in resource that is stored in a directory. */
 export function builtInAt(directory: string): Resource | undefined {
   return BY_DIRECTORY.get(directory);
+}
+
+/** Whether the objects of a built-in resource are in no namespace. */
+export function isClusterWide(resource: Resource | undefined): boolean {
+  return resource !== undefined && CLUSTER_WIDE_KINDS.test(resource.kind);
 }
 
 /** Returns the regular English plural. */

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isSameValue, type PlainObject, plainObject } from '../../base/plain-value.js';
 import { holderOfChanges, renewedWriter, type Writer } from './field-managers.js';
+import { progressOf } from './heartbeats.js';
 import { listAt, objectAt, textAt, valueAt } from './object-fields.js';
 import { directoryOf } from './object-key.js';
 
@@ -58,6 +59,7 @@ const DELETION_METADATA = ['deletionTimestamp', 'deletionGracePeriodSeconds', 'f
 /** What routine changes count as, where other code has to tell them apart. */
 export const STATUS_UPDATES = 'status updates';
 export const AUTOSCALING = 'autoscaling';
+export const HEARTBEATS = 'heartbeats';
 export const OWNED_OBJECTS = 'owned objects';
 
 /**
@@ -103,6 +105,7 @@ export function routineOfChange(
   // The claim that a volume names must go back together with that claim.
   if (before === undefined || after === undefined || kind === 'PersistentVolume') return undefined;
   if (kind === 'Job' && isDefaultedJob(before, after)) return STATUS_UPDATES;
+  if (isHeartbeat(before, after)) return HEARTBEATS;
   const holder = holderOfChanges(userContent(before), userContent(after), after);
   if (!CONTROL_PLANE.has(holder?.manager ?? '')) return undefined;
   const replicasOf = (one: PlainObject) => valueAt(one, 'spec', 'replicas');
@@ -149,6 +152,14 @@ export function withDeletionOf(object: PlainObject, other: PlainObject): PlainOb
       ...(hasSpecFinalizers && { spec: mixed('spec', ['finalizers']) }),
     }),
   );
+}
+
+/** Patroni and older leader elections keep their clocks in the annotations of an object. */
+function isHeartbeat(before: PlainObject, after: PlainObject): boolean {
+  const [old, current] = [userContent(before), userContent(after)];
+  const annotations = objectAt(current, 'metadata', 'annotations');
+  const annotated = { ...old, metadata: { ...objectAt(old, 'metadata'), annotations } };
+  return isSameValue(annotated, current) && progressOf(old, current) === 'clocks';
 }
 
 /** With the first status, the API server gives a Job without labels those of its pods. */

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { diffArrays } from 'diff';
 import { parseDocument } from 'yaml';
 import { readJson } from '../../base/json-value.js';
 import {
@@ -8,12 +9,15 @@ import {
   plainJson,
   safeJsonString,
 } from '../../base/plain-value.js';
+import { canonicalText } from '../decoding/merge/merge-values.js';
 import { textAt } from '../decoding/object-fields.js';
 
 /** A longer text is not tried as YAML, whose parser is slow. */
 const MAX_YAML_CHARACTERS = 64 * 1024;
 /** Deeper differences are reported at this level. */
 const MAX_DEPTH = 40;
+/** Lists that differ in more items than this are compared by position. */
+const MAX_EDITS = 200;
 
 /** A field that differs. An undefined side lacks the field. */
 export interface FieldDifference {
@@ -42,7 +46,7 @@ export function structureOf(text: string): PlainValue | undefined {
   }
 }
 
-/** Yields the fields that differ. The items of a list are matched by name if all have one. */
+/** Yields the fields that differ. The items of a list are matched by name if all have one, and else by content. */
 export function* changedFields(
   before: PlainValue | undefined,
   after: PlainValue | undefined,
@@ -78,7 +82,7 @@ function membersOfBoth(
     const order = (some: Members, other: Members) => [...some.keys()].filter((at) => other.has(at));
     const keepsOrder =
       old && current && isDeepStrictEqual(order(old, current), order(current, old));
-    return keepsOrder ? [old, current] : [byIndex(before), byIndex(after)];
+    return keepsOrder ? [old, current] : differingItems(before, after);
   }
   const sides = [before, after].filter((side) => side !== undefined);
   if (!sides.every(isPlainObject) || sides.every((side) => Object.keys(side).length === 0))
@@ -100,6 +104,47 @@ function byName(items: readonly PlainValue[]): Members | undefined {
     if (name !== undefined) named.set(`[${name}]`, item);
   }
   return named.size === items.length ? named : undefined;
+}
+
+/**
+ * Returns the items that only one list has, by their positions there. An item that takes the place of
+ * another gets the position of that one, so that their fields are compared.
+ */
+function differingItems(
+  before: readonly PlainValue[],
+  after: readonly PlainValue[],
+): [Members, Members] {
+  const [old, current] = [before.map(canonicalText), after.map(canonicalText)];
+  const parts = diffArrays(old, current, { maxEditLength: MAX_EDITS });
+  const edits = parts?.reduce(
+    (sum, part) => sum + (part.added || part.removed ? part.count : 0),
+    0,
+  );
+  const moved = old.filter((text, index) => text !== current[index]).length;
+  // In a list such as [0, 0, 1], the position tells more than the value.
+  if (parts === undefined || (old.length === current.length && 2 * moved <= (edits ?? 0)))
+    return [byIndex(before), byIndex(after)];
+  const [removed, added]: [Members, Members] = [new Map(), new Map()];
+  let [from, to] = [0, 0];
+  /** The positions of the items that were removed at this place. */
+  let vacant: number[] = [];
+  for (const part of parts) {
+    if (!part.added && !part.removed) vacant = [];
+    for (let left = part.count; left > 0; left--) {
+      if (part.removed) {
+        vacant.push(from);
+        removed.set(`[${from}]`, before[from] ?? null);
+      } else if (part.added) {
+        let step = `[${vacant.shift() ?? to}]`;
+        // Positions in two lists may coincide.
+        if (added.has(step)) step = `[+${to}]`;
+        added.set(step, after[to] ?? null);
+      }
+      if (!part.added) from++;
+      if (!part.removed) to++;
+    }
+  }
+  return [removed, added];
 }
 
 function byIndex(items: readonly PlainValue[]): Members {

@@ -1,7 +1,9 @@
 import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodedValue, type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
+import { progressOf } from '../decoding/heartbeats.js';
 import {
+  HEARTBEATS,
   routineOfChange,
   routineOfKey,
   userContent,
@@ -16,6 +18,10 @@ import { changedFields, type FieldDifference, fieldText, structureOf } from './c
 const MAX_FIELDS = 50;
 /** Managed fields that are this much older than their revision were restored with it, in ms. */
 const RESTORED_MILLIS = 5000;
+/** A key beats if it is written again within this time, in ms, or else if it has this many versions. */
+const BEAT = { millis: 120_000, versions: 100 };
+/** A key with fewer versions than this has not shown that it keeps changing. */
+const MIN_BEATING_VERSIONS = 3;
 
 interface ChangedField {
   /** Empty for the whole value. */
@@ -93,6 +99,7 @@ export function describeChange(
     routine = routineOfKey(key);
     if (isUpdate) differences = valueDifferences(previous, keyValue);
     if (isUpdate && differences.length === 0) routine ??= 'puts of the same value';
+    else if (isUpdate && isHeartbeat(previous, keyValue, time, timeline)) routine ??= HEARTBEATS;
   }
   const isRestored = (writer?.millis ?? Infinity) < (time.notBefore ?? 0) - RESTORED_MILLIS;
   return {
@@ -111,6 +118,30 @@ export function describeChange(
     moreFields: Math.max(0, differences.length - MAX_FIELDS),
     routine,
   };
+}
+
+/**
+ * Whether a change only moves a key's clocks and positions forward. People raise numbers too, so a key
+ * without a lease must also keep doing that, and other numbers count only in a key that has both signs.
+ */
+function isHeartbeat(
+  before: KeyValue,
+  after: KeyValue,
+  time: TimeBounds,
+  timeline: Timeline | undefined,
+): boolean {
+  const isLeased = before.lease !== 0n && after.lease === before.lease;
+  if (before.lease !== after.lease || (!isLeased && after.version < MIN_BEATING_VERSIONS))
+    return false;
+  const earlier = timeline?.boundsOf(before.modRevision).notBefore ?? 0;
+  const isFrequent =
+    after.version >= BEAT.versions ||
+    (after.version >= MIN_BEATING_VERSIONS &&
+      (time.notBefore ?? Infinity) - earlier <= BEAT.millis);
+  if (!isLeased && !isFrequent) return false;
+  const [old, current] = [plainText(before.value), plainText(after.value)];
+  const progress = old && current ? progressOf(old, current) : undefined;
+  return progress === 'clocks' || (progress === 'counters' && isLeased && isFrequent);
 }
 
 function valueDifferences(before: KeyValue, after: KeyValue): FieldDifference[] {

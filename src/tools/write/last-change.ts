@@ -3,14 +3,17 @@ import { prefixRange } from '../../base/key-range.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import { routineOfKey } from '../decoding/routine-changes.js';
+import { selectionText } from '../kubernetes/objects/last-deletions.js';
 import { Autoscalers } from '../read/autoscalers.js';
 import { decodedSides, describeChange } from '../read/describe-change.js';
 import { newestFirst, spanText } from '../sources/gaps.js';
 import { type KeyChange, keyHistory } from '../sources/key-history.js';
+import { selectKeys } from '../sources/selected-objects.js';
 import { keyAt, type SourceChange } from '../sources/source.js';
 import type { ChosenChanges, RevisionRun } from './touched-keys.js';
 
-interface Search extends Pick<ChosenChanges, 'source' | 'range' | 'onlyDeletions' | 'decoding'> {
+interface Search
+  extends Pick<ChosenChanges, 'source' | 'range' | 'selection' | 'onlyDeletions' | 'decoding'> {
   /**
    * Whether the user has not said if the key is a prefix. It then stands for itself or else for its
    * directory, and never for keys that only begin alike.
@@ -40,7 +43,8 @@ export async function lastChange(search: Search): Promise<LastChange> {
   const { source, range, onlyDeletions, isBare } = search;
   const { compacted, gaps = [] } = await source.revisions();
   const gap = gaps.at(-1);
-  const what = `${onlyDeletions ? 'deletion' : 'change'} of ${shownKey(range.key)}`;
+  const subject = search.selection ? `a ${selectionText(search.selection)}` : shownKey(range.key);
+  const what = `${onlyDeletions ? 'deletion' : 'change'} of ${subject}`;
   const hints = [
     /^\d[\d.,]*$/.test(String(range.key)) && `"revert --rev ${range.key}" takes back a revision`,
     gap && `the history has a gap at ${spanText(gap)}`,
@@ -57,9 +61,15 @@ export async function lastChange(search: Search): Promise<LastChange> {
 }
 
 async function lastRun(search: Search): Promise<RevisionRun | undefined> {
-  const { source, range, onlyDeletions } = search;
+  const { source, selection, onlyDeletions, decoding } = search;
+  const { selector } = selection ? await selectKeys([{ source }], selection, decoding) : {};
+  const [directory, other] = selector?.directories ?? [];
+  const prefix = selector && `${selector.prefix}${directory && !other ? `${directory}/` : ''}`;
+  const range = prefix === undefined ? search.range : prefixRange(Buffer.from(prefix));
   const isCandidate = ({ isDelete, keyValue }: SourceChange): boolean =>
-    (isDelete || !onlyDeletions) && routineOfKey(keyValue.key) === undefined;
+    (isDelete || !onlyDeletions) &&
+    routineOfKey(keyValue.key) === undefined &&
+    selector?.matches(keyValue.key) !== false;
   const autoscalers = new Autoscalers(source, search.decoding);
   const lastOf = async (changes: readonly KeyChange[]): Promise<KeyChange | undefined> => {
     for (const change of changes.toReversed()) {

@@ -19,8 +19,8 @@ type Content = KeyValue | undefined;
 export async function withoutChanges(
   key: Buffer,
   current: Content,
-  { stretches, foreign, isObject }: TouchedKey,
-  { source, decoding }: ChosenChanges,
+  { stretches, foreign, isObject }: Pick<TouchedKey, 'stretches' | 'foreign' | 'isObject'>,
+  { source, decoding }: Pick<ChosenChanges, 'source' | 'decoding'>,
 ): Promise<Merged<Content> | undefined> {
   const isSame = (a: Content, b: Content): boolean => {
     if (a === undefined || b === undefined) return a === b;

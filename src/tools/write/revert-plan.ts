@@ -123,7 +123,7 @@ export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
   return {
     options,
     revision,
-    keyCount: touched.keys.size,
+    touched: touched.keys,
     routineCount: touched.routineCount,
     objects: await comparison.planObjects(),
     steps: () => comparison.steps(false),
@@ -134,7 +134,7 @@ export interface RevertPlan {
   readonly options: RevertOptions;
   /** The revision of the cluster with which the keys were compared. */
   readonly revision: number;
-  readonly keyCount: number;
+  readonly touched: TouchedKeys['keys'];
   readonly routineCount: number;
   readonly objects: ObjectRevert;
   /** Yields the keys that are no objects, in order. The plan holds no values of them. */

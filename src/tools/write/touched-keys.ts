@@ -46,6 +46,17 @@ export interface RevisionRun {
   readonly last: number;
 }
 
+/** Sorts runs, and joins those that touch. */
+export function joinedRuns(all: readonly RevisionRun[]): RevisionRun[] {
+  const runs: RevisionRun[] = [];
+  for (const run of all.toSorted((a, b) => a.first - b.first)) {
+    const before = runs.at(-1);
+    if (before === undefined || run.first > before.last + 1) runs.push(run);
+    else runs[runs.length - 1] = { first: before.first, last: Math.max(before.last, run.last) };
+  }
+  return runs;
+}
+
 /** The changes to take back. */
 export interface ChosenChanges {
   /** Has the history. */

@@ -1,3 +1,4 @@
+import { joinKeys } from '../../base/key-join.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isLatest } from '../backup/recovery-target.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
@@ -5,7 +6,8 @@ import type { Selection } from '../decoding/object-selector.js';
 import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
 import { hasLog } from '../sources/abilities.js';
 import { gapAround } from '../sources/gaps.js';
-import type { KeySource, SourceRange } from '../sources/source.js';
+import { lastBackupRevision } from '../sources/open/stored-history.js';
+import { eachKey, type KeySource, type SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
 import { findLastChange, lastChange } from './last-change.js';
@@ -14,16 +16,22 @@ import type { ChosenChanges } from './touched-keys.js';
 
 interface UndeleteRequest extends Pick<TimeOptions, 'onNotice'> {
   readonly source: KeySource;
+  /** The cluster that is written to. */
+  readonly cluster: KeySource;
   /**
    * `own`: the source is the history of the cluster that is written to. `single`: the user has named
    * one source, which stands for its latest state. `other`: any other history.
    */
   readonly origin: 'own' | 'single' | 'other';
+  /** The name of the single source. */
+  readonly location: string | undefined;
   readonly range: SourceRange;
   /** Whether the user has not said if the key is a prefix. */
   readonly isBare: boolean;
   readonly selection: Selection | undefined;
   readonly wanted: WantedState;
+  /** Whether keys that have changed are reset too. */
+  readonly overwrites: boolean;
   /** Chooses the deletions of a period, if it has a start. */
   readonly period: Pick<SpanEnds, 'since' | 'until'>;
   readonly decoding: DecodeOptions;
@@ -77,9 +85,27 @@ async function lastDeletion(request: UndeleteRequest): ReturnType<typeof findLas
   const { source, range, isBare, decoding, origin } = request;
   const search = { source, range, isBare, decoding, onlyDeletions: true };
   if (origin !== 'single') return lastChange(search);
-  // The latest state of a member with a log is that after the deletion.
-  const isGone = hasLog(source) && (await source.count(range)) === 0;
-  return isGone ? findLastChange(search) : undefined;
+  // The latest state of a log, or of the changes that a follower stores, is that after the deletion.
+  const isEmpty = (await source.count(range)) === 0;
+  if (hasLog(source)) return isEmpty ? findLastChange(search) : undefined;
+  const backedUp = await lastBackupRevision(request.location ?? '');
+  if (backedUp >= (await source.revisions()).current) return undefined;
+  if (!isEmpty && !(await hasAllKeys(request))) return undefined;
+  // What was deleted before the last full backup may have been deleted on purpose long ago.
+  const last = await findLastChange(search);
+  return (last?.runs[0]?.first ?? 0) > backedUp ? last : undefined;
+}
+
+/** Whether the cluster still has each key of the source's latest state, so that this has none to offer. */
+async function hasAllKeys(request: UndeleteRequest): Promise<boolean> {
+  const { source, cluster, range } = request;
+  const [stored, present] = [eachKey(source, { range }), eachKey(cluster, { range })];
+  for await (const { kind, before, after } of joinKeys(stored, present, 'lease')) {
+    // A key that was created again may be the work of an earlier run of this command.
+    if (kind !== 'added' && before?.createRevision !== after?.createRevision) return false;
+    if (kind === 'changed' && request.overwrites) return false;
+  }
+  return true;
 }
 
 /** Returns the signs that the user has meant an earlier state. */

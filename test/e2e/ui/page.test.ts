@@ -1,6 +1,7 @@
 import axe from 'axe-core';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { operation } from '../../../src/client/transactions.js';
 import { hasChromium, startBrowser } from '../../support/browser.js';
 import { startUi, type Ui, uiForTest } from '../../support/ui.js';
 import {
@@ -70,6 +71,23 @@ describe.skipIf(!hasChromium)('the page in Chromium', () => {
     await textOf(page, '.diff .added').toContain('web:2');
   });
 
+  it('shows a script as one action, with the command that takes it back', async () => {
+    const { client, etcd } = scene;
+    const keys = ['/script/a', '/script/b'];
+    const success = keys.map((key) => operation.put({ key, value: '1' }));
+    const revision = (await client.kv.txn({ success })).header?.revision;
+    const page = await open('#/changes?prefix=/script/');
+    await textOf(page, '.actions a').toBe(keys.join('\n'));
+    await page.getByText('Take back this action').click();
+    await textOf(page, '.actions .command').toContain(
+      `etcdkit revert --rev=${revision} --merge --endpoints=${etcd.endpoint}`,
+    );
+    await client.kv.deleteRange({ key: '/script/', rangeEnd: '/script0' });
+    await textOf(page, '.actions > :last-child').toContain('taken back');
+    await page.locator('.actions a').last().click();
+    await textOf(page, '.detail h2').toBe('/script/b');
+  });
+
   it('follows the value of an open key, and says that the list is older', async () => {
     await scene.client.put('/live/color', 'value-green');
     const page = await open('#/keys?key=/live/color');
@@ -108,7 +126,9 @@ describe.skipIf(!hasChromium)('the page in Chromium', () => {
     const page = await open('');
     await textOf(page, '.folded').toContain('Folded');
     await textOf(page, '.rows').not.toContain('/leases/');
+    await textOf(page, '.lane-names').toMatch(/^(?!.*leases).*deployments/s);
     await page.getByLabel('Heartbeats').click();
+    await textOf(page, '.lane-names').toContain('/leases/');
     await textOf(page, '.rows').toContain('/leases/');
     await scene.client.put('/live/new', '');
     await textOf(page, '.rows > :first-child').toContain('/live/new');

@@ -44,7 +44,16 @@ it.each([
   async (history, line, exitCode, after, told) => {
     const { change, run, contents } = await startSite();
     await change(...words(history));
-    expect(await run(line)).toMatchObject({ exitCode, stderr: expect.stringMatching(told) });
+    const result = await run(line);
+    // The keys of a history are written in one burst, and so look like one action.
+    const others = result.stderr.replace(
+      /^Warning: .* done more.*\n( {2}.*\n)+to include it: .*\n/m,
+      '',
+    );
+    expect({ ...result, stderr: others }).toMatchObject({
+      exitCode,
+      stderr: expect.stringMatching(told),
+    });
     expect(await contents('')).toEqual(words(after));
   },
 );

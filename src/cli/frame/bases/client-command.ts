@@ -75,8 +75,13 @@ export abstract class ClientCommand<
       const format = outputFormat(session.flags['write-out']);
       const decoding = await decodeOptions(flags, async () => {
         const { kubeadm, 'static-pod': path } = session.flags;
-        if (!kubeadm && !path) return undefined;
-        return (await import('../connection/static-pod.js')).keysOfStaticPod(path, this.terminal);
+        const stored = session.context?.['encryption-provider-config'];
+        if (!stored && !kubeadm && !path) return undefined;
+        return (await import('../connection/static-pod.js')).keysOfCluster(
+          String(stored ?? ''),
+          path,
+          this.terminal,
+        );
       });
       const options = {
         bytes: byteOptions(session.values, given, format, decoding),

@@ -6,8 +6,8 @@ const MIN_WIDTH = 40;
 const MAX_WIDTH = 120;
 
 /** Returns the number of columns for text that people read. */
-export function textWidth({ environment, outIsTerminal }: Terminal): number {
-  const columns = (outIsTerminal && process.stdout.columns) || Number(environment.COLUMNS);
+export function textWidth(terminal: Terminal): number {
+  const columns = terminal.columns || Number(terminal.environment.COLUMNS);
   return Math.min(Math.max(columns || DEFAULT_WIDTH, MIN_WIDTH), MAX_WIDTH);
 }
 

@@ -29,7 +29,14 @@ export const CONTEXT_SETTINGS = [...CONNECTION_FLAGS, 'password'] as const;
 /** The settings that choose the cluster. */
 export const PLACE_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
 /** Files that only a context names for all commands. */
-const FILE_SETTINGS = ['identity', 'passphrase-file', 'data-dir', 'wal-dir', 'kubeconfig'] as const;
+const FILE_SETTINGS = [
+  'identity',
+  'passphrase-file',
+  'data-dir',
+  'wal-dir',
+  'kubeconfig',
+  'encryption-provider-config',
+] as const;
 const PATH_SETTINGS: readonly string[] = ['cacert', 'cert', 'key', 'static-pod', ...FILE_SETTINGS];
 /** A path that is stored as it is, and expanded when it is read. */
 export const IN_HOME = /^~[/\\]/;

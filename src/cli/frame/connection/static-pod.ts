@@ -41,16 +41,18 @@ export async function applyStaticPod(
 }
 
 /**
- * Returns the keys of the API server at or beside a static pod. The user has not asked for them, so
- * neither an unusable file nor a missing key is an error.
+ * Returns the keys that a context names, or else those of the API server at or beside a static pod.
+ * The command line has not asked for them, so neither an unusable file nor a missing key is an error.
+ * @param stored the file of the context; empty if it names none
  * @param path empty for that of kubeadm
  */
-export async function keysOfStaticPod(
+export async function keysOfCluster(
+  stored: string,
   path: string,
   terminal: Terminal,
 ): Promise<DecryptionKeys | undefined> {
   try {
-    const file = await encryptionFileAt(path);
+    const file = stored || (await encryptionFileAt(path));
     if (file === undefined) return undefined;
     const keys = await (await import('../../decoding/encryption-file.js')).readEncryptionConfig(
       file,

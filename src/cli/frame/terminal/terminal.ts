@@ -18,6 +18,10 @@ export interface Terminal {
   readonly errorIsTerminal: boolean;
   /** Whether stdout is a terminal, which must not get binary data from `-w raw`. */
   readonly outIsTerminal?: boolean;
+  /** Whether a person types the input, so that a question takes nothing that a script has piped in. */
+  readonly inIsTerminal?: boolean;
+  /** The width of the terminal of stdout, if it has one. */
+  readonly columns?: number | undefined;
   /**
    * Writes to stdout, in the order of the calls. Text is written as UTF-8, and bytes are written
    * unchanged.
@@ -41,6 +45,10 @@ export function withErrorOutput(terminal: Terminal, error: Terminal['error']): T
     },
     errorIsTerminal: terminal.errorIsTerminal,
     outIsTerminal: terminal.outIsTerminal === true,
+    get inIsTerminal() {
+      return terminal.inIsTerminal === true;
+    },
+    columns: terminal.columns,
     out: (content) => terminal.out(content),
     error,
     outDrained: async () => terminal.outDrained?.(),
@@ -124,6 +132,12 @@ export const processTerminal: Terminal = {
   },
   get outIsTerminal() {
     return use('stdout').isTTY === true;
+  },
+  get inIsTerminal() {
+    return process.stdin.isTTY === true;
+  },
+  get columns() {
+    return use('stdout').columns || undefined;
   },
   out: (content) => writer.out(content),
   error: (content) => writer.error(content),

@@ -8,6 +8,7 @@ export interface Answers {
   readonly overview: Overview;
   readonly activity: Activity;
   readonly changes: ChangeList;
+  readonly actions: ActionList;
   readonly change: ChangeDetail;
   readonly point: Point;
   readonly level: Level;
@@ -80,6 +81,8 @@ export interface Activity extends Span {
   readonly namespaces: readonly string[];
   /** Where the times come from. Empty if there are none; undefined while they are read. */
   readonly evidence: readonly string[] | undefined;
+  /** Set if the changes before this revision are too many to tell the statuses among them. */
+  readonly countsStatusesBefore: number | undefined;
   /** Whether the time of some change is not known to a second. */
   readonly isEstimate: boolean;
 }
@@ -120,6 +123,32 @@ export interface ChangeList {
   readonly hasGap: boolean;
   /** The command that takes back all changes of the span. */
   readonly takeBack?: TakeBack | undefined;
+}
+
+export interface ActionList {
+  /** Newest first. */
+  readonly actions: readonly ShownAction[];
+  readonly hasMore: boolean;
+}
+
+/** Changes that seem to belong together. */
+export interface ShownAction {
+  readonly title: string;
+  readonly user: string | undefined;
+  /** The revision with which it began. */
+  readonly revision: number;
+  readonly time: Time;
+  readonly changes: readonly {
+    readonly key: string;
+    readonly revision: number;
+    readonly effect: Change['action'];
+    /** This and `fields` are printable. */
+    readonly name: string;
+    readonly fields: string;
+  }[];
+  readonly moreChanges: number;
+  readonly isTakenBack: boolean;
+  readonly takeBack: TakeBack;
 }
 
 export interface TakeBack {

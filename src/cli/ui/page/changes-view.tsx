@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { Actions } from './actions.js';
 import type { Activity, ChangeList, Overview, Span } from './api.js';
 import { ChangeBody, ChangeSummary } from './change.js';
 import { Check, CloseLink, Crumbs, Loaded, moveFocus, TakeBackCommand } from './parts.js';
@@ -43,13 +44,20 @@ export function ChangesView({ overview, query }: ViewProps) {
   const selected = first && last ? { from: Number(first), to: Number(last) } : undefined;
   const { timesVersion, revisions } = overview;
   const live = `${timesVersion} ${to === undefined && revisions?.current}`;
-  const activity = useAnswer('activity', { prefix, namespace, from, to, axis }, live);
+  const activity = useAnswer('activity', { prefix, namespace, from, to, axis, routine }, live);
   const listed = selected ? { from: first, to: last, whole: '1' } : { from, to };
   const isStill = selected !== undefined || before !== undefined;
   const list = useAnswer(
     'changes',
     { prefix, namespace, ...listed, before, routine },
     isStill ? timesVersion : live,
+  );
+  const isOpen = key !== undefined && rev !== undefined;
+  // Heartbeats change no action, so they are read again only after another change.
+  const actions = useAnswer(
+    'actions',
+    list.data && !isOpen ? { prefix, namespace, ...listed, before } : undefined,
+    `${timesVersion} ${list.data?.changes[0]?.revision}`,
   );
   const prefixLink = (prefix: string) => linkWith({ prefix, before: undefined });
   const isCustom = to !== undefined || WINDOWS.every(([value]) => value !== from);
@@ -127,11 +135,18 @@ export function ChangesView({ overview, query }: ViewProps) {
             <Loaded answer={list}>{(data) => <List list={data} query={query} />}</Loaded>
           )}
         </section>
-        <section class="card detail" aria-label="Selected change">
-          {key === undefined || rev === undefined ? (
-            <p class="empty">
-              Select a change to see its difference, and the command that takes it back.
-            </p>
+        <section
+          class={isOpen ? 'card detail' : 'card'}
+          aria-label={isOpen ? 'Selected change' : 'Actions'}
+        >
+          {!isOpen ? (
+            <>
+              <div class="bar">
+                <h2>Actions</h2>
+              </div>
+              {list.data && <Loaded answer={actions}>{(data) => <Actions list={data} />}</Loaded>}
+              <p class="note coverage">Select a change to see its difference.</p>
+            </>
           ) : (
             <>
               <div class="bar">
@@ -202,7 +217,7 @@ interface CoverageProps {
 
 /** Says which part of the history is shown, and where its times come from. */
 function Coverage({ activity, overview, hasEnd }: CoverageProps) {
-  const { from, to, isCut, evidence, isEstimate, gaps } = activity;
+  const { from, to, isCut, evidence, isEstimate, gaps, countsStatusesBefore } = activity;
   const { current = to, compacted = 0 } = overview.revisions ?? {};
   const oldest = Math.max(2, compacted + 1);
   const width = Math.max(100, to - from + 1);
@@ -211,6 +226,9 @@ function Coverage({ activity, overview, hasEnd }: CoverageProps) {
     <p class="note coverage">
       {from <= to && <span>Shows {spanText(activity)}.</span>}
       {isCut && <strong>The period has too many changes to show them all.</strong>}
+      {countsStatusesBefore !== undefined && (
+        <span>Before revision {countsStatusesBefore}, the bars also count statuses.</span>
+      )}
       {gaps.length > 0 && (
         <strong>
           {gaps.length > NAMED_GAPS

@@ -56,3 +56,17 @@ export async function hasManifests(location: string): Promise<boolean> {
   if (!(await needsUnpacking(location))) return false;
   return unpacking({}, async () => (await backupTargets(location))[0]?.manifest !== undefined);
 }
+
+/**
+ * Returns the revision of the latest full backup at a location. Later ones come from stored changes.
+ * Infinite if the location has no manifests.
+ * @throws ToolError
+ */
+export async function lastBackupRevision(location: string): Promise<number> {
+  if (!(await needsUnpacking(location))) return Infinity;
+  const targets = await unpacking({}, () => backupTargets(location));
+  const revisions = targets.flatMap(({ manifest }) =>
+    manifest === undefined || manifest instanceof Error ? [] : [manifest.revision],
+  );
+  return revisions.length === 0 ? Infinity : Math.max(...revisions);
+}

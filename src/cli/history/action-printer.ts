@@ -1,0 +1,144 @@
+import { argumentText } from '../../base/argument-bytes.js';
+import { type PlainValue, plainObject } from '../../base/plain-value.js';
+import { shownKey, shownText } from '../../base/shown-key.js';
+import type { Selection } from '../../tools/decoding/object-selector.js';
+import type { ReadResult } from '../../tools/read/read.js';
+import {
+  type ActionChange,
+  runsText,
+  shownChanges,
+  titleOf,
+} from '../../tools/write/actions/action.js';
+import type { ActionsSummary, ListedAction } from '../../tools/write/actions/actions-question.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
+import { type RecordFormat, recordText } from '../output/key-records.js';
+import { writeOutput } from '../output/output.js';
+import { changeLines, type LineStyle, lineStyle, takeBackCommand } from '../read/action-lines.js';
+import { DayClock, summaryMembers } from '../read/change-lines.js';
+import type { AnswerPrinter } from '../sources/open-keys.js';
+import type { HistoryPrinter } from './history-printer.js';
+
+/** An action has at most this many lines for its changes. */
+const LISTED_CHANGES = 8;
+/** A longer list of revisions is left to the command. */
+const MAX_REVISION_CHARACTERS = 24;
+
+interface ActionPrinterOptions {
+  readonly terminal: Terminal;
+  /** Undefined for text. */
+  readonly format: RecordFormat | undefined;
+  readonly selection: Selection | undefined;
+  /** The flags with which `revert` reaches the cluster; undefined if that is not known. */
+  readonly connection: readonly string[] | undefined;
+  /** Prints which revisions were read, and which namespaces were deleted. */
+  readonly history: Pick<HistoryPrinter, 'end'>;
+}
+
+/** Prints the answer of `history` as actions. */
+export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary> {
+  readonly purpose = 'changes';
+  readonly #options: ActionPrinterOptions;
+  readonly #style: LineStyle;
+  readonly #clock = new DayClock();
+  #count = 0;
+
+  constructor(options: ActionPrinterOptions) {
+    const { terminal, selection } = options;
+    const namespaces = [selection?.namespaces, selection?.content?.releaseNamespaces].flatMap(
+      (names) => names ?? [],
+    );
+    this.#options = options;
+    this.#style = lineStyle(terminal, terminal.outIsTerminal, namespaces);
+  }
+
+  part(listed: ListedAction): Promise<void> {
+    const { terminal, format } = this.#options;
+    this.#count++;
+    return writeOutput(terminal, [format ? this.#record(listed, format) : this.#text(listed)]);
+  }
+
+  async end(result: ReadResult<ActionsSummary>): Promise<void> {
+    const { terminal, format, history } = this.#options;
+    const { folded, droppedCount } = result.summary;
+    const routine = [...folded.values()].reduce((sum, count) => sum + count, 0);
+    const actions = `${this.#count} ${this.#count === 1 ? 'action' : 'actions'}`;
+    const others = `, and ${routine} routine ${routine === 1 ? 'change' : 'changes'} such as heartbeats (--all shows them)`;
+    if (droppedCount > 0)
+      terminal.error(
+        `Warning: ${droppedCount} earlier actions are not listed; --until shows them\n`,
+      );
+    if (format === undefined && this.#count + routine > 0)
+      await writeOutput(terminal, [
+        `${this.#count > 0 ? '\n' : ''}${actions}${routine > 0 ? others : ''}\n`,
+      ]);
+    await history.end(result);
+  }
+
+  #text(listed: ListedAction): string {
+    const { action, isTakenBack } = listed;
+    const { bold, dim, green } = this.#style.colours;
+    const { heading, when } = this.#clock.read(action.time);
+    const list = runsText(action.runs);
+    const revisions =
+      list.length > MAX_REVISION_CHARACTERS
+        ? `from revision ${action.runs[0]?.first}`
+        : `${/\D/.test(list) ? 'revisions' : 'revision'} ${list}`;
+    const isCreation = [...action.changes.values()].every(({ effect }) => effect === 'created');
+    const title = [
+      when,
+      bold(shownText(titleOf(action))),
+      action.user && `by user ${shownText(action.user)}`,
+      dim(revisions),
+      isTakenBack && green(isCreation ? 'taken back or deleted' : 'taken back'),
+    ];
+    const command = isTakenBack ? undefined : this.#commandOf(listed);
+    return [
+      heading,
+      `${title.filter(Boolean).join('  ')}\n`,
+      changeLines(shownChanges(action), LISTED_CHANGES, this.#style),
+      command === undefined ? '' : `  ${dim('undo:')} ${command}\n`,
+    ].join('');
+  }
+
+  #record(listed: ListedAction, format: RecordFormat): string {
+    const { action, isTakenBack } = listed;
+    const members = [
+      ['action', titleOf(action)],
+      ['user', action.user],
+      ...summaryMembers({ time: action.time, fields: [], moreFields: 0 }),
+      ['revisions', runsText(action.runs)],
+      ['taken_back', isTakenBack],
+      ['command', this.#commandOf(listed)],
+      ['changes', [...action.changes.values()].map(changeRecord)],
+    ] as const;
+    return recordText(definedMembers(members), format);
+  }
+
+  #commandOf({ action, canBeTakenBack }: ListedAction): string | undefined {
+    const { connection } = this.#options;
+    if (connection === undefined || !canBeTakenBack) return undefined;
+    // The revisions of a gap are those of all its changes.
+    const [only] = action.gap ? action.changes.values() : [];
+    if (only?.key.includes(0)) return undefined;
+    const key = only ? ['--exact', '--', argumentText(only.key)] : [];
+    return takeBackCommand(action.runs, [...connection, ...key]);
+  }
+}
+
+function changeRecord(change: ActionChange): PlainValue {
+  const { key, object, effect, first } = change;
+  return definedMembers([
+    ['key', shownKey(key)],
+    ['object', object && `${object.kind}/${object.name}`],
+    ['namespace', object?.namespace || undefined],
+    ['effect', effect],
+    ['revision', first],
+    ...summaryMembers({ ...change, time: { notBefore: undefined, notAfter: undefined } }),
+  ]);
+}
+
+function definedMembers(members: readonly (readonly [string, PlainValue | undefined])[]) {
+  return plainObject(
+    members.flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const])),
+  );
+}

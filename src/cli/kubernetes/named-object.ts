@@ -1,0 +1,36 @@
+import { existsSync } from 'node:fs';
+import type { Selection } from '../../tools/decoding/object-selector.js';
+import { isClusterWide, KindName } from '../../tools/decoding/resources.js';
+import { badArguments } from '../exit.js';
+
+const KIND_AND_NAME = /^([a-z][a-z\d.-]*)\/([^/]+)$/i;
+
+interface NamedSelection {
+  readonly selection: Selection | undefined;
+  /** The other arguments. */
+  readonly positionals: readonly string[];
+}
+
+/**
+ * Beside `--namespace`, a first argument such as `deployment/web` names an object, as for kubectl. The
+ * name of a file or of a registry's prefix keeps its meaning.
+ * @throws CommandFailure
+ */
+export function withNamedObject(
+  selection: Selection | undefined,
+  positionals: readonly string[],
+): NamedSelection {
+  const [first = '', ...others] = positionals;
+  const [, kind, name] = KIND_AND_NAME.exec(first) ?? [];
+  const isPrefix = kind === 'registry' || `${selection?.registryPrefix}/`.startsWith(`${kind}/`);
+  if (!selection?.namespaces.length || !kind || !name || isPrefix || existsSync(first))
+    return { selection, positionals };
+  if (selection.kinds.length + selection.names.length > 0)
+    throw badArguments(`${kind}/NAME excludes --kind and --name`);
+  // As in kubectl, the namespace does not matter to an object that has none.
+  const namespaces = isClusterWide(new KindName(kind).builtIn) ? [] : selection.namespaces;
+  return {
+    selection: { ...selection, namespaces, kinds: [kind], names: [name] },
+    positionals: others,
+  };
+}

@@ -1,0 +1,117 @@
+import { type Colours, coloursFor, NO_COLOURS } from '../../base/platform/colours.js';
+import { shellWord } from '../../base/shell-word.js';
+import { shownKey, shownText } from '../../base/shown-key.js';
+import { namespaceOf, type ObjectName } from '../../tools/decoding/object-name.js';
+import type { ChangeSummary } from '../../tools/read/describe-change.js';
+import { type ActionChange, runsText } from '../../tools/write/actions/action.js';
+import type { RevisionRun } from '../../tools/write/touched-keys.js';
+import type { Terminal } from '../frame/terminal/terminal.js';
+import { clipped, textWidth } from '../output/text-width.js';
+import { fieldsText } from './change-lines.js';
+
+const SIGNS = { created: '+', changed: '~', deleting: '-', deleted: '-' } as const;
+const COLOURS = { created: 'green', changed: 'yellow', deleting: 'red', deleted: 'red' } as const;
+/** Names are padded to at most this width. */
+const MAX_NAME_COLUMNS = 36;
+/** However narrow a terminal is, this much of the fields is shown. */
+const MIN_FIELD_COLUMNS = 24;
+/** A line that counts changes names at most this many kinds. */
+const MAX_KINDS = 6;
+/** The beginnings of paths that kubectl's users leave out when they speak of a field. */
+const USUAL_PATH = /^(?:metadata\.|spec\.(?:jobTemplate\.spec\.)?(?:template\.spec\.)?)/;
+
+export interface LineStyle {
+  readonly colours: Colours;
+  /** Undefined if lines may have any length. */
+  readonly columns: number | undefined;
+  /** The one namespace that the user has named, which the lines then leave out. */
+  readonly namespace: string | undefined;
+}
+
+/** @param isTerminal whether the stream of the lines is one */
+export function lineStyle(
+  terminal: Terminal,
+  isTerminal: boolean | undefined,
+  namespaces: readonly string[] = [],
+): LineStyle {
+  return {
+    colours: isTerminal ? coloursFor(true, terminal.environment) : NO_COLOURS,
+    columns: isTerminal ? terminal.columns : undefined,
+    namespace: namespaces.length === 1 ? namespaces[0] : undefined,
+  };
+}
+
+/** Returns a line for each of the first changes, and one that counts the others. */
+export function changeLines(
+  changes: readonly ActionChange[],
+  limit: number,
+  style: LineStyle,
+): string {
+  const listed = changes.slice(0, changes.length > limit + 1 ? limit : undefined);
+  const names = listed.map(({ key, object }) => nameText(key, object, style.namespace));
+  const width = Math.min(MAX_NAME_COLUMNS, Math.max(...names.map(textWidth)));
+  const lines = listed.map((change, index) => {
+    const { effect, object } = change;
+    const name = names[index] ?? '';
+    const padding = ' '.repeat(Math.max(0, width - textWidth(name)) + 2);
+    const room = (style.columns ?? Infinity) - textWidth(`  + ${name}${padding}`);
+    const details =
+      effect === 'deleting' ? 'waits for its finalizers' : briefFields(change, object);
+    const rest = details && padding + clipped(details, Math.max(MIN_FIELD_COLUMNS, room));
+    return `  ${style.colours[COLOURS[effect]](`${SIGNS[effect]} ${name}`)}${rest}\n`;
+  });
+  const others = changes.slice(listed.length);
+  return lines.join('') + (others.length > 0 ? `  and ${countsText(others)}\n` : '');
+}
+
+/**
+ * Returns `deployment/web` for an object, with its namespace unless that goes without saying.
+ * @param namespace the one that the user has named
+ */
+export function nameText(
+  key: Buffer,
+  object: ObjectName | undefined,
+  namespace: string | undefined,
+): string {
+  if (object === undefined) return shownKey(key);
+  const name = shownText(`${object.kind}/${object.name}`);
+  if (namespaceOf(object) === namespace) return name;
+  if (object.namespace !== '') return `${name} in ${shownText(object.namespace)}`;
+  return namespace === undefined ? name : `${name} (outside ${shownText(namespace)})`;
+}
+
+/** Returns the changed fields, those of an object by the short names that people use. */
+export function briefFields(
+  change: Pick<ChangeSummary, 'fields' | 'moreFields'>,
+  object: ObjectName | undefined,
+): string {
+  if (object === undefined) return fieldsText(change);
+  const paths = change.fields.map(({ path }) => path.replace(USUAL_PATH, ''));
+  const containers = new Set(paths.flatMap((path) => /^containers\[[^\]]*\]\./.exec(path) ?? []));
+  const [container = ''] = containers.size === 1 ? containers : [];
+  const fields = change.fields.map((field, index) => ({
+    ...field,
+    path: paths[index]?.replace(container, '') ?? '',
+  }));
+  return fieldsText({ ...change, fields });
+}
+
+/** Returns the command that takes revisions back and keeps what came later. */
+export function takeBackCommand(
+  runs: readonly RevisionRun[],
+  connection: readonly string[],
+): string {
+  const words = ['etcdkit', 'revert', '--rev', runsText(runs), '--merge', ...connection];
+  return words.map(shellWord).join(' ');
+}
+
+function countsText(changes: readonly ActionChange[]): string {
+  const counts = new Map<string, number>();
+  for (const { object, effect } of changes) {
+    const name = `${object?.resource ?? 'keys'} ${effect === 'deleting' ? 'deleted' : effect}`;
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+  }
+  const kinds = [...counts].sort(([, a], [, b]) => b - a);
+  const parts = kinds.slice(0, MAX_KINDS).map(([name, count]) => `${shownText(name)} (${count})`);
+  return `${changes.length} more: ${parts.join(', ')}${kinds.length > MAX_KINDS ? ', ...' : ''}`;
+}

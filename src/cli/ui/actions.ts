@@ -1,0 +1,68 @@
+import { keyBytes, keyText } from '../../base/bytes.js';
+import { prefixRange } from '../../tools/sources/source.js';
+import { isExact } from '../../tools/sources/time/timeline.js';
+import {
+  type Action,
+  firstRevisionOf,
+  shownChanges,
+  titleOf,
+} from '../../tools/write/actions/action.js';
+import { isTakenBack } from '../../tools/write/actions/taken-back.js';
+import { wholeActions } from '../../tools/write/actions/whole-actions.js';
+import { briefFields, nameText } from '../read/action-lines.js';
+import type { Changes } from './changes.js';
+import type { ActionList, ShownAction } from './page/api.js';
+import type { Query } from './page/query.js';
+import type { ShownSource } from './shown-source.js';
+import type { TakeBackCommands } from './take-back.js';
+
+/** The page shows this many actions, and this many changes of each. */
+const SHOWN = { actions: 10, changes: 8 };
+
+/** Lists the newest actions that have a change in the list of changes. */
+export async function listActions(
+  source: ShownSource,
+  changes: Changes,
+  takeBack: TakeBackCommands,
+  query: Query,
+  signal: AbortSignal,
+): Promise<ActionList> {
+  const list = await changes.list({ ...query, routine: undefined }, signal);
+  const { keys, decoding, timeline, prefix } = source;
+  const isListed = ({ changes: all }: Action): boolean =>
+    list.changes.some(({ key, revision }) => {
+      const change = all.get(key);
+      return change !== undefined && change.first <= revision && revision <= change.last;
+    });
+  const found = await wholeActions({
+    source: keys,
+    decoding,
+    timeline,
+    // A page that is limited to a prefix shows nothing of other keys.
+    range: prefix === '' ? undefined : prefixRange(keyBytes(prefix)),
+    revisions: list.changes.map(({ revision }) => revision),
+    isWanted: isListed,
+  });
+  const actions: ShownAction[] = [];
+  for (const action of found?.actions.slice(-SHOWN.actions).reverse() ?? []) {
+    signal.throwIfAborted();
+    const shown = shownChanges(action);
+    actions.push({
+      title: titleOf(action),
+      user: action.user,
+      revision: firstRevisionOf(action),
+      time: { ...action.time, isExact: isExact(action.time) },
+      changes: shown.slice(0, SHOWN.changes).map((change) => ({
+        key: keyText(change.key),
+        revision: change.first,
+        effect: change.effect === 'deleting' ? 'deleted' : change.effect,
+        name: nameText(change.key, change.object, query.namespace || undefined),
+        fields: briefFields(change, change.object),
+      })),
+      moreChanges: Math.max(0, shown.length - SHOWN.changes),
+      isTakenBack: (await isTakenBack(action, { source: keys, decoding })) === true,
+      takeBack: takeBack.ofAction(action.runs),
+    });
+  }
+  return { actions, hasMore: (found?.actions.length ?? 0) > SHOWN.actions };
+}

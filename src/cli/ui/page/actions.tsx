@@ -1,0 +1,51 @@
+import type { ActionList, ShownAction } from './api.js';
+import { TakeBackCommand } from './parts.js';
+import { linkWith } from './route.js';
+import { numberText, printable, timeText } from './text.js';
+
+/** What people and their tools have done, each with the command that takes it back. */
+export function Actions({ list }: { readonly list: ActionList }) {
+  if (list.actions.length === 0) return <p class="empty">No actions.</p>;
+  return (
+    <>
+      <ol class="actions">
+        {list.actions.map((action) => (
+          <Action key={action.revision} action={action} />
+        ))}
+      </ol>
+      {list.hasMore && <p class="note coverage">Select a span to see earlier actions.</p>}
+    </>
+  );
+}
+
+function Action({ action }: { readonly action: ShownAction }) {
+  const { title, user, time, revision, changes, moreChanges, isTakenBack, takeBack } = action;
+  const when = timeText(time);
+  return (
+    <li>
+      <p class="facts">
+        <strong>{printable(title)}</strong>
+        {when && <span>{when}</span>}
+        <span>from revision {revision}</span>
+        {user && <span>by {printable(user)}</span>}
+        {isTakenBack && <strong>taken back</strong>}
+      </p>
+      <ul>
+        {changes.map(({ key, revision, effect, name, fields }) => (
+          <li class="part" key={key}>
+            <span class={`badge ${effect}`}>{effect}</span>
+            <a href={linkWith({ key, rev: String(revision) })}>{name}</a>
+            {fields && <span class="field">{fields}</span>}
+          </li>
+        ))}
+        {moreChanges > 0 && <li class="part">and {numberText(moreChanges)} more</li>}
+      </ul>
+      {!isTakenBack && (
+        <details>
+          <summary>Take back this action</summary>
+          <TakeBackCommand takeBack={takeBack} />
+        </details>
+      )}
+    </li>
+  );
+}

@@ -1,0 +1,90 @@
+import { shownText } from '../../base/shown-key.js';
+import { ToolError } from '../../base/tool-error.js';
+import { isEtcdError } from '../../protocol/proto/errors.js';
+import { ClusterSource } from '../../tools/sources/cluster-source.js';
+import type { KeySource } from '../../tools/sources/source.js';
+import { readTimeline } from '../../tools/sources/time/read-timeline.js';
+import { titleOf } from '../../tools/write/actions/action.js';
+import type { Coverage } from '../../tools/write/actions/coverage.js';
+import { findLeftOut, type LeftOut } from '../../tools/write/actions/left-out.js';
+import type { RevisionRun } from '../../tools/write/touched-keys.js';
+import { agrees } from '../frame/terminal/prompt.js';
+import { changeLines, lineStyle, takeBackCommand } from '../read/action-lines.js';
+import type { WriteTarget } from './write-target.js';
+
+/** At most this many actions are named, and of each this many changes. The others are counted. */
+const LISTED = { actions: 20, changes: 100 };
+
+export interface Write {
+  /** Has the changes that are taken back. */
+  readonly source: KeySource;
+  /** The last revision before the write. */
+  readonly revision?: number | undefined;
+  coverage(): Coverage | Promise<Coverage>;
+}
+
+/** Whether somebody sits at the terminal, and has not answered all questions beforehand. */
+export function canOffer({ terminal, isJson, isDryRun, isConfirmed }: WriteTarget): boolean {
+  const isAttended = terminal.inIsTerminal && terminal.outIsTerminal && terminal.errorIsTerminal;
+  return isAttended === true && !isJson && !isDryRun && !isConfirmed;
+}
+
+/** Names the parts of actions that a write leaves out, each with the command that includes them. */
+export async function tellLeftOut(write: Write, target: WriteTarget): Promise<LeftOut | undefined> {
+  const { terminal, connection, sourceFlags } = target;
+  const found = await search(write, target);
+  if (found === undefined) return undefined;
+  const style = lineStyle(terminal, terminal.errorIsTerminal);
+  for (const { action, leftOut, runs } of found.partial.slice(-LISTED.actions)) {
+    terminal.error(
+      `Warning: "${shownText(titleOf(action))}" seems to have done more, which is not selected:\n` +
+        changeLines(leftOut, LISTED.changes, style) +
+        `to include it: ${takeBackCommand(runs, [...sourceFlags, ...connection])}\n`,
+    );
+  }
+  const more = found.partial.length - LISTED.actions;
+  if (more > 0)
+    terminal.error(
+      `Warning: parts of ${more} earlier actions are not selected either; "etcdkit history --actions" shows them\n`,
+    );
+  if (found.uncheckedBefore > 0)
+    terminal.error(
+      `Before revision ${found.uncheckedBefore}, it was not checked whether the selection has whole actions\n`,
+    );
+  return found;
+}
+
+/** Like {@link tellLeftOut}. Returns the revisions of the whole actions if the user wants those. */
+export async function offerLeftOut(
+  write: Write,
+  target: WriteTarget,
+): Promise<readonly RevisionRun[] | undefined> {
+  const found = await tellLeftOut(write, target);
+  // The user agrees only to what was shown, and nothing that was selected may get lost.
+  const count = found?.partial.length ?? 0;
+  if (!found?.hasAllChosen || count === 0 || count > LISTED.actions) return undefined;
+  return (await agrees(target.terminal, 'Include that?')) ? found.runs : undefined;
+}
+
+/** The write does not depend on this, so a history that cannot be read is only a warning. */
+async function search(write: Write, target: WriteTarget): Promise<LeftOut | undefined> {
+  const { client, callOptions, cluster, decoding, terminal } = target;
+  const { source, revision } = write;
+  try {
+    const coverage = await write.coverage();
+    // Stored changes bring their times along, so only the running cluster is asked for them.
+    const live = new ClusterSource({ client, callOptions, name: cluster.name });
+    const { compacted } = await live.revisions();
+    const isLive = source === cluster && coverage.revisions.some((one) => one > compacted);
+    const timeline = isLive ? await readTimeline(live, { decoding }) : undefined;
+    return await findLeftOut(coverage, { source, cluster, until: revision, decoding, timeline });
+  } catch (error) {
+    // A user who may read only some keys has selected all that they can take back.
+    if (isEtcdError(error, 'PermissionDenied')) return undefined;
+    if (!(error instanceof ToolError || isEtcdError(error, 'Compacted'))) throw error;
+    terminal.error(
+      `Warning: it is not known whether the selection has whole actions: ${error.message}\n`,
+    );
+    return undefined;
+  }
+}

@@ -1,0 +1,66 @@
+import { readJson } from '../../base/json-value.js';
+import {
+  isPlainList,
+  isPlainObject,
+  isSameValue,
+  type PlainValue,
+} from '../../base/plain-value.js';
+import { valueAt } from './object-fields.js';
+
+/*
+ * A heartbeat is recognized by what it does: it moves clocks and positions forward, and nothing else.
+ * Patroni, for example, keeps noting how far each member has come in PostgreSQL's log.
+ */
+
+/** Times since 1970 and positions in a log are at least this large. */
+const MIN_POSITION = 1_000_000;
+const TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d/;
+const MAX_DEPTH = 10;
+
+type Value = PlainValue | undefined;
+
+/**
+ * What has moved forward. `clocks`: only times, and numbers that no person would type. `counters`:
+ * also other numbers, which may as well be settings.
+ */
+export type Progress = 'clocks' | 'counters';
+
+/** Returns undefined if the values differ in anything but rising times and numbers. */
+export function progressOf(before: Value, after: Value, depth = 0): Progress | undefined {
+  if (isSameValue(before, after)) return 'clocks';
+  const pairs = depth < MAX_DEPTH ? membersOf(before, after) : undefined;
+  if (pairs === undefined) return progressOfScalar(before, after);
+  let progress: Progress = 'clocks';
+  for (const [old, current] of pairs) {
+    const inner = progressOf(old, current, depth + 1);
+    if (inner === undefined) return undefined;
+    if (inner === 'counters') progress = inner;
+  }
+  return progress;
+}
+
+/** A text may hold JSON, as the value of a key and an annotation do. */
+function membersOf(before: Value, after: Value): [Value, Value][] | undefined {
+  if (isPlainObject(before) && isPlainObject(after)) {
+    const names = Object.keys({ ...before, ...after });
+    return names.map((name) => [valueAt(before, name), valueAt(after, name)]);
+  }
+  if (isPlainList(before) && isPlainList(after) && before.length === after.length)
+    return before.map((item, index) => [item, after[index]]);
+  const [old, current] = [before, after].map((text) => {
+    const json = typeof text === 'string' && text.startsWith('{') ? readJson(text) : undefined;
+    return json?.fault === undefined ? json?.value : undefined;
+  });
+  return old && current && !isSameValue(old, current) ? [[old, current]] : undefined;
+}
+
+function progressOfScalar(before: Value, after: Value): Progress | undefined {
+  if (typeof before === 'object' || typeof after === 'object') return undefined;
+  const [old, current] = [String(before).trim(), String(after).trim()];
+  if (TIME.test(old) && TIME.test(current))
+    return Date.parse(current) >= Date.parse(old) ? 'clocks' : undefined;
+  const areNumbers = [old, current].every((text) => /^\d+(\.\d+)?$/.test(text));
+  if (!areNumbers || Number(current) < Number(old)) return undefined;
+  const isRound = [1000, 1024].some((unit) => Number(current) % unit === 0);
+  return Number(old) >= MIN_POSITION && !isRound ? 'clocks' : 'counters';
+}

@@ -1,0 +1,389 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import type { TimeBounds } from '../../../base/time-span.js';
+import { DEFAULT_REGISTRY_PREFIX } from '../../decoding/object-key.js';
+import { namespaceOf } from '../../decoding/object-name.js';
+import { routineOfKey } from '../../decoding/routine-changes.js';
+import { Autoscalers } from '../../read/autoscalers.js';
+import type { ChangeSummary, DescribeOptions } from '../../read/describe-change.js';
+import type { OriginalChange } from '../../sources/change-origins.js';
+import type { KeySource } from '../../sources/source.js';
+import { isExact, narrowed } from '../../sources/time/timeline.js';
+import { type Action, type ActionChange, lastRevisionOf, Writers } from './action.js';
+import { type ObservedChange, observe } from './observed-change.js';
+
+/** A longer pause of a writer ends its action, in ms. */
+export const PAUSE_MILLIS = 2000;
+/** Times that leave more than this in doubt, in ms, do not show that two changes were close. */
+const VAGUE_MILLIS = 15_000;
+/** Without such times, changes that are more revisions apart belong to different actions. */
+export const PAUSE_REVISIONS = 200;
+/** For this long, in ms, a run of Helm may wait for hooks and pods. */
+const HELM_MILLIS = 30 * 60_000;
+/** An object that is this much older than its key has been restored, in ms. */
+const RESTORED_MILLIS = 5000;
+/** The times in objects are cut to whole seconds. */
+const STAMP_MILLIS = 1000;
+/** Maximum number of actions that a further change can join, apart from cascades. */
+const MAX_OPEN_ACTIONS = 100;
+/** Maximum number of deleted objects whose dependents are recognized. The latest ones are. */
+const MAX_DELETED = 100_000;
+/** The oldest actions are dropped beyond this many changes. Each takes up to about 1 kB. */
+const MAX_KEPT_CHANGES = 100_000;
+/** The fields are kept of this many changes of an action, and of each only the first ones, in part. */
+const KEPT = { changes: 100, fields: 5, characters: 120, sharedCharacters: 40 };
+const OWN_MANAGER = 'kubectl-etcdkit';
+
+export interface GroupingOptions extends DescribeOptions {
+  /** Has the changes. It is asked which scalings were an autoscaler's. */
+  readonly source: KeySource;
+}
+
+/** An action that further changes may join. */
+interface Burst {
+  readonly action: Action;
+  /** The namespace of its objects, or the first part of its keys. Undefined while it has none. */
+  place: string | undefined;
+  readonly isOfObjects: boolean;
+  readonly release: string | undefined;
+  /** The key of the record that says that Helm is still at work. */
+  pendingRecord: KeyText | undefined;
+  latest: ChangeSummary;
+  /** When the latest change was made. */
+  end: TimeBounds;
+}
+
+/**
+ * Groups changes into actions: one writer in one burst, one run of Helm, or a deletion with its cascade.
+ * It takes the changes in order, and any of them may be missing.
+ */
+export class ActionGrouper {
+  /** The number of routine changes, by what they count as. */
+  readonly folded = new Map<string, number>();
+  /** The number of old actions that did not fit into memory. */
+  droppedCount = 0;
+  readonly #options: DescribeOptions;
+  readonly #autoscalers: Autoscalers;
+  readonly #actions = new Set<Action>();
+  /** The most recent one is last. */
+  #open: Burst[] = [];
+  /** By the names of the objects that they have deleted, and by the keys of those that are marked. */
+  readonly #deleters = new Map<string, Burst>();
+  /** The burst of the latest change that is not routine. */
+  #previous: Burst | undefined;
+  #keptCount = 0;
+  /** The latest revision up to which all changes were seen, or are known to be routine. */
+  #revision = 0;
+  /** The latest revision that was not seen, or that has a change which `revert` would take back. */
+  #barrier = 0;
+  /** The latest time that an API server has noted. */
+  #clock = 0;
+
+  constructor(options: GroupingOptions) {
+    this.#options = options;
+    this.#autoscalers = new Autoscalers(options.source, options.decoding);
+  }
+
+  /** In the order in which they began. */
+  get actions(): Action[] {
+    return [...this.#actions];
+  }
+
+  /** Whether Helm has yet to finish an action. */
+  isPending(action: Action): boolean {
+    return this.#open.some((burst) => burst.action === action && burst.pendingRecord !== undefined);
+  }
+
+  /** Promises that all changes from a revision on follow, except Kubernetes' Leases and events. */
+  expectAllFrom(revision: number): void {
+    this.#barrier = revision - 1;
+    this.#revision = Infinity;
+  }
+
+  async see(changes: readonly OriginalChange[]): Promise<void> {
+    for (const change of changes) {
+      const { key, modRevision: revision } = change.keyValue;
+      if (revision > this.#revision + 1) this.#barrier = revision - 1;
+      this.#revision = Math.max(this.#revision, revision);
+      // Most changes are heartbeats, which their keys give away without any decoding.
+      const byKey = routineOfKey(key);
+      if (byKey === undefined) {
+        this.#seeObserved(await observe(change, this.#options, this.#autoscalers));
+        continue;
+      }
+      this.#fold(byKey);
+      // Below another prefix, the key may only look like one of Kubernetes.
+      if (routineOfKey(key, DEFAULT_REGISTRY_PREFIX) === undefined) this.#barrier = revision;
+    }
+  }
+
+  #seeObserved(observed: ObservedChange): void {
+    const { summary, object } = observed;
+    const { time, isRestored } = this.#timeOf(observed);
+    if (summary.routine === undefined) {
+      const writer = writerOf(observed, isRestored);
+      const burst = this.#burstOf(observed, writer, time) ?? this.#begin(observed, writer, time);
+      this.#add(burst, observed, time);
+    } else {
+      this.#fold(summary.routine);
+      this.#followCascade(observed);
+    }
+    // `revert` leaves routine changes alone only in objects.
+    if (summary.routine === undefined || object === undefined) this.#barrier = summary.revision;
+  }
+
+  #fold(routine: string): void {
+    this.folded.set(routine, (this.folded.get(routine) ?? 0) + 1);
+  }
+
+  /** Where the source only estimates times, those that the API server notes in objects are closer. */
+  #timeOf({ summary, stamp }: ObservedChange): { time: TimeBounds; isRestored: boolean } {
+    const known = narrowed(summary.time, { notBefore: this.#clock, notAfter: undefined });
+    if (stamp === undefined) return { time: known, isRestored: false };
+    if (stamp < (known.notBefore ?? 0) - RESTORED_MILLIS) return { time: known, isRestored: true };
+    if (isExact(summary.time) || stamp > (known.notAfter ?? Infinity) + STAMP_MILLIS)
+      return { time: known, isRestored: false };
+    this.#clock = Math.max(this.#clock, stamp);
+    const notAfter = stamp + STAMP_MILLIS;
+    // A deletion notes no time, but it was made before this change.
+    for (const burst of this.#open) {
+      if (notAfter < (burst.end.notAfter ?? Infinity)) burst.end = { ...burst.end, notAfter };
+    }
+    return { time: { notBefore: stamp, notAfter }, isRestored: false };
+  }
+
+  #burstOf(observed: ObservedChange, writer: string, time: TimeBounds): Burst | undefined {
+    const { summary } = observed;
+    if (summary.gap !== undefined) return undefined;
+    // `revert` takes a revision as a whole.
+    const previous = this.#previous;
+    if (previous?.latest.revision === summary.revision && !previous.action.gap) return previous;
+    return (
+      this.#cascadeOf(observed) ??
+      this.#open.findLast((burst) =>
+        burst.release === undefined
+          ? continuesBurst(burst, observed, writer, time)
+          : continuesHelm(burst, observed, writer, time),
+      )
+    );
+  }
+
+  /** Returns the deletion that has taken this object along, however long ago it began. */
+  #cascadeOf({ summary, phase, parents = [] }: ObservedChange): Burst | undefined {
+    if (phase === undefined) return undefined;
+    const names = phase === 'continues' ? [keyText(summary.key), ...parents] : parents;
+    return names.map((name) => this.#deleters.get(name)).find((burst) => burst !== undefined);
+  }
+
+  /** A cascade also passes through the pods and ReplicaSets that are only counted. */
+  #followCascade(observed: ObservedChange): void {
+    const burst = this.#cascadeOf(observed);
+    if (burst !== undefined) this.#noteDeletion(burst, observed);
+  }
+
+  #noteDeletion(burst: Burst, { summary, phase, uid, container }: ObservedChange): void {
+    const note = (name: string | undefined, takesAlong: boolean): void => {
+      if (name !== undefined && takesAlong) this.#deleters.set(name, burst);
+      else if (name !== undefined) this.#deleters.delete(name);
+    };
+    if (phase === undefined && summary.action !== 'created') return;
+    // What an object owns may go after it. Its contents go while it is marked.
+    const isMarked = phase !== undefined && summary.action !== 'deleted';
+    note(uid, phase !== undefined);
+    note(container, isMarked);
+    note(keyText(summary.key), isMarked);
+    for (const name of this.#deleters.keys()) {
+      if (this.#deleters.size <= MAX_DELETED) break;
+      this.#deleters.delete(name);
+    }
+  }
+
+  #begin(observed: ObservedChange, writer: string, time: TimeBounds): Burst {
+    const { summary, object, record } = observed;
+    const { user, gap } = summary;
+    const action = { writer, user, helm: undefined, time, runs: [], changes: new Map(), gap };
+    const release = record !== undefined || writer === 'helm' ? observed.release : undefined;
+    const burst: Burst = {
+      action,
+      place: undefined,
+      isOfObjects: object !== undefined,
+      release,
+      pendingRecord: undefined,
+      latest: summary,
+      end: time,
+    };
+    const place = placeOf(observed);
+    const isSuperseded = (other: Burst): boolean =>
+      release === undefined
+        ? other.release === undefined &&
+          other.action.writer === writer &&
+          other.place === place &&
+          other.action.user === user
+        : other.release === release;
+    this.#actions.add(action);
+    if (gap === undefined)
+      this.#open = [...this.#open.filter((other) => !isSuperseded(other)), burst].slice(
+        -MAX_OPEN_ACTIONS,
+      );
+    return burst;
+  }
+
+  #add(burst: Burst, observed: ObservedChange, time: TimeBounds): void {
+    const { summary, record } = observed;
+    const { action } = burst;
+    const key = keyText(summary.key);
+    this.#addRevision(burst, summary);
+    const known = action.changes.get(key);
+    if (known === undefined) {
+      action.changes.set(key, changeOf(observed, action.changes.size < KEPT.changes));
+      this.#keptCount += Number(this.#actions.has(action));
+    } else {
+      known.last = summary.revision;
+      if (observed.phase !== undefined || summary.action === 'deleted')
+        known.effect = effectOf(observed);
+    }
+    if (record?.begins !== undefined) [action.helm, burst.pendingRecord] = [record.begins, key];
+    else if (burst.pendingRecord === key && !record?.isPending) burst.pendingRecord = undefined;
+    burst.place ??= placeOf(observed);
+    burst.latest = { ...summary, fields: [] };
+    burst.end = time;
+    this.#previous = burst;
+    this.#noteDeletion(burst, observed);
+    this.#dropOldest();
+  }
+
+  #addRevision({ action: { runs }, isOfObjects }: Burst, { revision, gap }: ChangeSummary): void {
+    const run = runs.at(-1);
+    const isNext = run !== undefined && revision <= run.last + 1;
+    if (run !== undefined && (isNext || (isOfObjects && this.#barrier <= run.last)))
+      runs[runs.length - 1] = { first: run.first, last: revision };
+    else runs.push({ first: gap?.from ?? revision, last: gap?.to ?? revision });
+  }
+
+  #dropOldest(): void {
+    for (const oldest of this.#actions) {
+      if (this.#keptCount <= MAX_KEPT_CHANGES || this.#actions.size === 1) return;
+      this.#actions.delete(oldest);
+      this.#keptCount -= oldest.changes.size;
+      this.droppedCount++;
+    }
+  }
+}
+
+function writerOf(observed: ObservedChange, isRestored: boolean): string {
+  const { summary, object, phase, hasLease } = observed;
+  if (object === undefined) return hasLease ? Writers.leaseHolder : '';
+  if (phase !== undefined) return Writers.deleter;
+  if (isRestored || summary.manager === OWN_MANAGER) return Writers.restorer;
+  // Helm writes its records as `Helm`.
+  return summary.manager?.replace(/^Helm$/, 'helm') ?? '';
+}
+
+/** Cluster-wide objects have no place, and so go with any namespace. */
+function placeOf({ summary, object }: ObservedChange): string | undefined {
+  if (object !== undefined) return namespaceOf(object) || undefined;
+  return /^\/?[^/]+\//.exec(keyText(summary.key))?.[0] ?? '';
+}
+
+/** Whether a change is the next one of the same writer, in the same place and without a pause. */
+function continuesBurst(
+  burst: Burst,
+  observed: ObservedChange,
+  writer: string,
+  time: TimeBounds,
+): boolean {
+  const { action, latest } = burst;
+  const { summary, object, record } = observed;
+  const place = placeOf(observed);
+  if (action.writer !== writer || action.user !== summary.user || record !== undefined)
+    return false;
+  if (burst.isOfObjects !== (object !== undefined)) return false;
+  if (place !== undefined && burst.place !== undefined && place !== burst.place) return false;
+  if (action.changes.has(keyText(summary.key)) || action.changes.size >= MAX_KEPT_CHANGES)
+    return false;
+  const distance = distanceOf(burst, summary, time);
+  if (distance !== 'unknown') return distance === 'close';
+  // Nothing else tells who has written a plain key, so it must look like the next turn of a loop.
+  const directoryOf = ({ key }: ChangeSummary) => keyText(key).replace(/[^/]*$/, '');
+  const isAlike = latest.action === summary.action && directoryOf(latest) === directoryOf(summary);
+  return burst.isOfObjects || isAlike;
+}
+
+/** Whether a change belongs to a run of Helm, which its record keeps open through any pause. */
+function continuesHelm(
+  burst: Burst,
+  observed: ObservedChange,
+  writer: string,
+  time: TimeBounds,
+): boolean {
+  const { action, pendingRecord } = burst;
+  const { summary, record, release, isFromHelm } = observed;
+  const isClose = distanceOf(burst, summary, time) !== 'apart';
+  const isRunning = pendingRecord !== undefined && pauseBefore(time, burst) < HELM_MILLIS;
+  if (record !== undefined) {
+    if (release !== burst.release) return false;
+    // Before it creates a record, Helm removes the oldest ones.
+    const hasOnlyRecords = [...action.changes.values()].every(({ isRecord }) => isRecord);
+    if (record.begins !== undefined) return !action.helm && hasOnlyRecords && isClose;
+    return isRunning || (isClose && (!action.helm || action.helm.verb === 'uninstall'));
+  }
+  // A write that only removes fields names no manager, and neither does a deletion.
+  const isAnonymous = writer === '' || writer === Writers.deleter;
+  const isHelm = writer === 'helm' || writer === action.writer;
+  const isHook =
+    release === undefined &&
+    (isFromHelm === true || (isHelm && !isAnonymous)) &&
+    [undefined, burst.place].includes(placeOf(observed));
+  if ((release !== burst.release && !isHook) || !(isHelm || isAnonymous)) return false;
+  // Without the record, as in a selection of one kind, it is a burst like any other.
+  return isRunning || (!action.helm && isClose && !action.changes.has(keyText(summary.key)));
+}
+
+function distanceOf(
+  burst: Burst,
+  { revision }: ChangeSummary,
+  time: TimeBounds,
+): 'close' | 'apart' | 'unknown' {
+  if (pauseBefore(time, burst) > PAUSE_MILLIS) return 'apart';
+  if ((time.notAfter ?? Infinity) - (burst.end.notBefore ?? 0) <= VAGUE_MILLIS) return 'close';
+  return revision - lastRevisionOf(burst.action) > PAUSE_REVISIONS ? 'apart' : 'unknown';
+}
+
+/** Returns how much time has passed at least. */
+function pauseBefore({ notBefore = 0 }: TimeBounds, { end }: Burst): number {
+  return notBefore - (end.notAfter ?? Infinity);
+}
+
+function effectOf({ summary, phase }: ObservedChange): ActionChange['effect'] {
+  return phase !== undefined && summary.action !== 'deleted' ? 'deleting' : summary.action;
+}
+
+function changeOf(observed: ObservedChange, keepsFields: boolean): ActionChange {
+  const { summary, object, record, phase } = observed;
+  const all = phase === undefined ? summary.fields : [];
+  const fields = all.slice(0, keepsFields ? KEPT.fields : 0).map(shortened);
+  return {
+    // The key may be a slice of a large response.
+    key: Buffer.from(summary.key),
+    object,
+    effect: effectOf(observed),
+    first: summary.gap?.from ?? summary.revision,
+    last: summary.gap?.to ?? summary.revision,
+    isRecord: record !== undefined,
+    // A text that was cut out of a value would keep the whole value in memory.
+    fields: structuredClone(fields),
+    moreFields: summary.moreFields + all.length - fields.length,
+  };
+}
+
+/** Cuts long values down to the place where they begin to differ. */
+function shortened(field: ChangeSummary['fields'][number]): ChangeSummary['fields'][number] {
+  const { path, before, after } = field;
+  if (Math.max(before?.length ?? 0, after?.length ?? 0) <= KEPT.characters) return field;
+  let shared = 0;
+  while (shared < (before?.length ?? 0) && before?.[shared] === after?.[shared]) shared++;
+  const from = Math.max(0, shared - KEPT.sharedCharacters);
+  const cut = (text: string | undefined) =>
+    text &&
+    `${from > 0 ? '...' : ''}${text.slice(from, from + KEPT.characters)}${from + KEPT.characters < text.length ? '...' : ''}`;
+  return { path, before: cut(before), after: cut(after) };
+}

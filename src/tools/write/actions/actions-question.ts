@@ -1,0 +1,97 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import type { DecodeOptions } from '../../decoding/decode-value.js';
+import { addTo } from '../../kubernetes/objects/object-set.js';
+import { type HistorySummary, historyQuestion } from '../../read/history-question.js';
+import type { Question } from '../../read/read.js';
+import type { Timeline } from '../../sources/time/timeline.js';
+import { type Action, type ActionChange, firstRevisionOf } from './action.js';
+import { ActionGrouper } from './action-grouper.js';
+import { isTakenBack } from './taken-back.js';
+import { type ActionSearch, wholeActions } from './whole-actions.js';
+
+/** Only so many actions, the latest ones, are compared with the present. */
+const MAX_COMPARED_ACTIONS = 200;
+
+type ActionsOptions = Parameters<typeof historyQuestion>[0] & {
+  readonly decoding: DecodeOptions;
+  /** The number of actions, the latest ones; 0 for all. */
+  readonly limit: number;
+};
+
+export interface ListedAction {
+  readonly action: Action;
+  /** Undefined if that is not known. */
+  readonly isTakenBack: boolean | undefined;
+  /** False if the history lacks what was there before. */
+  readonly canBeTakenBack: boolean;
+}
+
+export interface ActionsSummary extends HistorySummary {
+  /** The number of routine changes, by what they count as. */
+  readonly folded: ReadonlyMap<string, number>;
+  /** The number of earlier actions that were too many to list. */
+  readonly droppedCount: number;
+}
+
+/** Asks which actions have changed some keys. Each is listed whole, also with its parts in other keys. */
+export function actionsQuestion(options: ActionsOptions): Question<ListedAction, ActionsSummary> {
+  const history = historyQuestion(options);
+  const { decoding, limit } = options;
+  return {
+    scope: history.scope,
+    async *answer(sources, report) {
+      const [source] = sources;
+      const batches = history.answer(sources, report);
+      let next = await batches.next();
+      const timeline: Timeline | undefined = next.done ? undefined : next.value.timeline;
+      const grouper = new ActionGrouper({ source, decoding, timeline });
+      for (; !next.done; next = await batches.next()) await grouper.see(next.value.changes);
+      const parts = grouper.actions.slice(-limit);
+      const actions = (await completed(parts, { source, decoding, timeline })).slice(-limit);
+      const { compacted } = await source.revisions();
+      for (const [index, action] of actions.entries()) {
+        const isRecent = actions.length - index <= MAX_COMPARED_ACTIONS;
+        yield {
+          action,
+          isTakenBack: isRecent ? await isTakenBack(action, { source, decoding }) : undefined,
+          canBeTakenBack: firstRevisionOf(action) > compacted,
+        };
+      }
+      const { folded, droppedCount } = grouper;
+      return { ...next.value, folded, droppedCount };
+    },
+  };
+}
+
+/** Replaces the parts of actions that a selection shows by the whole ones, where those can be read. */
+async function completed(
+  parts: readonly Action[],
+  search: Omit<ActionSearch, 'revisions' | 'isWanted'>,
+): Promise<Action[]> {
+  const changes = changesOf(parts);
+  const found = await wholeActions({
+    ...search,
+    revisions: changes.flatMap(({ first, last }) => [first, last]),
+    isWanted: sharesChangeWith(changes),
+  });
+  const whole = found?.actions ?? [];
+  const isReplaced = sharesChangeWith(changesOf(whole));
+  const all = [...parts.filter((part) => !isReplaced(part)), ...whole];
+  return all.sort((a, b) => firstRevisionOf(a) - firstRevisionOf(b));
+}
+
+function changesOf(actions: readonly Action[]): ActionChange[] {
+  return actions.flatMap(({ changes }) => [...changes.values()]);
+}
+
+function sharesChangeWith(changes: readonly ActionChange[]): (action: Action) => boolean {
+  const ends = new Map<KeyText, number[]>();
+  for (const { key, first, last } of changes) {
+    for (const revision of [first, last]) addTo(ends, keyText(key), revision);
+  }
+  const known = new Map([...ends].map(([key, revisions]) => [key, new Set(revisions)]));
+  return (action) =>
+    [...action.changes].some(([key, { first, last }]) =>
+      [first, last].some((revision) => known.get(key)?.has(revision)),
+    );
+}

@@ -1,0 +1,127 @@
+import type { PlainObject } from '../../../base/plain-value.js';
+import { recordedRelease } from '../../decoding/content-match.js';
+import { renewedWriter } from '../../decoding/field-managers.js';
+import { listAt, textAt, valueAt } from '../../decoding/object-fields.js';
+import { type ObjectName, objectNameOf } from '../../decoding/object-name.js';
+import { AUTOSCALING, deletionPhase } from '../../decoding/routine-changes.js';
+import type { Autoscalers } from '../../read/autoscalers.js';
+import {
+  type ChangeSummary,
+  type DescribeOptions,
+  decodedSides,
+  describeChange,
+} from '../../read/describe-change.js';
+import type { OriginalChange } from '../../sources/change-origins.js';
+import type { HelmRun } from './action.js';
+
+/** By the status of the record with which Helm begins. */
+const HELM_VERBS: ReadonlyMap<string, HelmRun['verb']> = new Map([
+  ['pending-install', 'install'],
+  ['pending-upgrade', 'upgrade'],
+  ['pending-rollback', 'rollback'],
+  ['uninstalling', 'uninstall'],
+]);
+
+/** A change, with all that hints at the action to which it belongs. */
+export interface ObservedChange {
+  readonly summary: ChangeSummary;
+  readonly hasLease: boolean;
+  /** The rest is set only for a Kubernetes object. */
+  readonly object?: ObjectName | undefined;
+  readonly phase?: ReturnType<typeof deletionPhase>;
+  /** The time that the API server has noted for this change, in ms. It has whole seconds. */
+  readonly stamp?: number | undefined;
+  readonly uid?: string | undefined;
+  /** For a namespace or a definition: the name by which its contents know it. */
+  readonly container?: string | undefined;
+  /** The UIDs and names of the objects whose deletion takes it along. */
+  readonly parents?: readonly string[];
+  /** `NAMESPACE/NAME` of the Helm release that it is a part or a record of. */
+  readonly release?: string | undefined;
+  /** Set for a record of that release. */
+  readonly record?: ReleaseRecord | undefined;
+  /** Whether Helm has ever written it, as it does the hooks, which name no release. */
+  readonly isFromHelm?: boolean;
+}
+
+interface ReleaseRecord {
+  /** The run of Helm that begins with this change, if one does. */
+  readonly begins: HelmRun | undefined;
+  /** Whether the record says that Helm is still at work. */
+  readonly isPending: boolean;
+}
+
+export async function observe(
+  change: OriginalChange,
+  options: DescribeOptions,
+  autoscalers: Autoscalers,
+): Promise<ObservedChange> {
+  const sides = decodedSides(change, options.decoding);
+  const [before, after] = [sides.before?.object, sides.after?.object];
+  let summary = describeChange(change, options, sides);
+  if (!summary.routine && (await autoscalers.haveMade(change, before, after)))
+    summary = { ...summary, routine: AUTOSCALING };
+  const hasLease = change.keyValue.lease !== 0n || (change.previous?.lease ?? 0n) !== 0n;
+  const last = sides.after ?? sides.before;
+  const object = objectNameOf(summary.key, last);
+  if (last === undefined || object === undefined) return { summary, hasLease };
+  const at = (...path: string[]) => textAt(last.object, 'metadata', ...path);
+  const phase = deletionPhase(before, after);
+  const recorded = recordedRelease(summary.key);
+  const note = (field: string) => at('annotations', `meta.helm.sh/release-${field}`);
+  const { name, namespace } = recorded ?? { name: note('name'), namespace: note('namespace') };
+  const managers = listAt(last.object, 'metadata', 'managedFields');
+  const isReclaimed = textAt(last.object, 'spec', 'persistentVolumeReclaimPolicy') === 'Delete';
+  const isContainer = object.kind === 'namespace' || object.kind === 'customresourcedefinition';
+  return {
+    summary,
+    hasLease,
+    object,
+    phase,
+    stamp: after && stampOf(before, after, summary.action === 'created', phase === 'begins'),
+    uid: at('uid'),
+    container: isContainer ? `${object.kind}/${object.name}` : undefined,
+    parents: [
+      ...listAt(last.object, 'metadata', 'ownerReferences').map((one) => textAt(one, 'uid')),
+      isReclaimed && textAt(last.object, 'spec', 'claimRef', 'uid'),
+      `namespace/${object.namespace}`,
+      `customresourcedefinition/${object.resource}`,
+    ].filter(isText),
+    release: name && `${namespace}/${name}`,
+    record: recorded && recordOf(recorded.name, summary, before, after),
+    isFromHelm: managers.some((entry) => textAt(entry, 'manager') === 'helm'),
+  };
+}
+
+function recordOf(
+  release: string,
+  { key, action }: ChangeSummary,
+  before: PlainObject | undefined,
+  after: PlainObject | undefined,
+): ReleaseRecord {
+  const statusOf = (record: typeof before) => textAt(record, 'metadata', 'labels', 'status');
+  const verb = HELM_VERBS.get(statusOf(after) ?? '');
+  // The status of an encrypted record is hidden, but Helm creates each one as pending.
+  const isPending = verb !== undefined || (action === 'created' && statusOf(after) === undefined);
+  const isNew = action === 'created' || statusOf(before) !== statusOf(after);
+  const version = Number(/\d+$/.exec(key.toString())?.[0]);
+  return { begins: isPending && isNew ? { release, verb, version } : undefined, isPending };
+}
+
+function stampOf(
+  before: PlainObject | undefined,
+  after: PlainObject,
+  isCreation: boolean,
+  isMark: boolean,
+): number | undefined {
+  const timeAt = (name: string) => Date.parse(textAt(after, 'metadata', name) ?? '');
+  // The time of a deletion is that at which its grace period ends.
+  const graceSeconds = Number(valueAt(after, 'metadata', 'deletionGracePeriodSeconds') ?? 0);
+  if (isMark) return timeAt('deletionTimestamp') - 1000 * graceSeconds || undefined;
+  if (isCreation) return timeAt('creationTimestamp') || undefined;
+  return (before && renewedWriter(before, after)?.millis) || undefined;
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === 'string';
+}

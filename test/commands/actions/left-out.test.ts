@@ -1,0 +1,166 @@
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { tempDir } from '../../support/temp-dir.js';
+import { configFlag, encrypted, stored } from '../kubernetes/support.js';
+import { startMember, workplace } from '../past/support.js';
+import { output } from '../time/support.js';
+import { by, ON_TERMINAL, PERSON, startScene, upgraded } from './support.js';
+
+const adviceIn = (stderr: string): string =>
+  `${/^to include it: (.*)$/m.exec(stderr)?.[1]} --yes --settle=0`;
+
+describe('a selection that has only a part of an action', () => {
+  it('is carried out as it is, and the printed command takes back the rest', async () => {
+    const { scene, pause, run } = await startScene();
+    const first = await upgraded(scene, pause);
+    const { exitCode, stderr } = await run(`revert -n=shop --start-rev=${first} --yes --settle=0`);
+    expect([exitCode, stderr]).toEqual([
+      0,
+      expect.stringMatching(/helm upgrade web.*\n {2}~ clusterrole\/web /),
+    ]);
+    expect(await scene.value('deployments/shop/web')).toContain('shop:1');
+    expect(await scene.value('clusterroles/web')).toContain('delete');
+    expect(await run(adviceIn(stderr))).toMatchObject({ exitCode: 0, stderr: '' });
+    expect(await scene.value('clusterroles/web')).not.toContain('delete');
+    expect((await run(`revert --name=web --kind=deploy --rev=${first + 1} --dry-run`)).stderr).toBe(
+      '',
+    );
+  });
+
+  it.each([
+    ['y\ny\n', false],
+    ['n\ny\n', true],
+  ])('is completed on a terminal only if the user agrees: %j', async (stdin, isLeft) => {
+    const { scene, pause, run } = await startScene();
+    const first = await upgraded(scene, pause);
+    await scene.put({ 'configmaps/other/later': by('me') });
+    await output(run(`revert -n=shop --start-rev=${first} --settle=0`, { ...PERSON, stdin }));
+    expect((await scene.value('clusterroles/web'))?.includes('delete')).toBe(isLeft);
+    expect(await scene.value('deployments/shop/web')).toContain('shop:1');
+    expect(await scene.value('configmaps/other/later')).toBeDefined();
+  });
+
+  describe('of "kubectl delete -f"', () => {
+    async function deleted() {
+      const started = await startScene();
+      const { scene, pause } = started;
+      await scene.put({ 'configmaps/shop/old': {}, 'configmaps/shop/a': {}, 'secrets/shop/b': {} });
+      pause();
+      await scene.delete('configmaps/shop/old');
+      pause();
+      await scene.delete('configmaps/shop/a');
+      await scene.deleteNamespace();
+      pause();
+      const paths = async () =>
+        [...(await scene.revisions()).keys()].filter((path) => path.includes('shop'));
+      return { ...started, paths };
+    }
+    const WHOLE = ['configmaps/shop/a', 'namespaces/shop', 'secrets/shop/b'];
+
+    it('names what went just before the namespace, and nothing from earlier', async () => {
+      const { run, paths } = await deleted();
+      const { exitCode, stderr } = await run('undelete -n=shop --settle=0');
+      expect([exitCode, stderr.match(/^ {2}.*/gm)]).toEqual([0, ['  - configmap/a in shop']]);
+      await output(run(adviceIn(stderr)));
+      expect(await paths()).toEqual(WHOLE);
+    });
+
+    it.each([
+      [PERSON, WHOLE],
+      [{ ...PERSON, inIsTerminal: false }, WHOLE.slice(1)],
+    ])('offers that to a person, and reads no input of a script: %j', async (streams, expected) => {
+      const { run, paths } = await deleted();
+      const result = await run('undelete -n=shop --settle=0', { ...streams, stdin: 'y\n' });
+      expect([result.exitCode, await paths()], result.stdout + result.stderr).toEqual([
+        0,
+        expected,
+      ]);
+    });
+  });
+
+  it.each(['undelete /app/3', 'undelete /app/3 --rev=REV', 'revert /app/3 --yes'])(
+    'of a script that deleted ten keys is named by %s',
+    async (line) => {
+      const { scene, pause, run } = await startScene();
+      const keys = Array.from({ length: 10 }, (_, index) => `/app/${index}`);
+      for (const key of keys) await scene.client.put(key, 'value');
+      const revision = await scene.revision();
+      pause();
+      for (const key of keys) await scene.client.delete(key);
+      const { stderr } = await run(line.replace('REV', `${revision}`));
+      expect(stderr.match(/(?<=^ {2}- ).*/gm)).toEqual(keys.filter((key) => key !== '/app/3'));
+      expect(await scene.client.list('/app/')).toHaveLength(1);
+      await output(run(adviceIn(stderr)));
+      expect(await scene.client.list('/app/')).toHaveLength(10);
+    },
+  );
+});
+
+describe('an object that is named as for kubectl', () => {
+  it('loses its last change in three lines, and comes back after its deletion', async () => {
+    const { scene, pause, run } = await startScene();
+    for (const image of ['a', 'b', 'c']) {
+      await scene.put({ 'deployments/shop/web': by('kubectl-set', { spec: { image } }) });
+      pause();
+    }
+    await scene.put({ 'deployments/shop/web': { spec: { image: 'c' }, status: { ready: 1 } } });
+    await scene.put({
+      'deployments/other/web': {},
+      'configmaps/shop/web': {},
+      'clusterroles/web': {},
+    });
+    const screen = await output(run('revert -n=shop deployment/web --yes --settle=0', ON_TERMINAL));
+    expect(screen.split('\n')).toEqual([
+      '~ deployment/web image: c -> b',
+      '1 key was taken back',
+      expect.stringMatching(/^to undo this: /),
+      '',
+    ]);
+    await scene.delete('deployments/shop/web');
+    await output(run('undelete -n=shop deploy/web --settle=0'));
+    expect(await output(run('get -n=shop deployments.apps/web'))).toContain('"b"');
+    expect(await output(run('get -n=shop clusterrole/web --keys-only'))).toContain(
+      'clusterroles/web',
+    );
+    expect(await run('revert -n=shop deployment/typo --yes')).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining('shows no change of a selected object named typo'),
+    });
+    expect((await run('history -n=shop deployment/web --kind=cm')).exitCode).toBe(128);
+  });
+
+  it('is decrypted with the keys of the context', async () => {
+    const [{ home, run }, member] = [await workplace(), await startMember()];
+    await member.client.put('/registry/namespaces/shop', stored('Namespace', 'shop'));
+    const secret = stored('Secret', 'shop/db', { type: 'readable' });
+    await member.client.put('/registry/secrets/shop/db', encrypted(secret));
+    await output(run(`context set prod ${member.endpoints} ${await configFlag(home)}`));
+    expect(await output(run('get --context=prod -n=shop secret/db -w=k8s'))).toContain('readable');
+  });
+});
+
+it.each([
+  ['all keys', '/app/', ['/app/a', '/app/b']],
+  ['one key', '/app/a', ['/app/a', '/app/b']],
+])(
+  "undelete finds in a follower's store the deletion of %s, and only once",
+  async (_, deleted, keys) => {
+    const [{ run }, member, store] = [
+      await workplace(),
+      await startMember(),
+      join(await tempDir(), 'store'),
+    ];
+    for (const key of ['/app/old', ...keys]) await member.client.put(key, 'value');
+    await member.follow(store, async (stored) => {
+      await member.client.delete('/app/old');
+      await member.client.kv.deleteRange({ key: deleted, rangeEnd: `${deleted}~` });
+      const last = await member.put('/other', '');
+      await stored(last);
+      await member.client.kv.compact({ revision: last });
+    });
+    for (const _ of ['once', 'again']) {
+      await output(run(`undelete /app/ --prefix --from=${store} ${member.endpoints}`));
+      expect((await member.client.list('/app/')).map(({ key }) => String(key))).toEqual(keys);
+    }
+  },
+);
