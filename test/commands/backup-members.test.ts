@@ -21,7 +21,7 @@ async function membersIn(directory: string, ...flags: string[]) {
 }
 
 it('a restore says how to keep the name and peer URL of the one member', async () => {
-  const store = await tempDir();
+  const store = join(await tempDir(), 'store');
   const flags = ['--name=a', `--initial-advertise-peer-urls=${PEER}`];
   await (await backedUpMember(store, { flags })).backUp();
   const { stderr, stdout } = await restored(store);

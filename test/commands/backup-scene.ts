@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import BackupList from '../../src/commands/backup/list.js';
@@ -12,6 +12,8 @@ import { tempDir } from '../support/temp-dir.js';
 export async function backedUpMember(store: string, options?: Parameters<typeof startEtcd>[0]) {
   const etcd = await startEtcd(options);
   const { endpoint } = etcd;
+  // All members of a store are backed up by one machine.
+  const environment = { XDG_STATE_HOME: join(dirname(store), 'state') };
   const client = new Client({ endpoints: [endpoint] });
   onTestFinished(async () => {
     client.close();
@@ -30,7 +32,9 @@ export async function backedUpMember(store: string, options?: Parameters<typeof 
     /** Returns the manifest, and the warnings as `stderr`. */
     async backUp(...flags: string[]) {
       const argv = [`--endpoints=${endpoint}`, '--command-timeout=60s', `--to=${store}`, '-w=json'];
-      const { stdout, stderr, exitCode } = await runCommand(BackupRun, [...argv, ...flags]);
+      const { stdout, stderr, exitCode } = await runCommand(BackupRun, [...argv, ...flags], {
+        environment,
+      });
       expect(exitCode, stderr).toBe(0);
       return { ...JSON.parse(stdout), stderr };
     },

@@ -8,6 +8,7 @@ import { readManifest, writeManifest } from '../../src/tools/backup/catalog.js';
 import { openStore } from '../../src/tools/backup/open-store.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
+import { Followers } from '../tools/backup/window/followers.js';
 import { backedUpMember, listed, restored } from './backup-scene.js';
 
 const LATEST_ONLY = '--keep=100y:1';
@@ -68,13 +69,14 @@ describe.each([
   );
 
   it.each([
-    ['empty', 0],
-    ['small', 1],
-    ['larger', 40],
-  ])('a stray cluster that is %s displaces nothing', async (_size, keys) => {
+    ['empty', 0, ''],
+    ['small', 1, 'other value'],
+    ['larger', 40, 'other value'],
+    ['of the same shape', 20, 'VALUE'],
+  ])('a stray cluster that is %s displaces nothing', async (_size, keys, value) => {
     const { store, backups, writing, reading, names } = await scene(isEncrypted);
     const stray = await backedUpMember(store);
-    await stray.fill(keys, 'other value');
+    await stray.fill(keys, value);
     const { name } = await stray.backUp(...writing, LATEST_ONLY);
     await runCommand(BackupPrune, [store, LATEST_ONLY]);
     expect(await names()).toEqual([...backups.map((each) => each.name), name]);
@@ -111,6 +113,26 @@ it('a cluster may be restored under a third id, and under an earlier one', async
     await next.backUp();
     expect((await restored(...reading)).revision).toBe(revision);
   }
+});
+
+it('stored changes identify a cluster whose only full backup is empty', async () => {
+  const store = join(await tempDir(), 'store');
+  const real = await backedUpMember(store, { flags: ['--initial-cluster-token=real'] });
+  const followers = new Followers(store);
+  const running = await followers.start(real.endpoint);
+  await followers.wait();
+  await followers.stored(await real.fill(1));
+  await running.stop();
+  followers.clock.advance(60_000);
+  const next = await backedUpMember(store, {
+    storage: { directory: (await restored(store)).directory },
+  });
+  const stray = await backedUpMember(store);
+  await stray.fill(1, 'other value');
+  const { name, succeeds } = await stray.backUp();
+  expect(succeeds).toBeUndefined();
+  await (await openStore(store)).removeBackup(name);
+  expect((await next.backUp()).succeeds).toHaveLength(1);
 });
 
 it('the backups of earlier releases are succeeded by a restored cluster, not by a new one', async () => {

@@ -32,7 +32,7 @@ import {
 export default class BackupRestore extends RestoreCommand {
   static override summary = 'Creates data directories from a backup, or puts keys back';
   static override description =
-    'Creates a new data directory with the latest state in a directory or bucket: that of the last full backup, and the changes that backup follow has stored since. --rev and --time choose an earlier state; the name of a file chooses that backup. Everything is compared with the manifests first. A directory is complete or does not exist. If --to names a running cluster, puts the keys with a prefix, or the Kubernetes objects of --namespace, --kind and --name, back into it instead.';
+    'Creates a new data directory with the latest state in a directory or bucket: that of the last full backup, and the changes that backup follow has stored since. --rev and --time choose an earlier state; the name of a file chooses that backup. --name with the name of a member keeps the peer URLs that the backup knows. Everything is compared with the manifests first. A directory is complete or does not exist. If --to names a running cluster, puts the keys with a prefix, or the Kubernetes objects of --namespace, --kind and --name, back into it instead.';
   static override knownAs = [
     'restore [latest] [-r|--repo=DIR] [-t|--target|--to=NEW_DIR=restored.etcd] => --from DIR --to NEW_DIR',
     'restore BACKUPS [-t|--target|--to=NEW_DIR=restored.etcd] => --from BACKUPS --to NEW_DIR',

@@ -74,8 +74,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override formats = ['simple', 'json'] as const;
   static override usage = 'backup run --to <directory or bucket URL>';
   static override examples = [
-    '<%= config.bin %> backup run --to backups --keep 1h:24,1d:14,1M:12',
-    '# Faster\n<%= config.bin %> backup run --to backups --compression zstd',
+    '<%= config.bin %> backup run --to backups --compression zstd --keep 1h:24,1d:14,1M:12',
     '# Without a file on this machine\n<%= config.bin %> backup run --to - | ssh backup-host "cat > etcd.db.gz"',
   ];
   static override section: Section = 'Cluster maintenance commands';

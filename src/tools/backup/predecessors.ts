@@ -1,6 +1,6 @@
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { Manifest } from './manifest.js';
-import { matchSamples, SAMPLED_ROWS, type SampleMatch } from './row-sample.js';
+import { hasSegmentEnd, matchSamples, SAMPLED_ROWS, type SampleMatch } from './row-sample.js';
 import { type Chain, chainOf } from './segments/chain.js';
 import type { SnapshotSource } from './snapshot-source.js';
 import { clusterIdOf, clustersOf, looksRestoredFrom } from './succession.js';
@@ -15,6 +15,8 @@ interface NewBackup {
   /** The path of its snapshot. */
   readonly snapshot: string;
   readonly source: SnapshotSource;
+  /** See machineSecret. */
+  readonly secret?: Uint8Array | undefined;
 }
 
 /**
@@ -42,17 +44,19 @@ export async function predecessorsOf(
 
 /** Whether a backup is of a cluster that was restored from a state of another one. */
 async function hasDataOf(
-  { manifest, fs, snapshot, source }: NewBackup,
+  { manifest, fs, snapshot, source, secret }: NewBackup,
   cluster: readonly Chain[],
 ): Promise<boolean> {
   if (manifest.keys === 0) return false;
   const manifests = cluster.map((chain) => chain.manifest);
-  const matches = await matchSamples(fs, snapshot, manifests);
+  const matches = await matchSamples(fs, snapshot, manifests, secret);
   if (matches.some(isMostlyEqual)) return true;
   const isRefuted = matches.some((at) => at.hasOtherRow || at.sampled >= SAMPLED_ROWS / 2);
   if (isRefuted) return false;
-  // Earlier releases wrote no samples, and the rows of a few keys may all have been replaced.
+  // Earlier releases wrote no samples, a new cluster had no rows, and a few may all be replaced.
   if (looksRestoredFrom(manifest, cluster)) return true;
+  const lastChanges = cluster.flatMap(({ segments }) => segments).slice(-SAMPLED_ROWS);
+  if (await hasSegmentEnd(fs, snapshot, lastChanges)) return true;
   const hashed = manifests.findLast(
     (each) => each.keys > 0 && each.hashKv !== undefined && each.revision <= manifest.revision,
   );

@@ -92,7 +92,7 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
       ...(source.hasV2Keys && { omits_v2_keys: true }),
       verification: {},
     };
-    const backup = { manifest: described, fs, snapshot: snapshot.partPath, source };
+    const backup = { ...options, manifest: described, snapshot: snapshot.partPath };
     const succeeds = await predecessorsOf(backup, earlier);
     const manifest = succeeds.length === 0 ? described : { ...described, succeeds };
     await writeManifest(store, manifest);

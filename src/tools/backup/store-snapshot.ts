@@ -78,7 +78,7 @@ export async function storeSnapshot(
     const hashing = steps.start(checkHash(download));
     await steps.start(fetchSnapshot(download, options, steps.signal));
     const rows = new ContentHash();
-    const sample = new RowSample(keys !== undefined);
+    const sample = new RowSample(keys !== undefined, secret);
     const reading = snapshotFacts(fs, file.partPath, {
       content: rows,
       sample,

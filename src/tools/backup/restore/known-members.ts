@@ -53,7 +53,7 @@ export class KnownMembers {
     // A member that no other machine can reach has nothing to keep but its name.
     const isLocal = only.peerUrls.every((url) => /^\w+:\/\/(localhost|127\.0\.0\.1):/.test(url));
     if (only.name === name && isLocal) return undefined;
-    const had = `${shellWord(only.name)} with ${only.peerUrls.map(shellWord).join()}`;
+    const had = `the member ${shellWord(only.name)} with ${only.peerUrls.map(shellWord).join()}`;
     return `${restored}, but the backup has ${had}; to keep that, restore with --name=${shellWord(only.name)}`;
   }
 }
