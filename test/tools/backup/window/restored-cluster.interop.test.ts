@@ -32,6 +32,7 @@ describeReleases('a cluster that is restored from stored changes', ALL_RELEASES,
     const { stderr, exitCode } = await runCommand(BackupRestore, [
       store,
       `--data-dir=${directory}`,
+      '--name=real',
       ...flags,
     ]);
     expect(exitCode, stderr).toBe(0);
