@@ -108,7 +108,7 @@ export const EXIT_CODES: Readonly<Record<string, ExitCodes>> = {
     7: 'a part was not taken back, such as a key that has changed again',
   },
   salvage: {
-    0: 'the result is exact',
+    0: 'no loss was found, and no key is doubtful',
     1: 'there is no result: nothing is left, a server uses the directory, or the target cannot be written',
     3: 'the backup is damaged, or belongs to another cluster',
     7: 'the result was written, but something is or may be lost',

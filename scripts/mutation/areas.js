@@ -17,7 +17,8 @@ export const AREAS = {
   },
   sound: {
     sources: [
-      'src/tools/diagnose/salvage/{log-end,named-revisions,newest-state}.ts',
+      'src/tools/diagnose/salvage/{log-end,named-revisions,starting-state,apply-log,grade-keys}.ts',
+      'src/tools/diagnose/salvage/reconcile/*.ts',
       'src/tools/logs/merged-log.ts',
       'src/tools/replay/examination/{agreement,compare-*,last-writes}.ts',
       'src/tools/replay/state/row-comparison.ts',
@@ -25,7 +26,7 @@ export const AREAS = {
     tests: [
       'test/tools/logs/merged-log.test.ts',
       'test/tools/replay/*.test.ts',
-      'test/tools/diagnose/salvage/{log-end,named-revisions,verdicts.slow,proofs.slow}.test.ts',
+      'test/tools/diagnose/salvage/{log-end,named-revisions,verdicts.slow,reconcile.slow,proofs.slow}.test.ts',
     ],
   },
   synced: {

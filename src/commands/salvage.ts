@@ -34,7 +34,7 @@ const FLAGS = {
   backup: valueFlag(
     'string',
     '',
-    'an older snapshot of the cluster, or a directory or bucket of backups; used if the member has no better database',
+    'an older snapshot of the cluster, or a directory or bucket of backups; it confirms, corrects and fills in the rows of the members',
     { ifRepeated: 'refuse' },
   ),
   format: valueFlag(
@@ -50,7 +50,7 @@ const FLAGS = {
 export default class Salvage extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Saves the newest state that the files of a damaged member support';
   static override description =
-    "Builds a new data directory or a snapshot from a stopped member's database or its sound pages, from snapshots that it has received or an older backup, and from its log. Given several members of one cluster, it takes the best database, and each entry from whichever has it. Never changes their files. Says what it used, and what is proved, unchecked and lost; exits with 0 only if no loss was found. If other members of the cluster are healthy, replace the member instead.";
+    "Builds a new data directory or a snapshot from a stopped member's database or its sound pages, from snapshots that it has received or an older backup, and from its log. It compares every copy of every key, also between several members of one cluster, and never changes their files.\n\nSays how many keys are confirmed, unchecked and doubtful, and names the doubtful and the lost ones; exits with 0 only if no loss was found. If other members of the cluster are healthy, replace the member instead.";
   static override knownAs = ['repair|recover|rescue DATA_DIR => DATA_DIR --to NEW_DIR'];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'salvage <data dir>... --to <new data dir or file>';
@@ -130,7 +130,7 @@ function salvageWithBackup(
     if (manifest === undefined || revision <= manifest.revision) {
       return salvage({ ...options, backup: { name, path } });
     }
-    const [state, extended] = [{ revision: manifest.revision }, { path, revision }];
+    const [state, extended] = [{ revision: manifest.revision }, { path }];
     return withSource({ ...request, state, onNotice: undefined }, async (full) =>
       salvage({ ...options, backup: { name, path: await full.path(), extended } }),
     );

@@ -1,6 +1,6 @@
 import { valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { adviceHint, noteLines, WAL_DIR_FLAG } from '../cli/diagnose/member-findings.js';
+import { adviceHint, noteLines, printable, WAL_DIR_FLAG } from '../cli/diagnose/member-findings.js';
 import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { singleArgument } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
@@ -10,6 +10,11 @@ import { JsonObject } from '../cli/output/go-json.js';
 import { committedSnapshots, endOf } from '../tools/logs/log-coverage.js';
 import type { Examination } from '../tools/replay/examination/examine-member.js';
 import { problemsIn } from '../tools/replay/examination/finding.js';
+import {
+  type KeyGrades,
+  keyCountsOf,
+  storedKeyLines,
+} from '../tools/replay/examination/key-grades.js';
 
 const FLAGS = {
   'data-dir': valueFlag('string', '', 'the data directory, in place of the argument', {
@@ -44,6 +49,7 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
     const format = this.requireFormat();
     const place = { dataDirectory: directory, walDirectory: flags['wal-dir'] };
     const { examineMember } = await import('../tools/replay/examination/examine-member.js');
+    const { gradeStoredKeys } = await import('../tools/replay/examination/stored-keys.js');
     const examination = await this.reading('verifying', (onProgress) =>
       examineMember(nodeFs, place, onProgress),
     );
@@ -53,8 +59,13 @@ export default class Verify extends DatabaseCommand<typeof FLAGS> {
     }
     const problems = problemsIn(findings).map(({ text, etcdText }) => etcdText ?? text);
     const facts = factsOf(examination);
+    const grades = await gradeStoredKeys(nodeFs, examination);
+    const notes = [
+      ...noteLines(findings),
+      ...(grades ? storedKeyLines(grades).map(printable) : []),
+    ];
     await this.write(
-      format === 'json' ? json(facts, problems) : text(facts, noteLines(findings), problems),
+      format === 'json' ? json(facts, problems, grades) : text(facts, notes, problems),
     );
     if (problems.length > 0) {
       throw new CommandFailure(ExitCode.Error, problems.join('\n'), { hint: adviceHint(place) });
@@ -91,7 +102,7 @@ function text(facts: Facts, notes: readonly string[], problems: readonly string[
   return `${lines.join('\n')}\n`;
 }
 
-function json(facts: Facts, problems: readonly string[]): string {
+function json(facts: Facts, problems: readonly string[], grades: KeyGrades | undefined): string {
   const object = new JsonObject()
     .requiredNumber('term', facts.term)
     .requiredNumber('commit', facts.commit)
@@ -102,5 +113,11 @@ function json(facts: Facts, problems: readonly string[]): string {
     .requiredNumber('backendTerm', facts.backendTerm)
     .requiredString('storageVersion', facts.storageVersion)
     .strings('problems', problems);
+  if (grades !== undefined) {
+    const doubtful = grades.doubtful.map(({ key, reason }) => ({ key: btoa(key), reason }));
+    object
+      .raw('keyCounts', JSON.stringify(keyCountsOf(grades)))
+      .raw('doubtfulKeys', JSON.stringify(doubtful));
+  }
   return `${object.toString()}\n`;
 }

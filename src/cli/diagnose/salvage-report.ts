@@ -1,10 +1,15 @@
+import { type KeyText, keyBytes } from '../../base/bytes.js';
 import { shellWord } from '../../base/shell-word.js';
-import { shownKey } from '../../base/shown-key.js';
 import type { SalvageFormat, SalvageReport } from '../../tools/diagnose/salvage/salvage-member.js';
+import {
+  gradeLines,
+  keyCountsOf,
+  type NamedKey,
+} from '../../tools/replay/examination/key-grades.js';
 import { printable } from './member-findings.js';
 
-/** The text names at most this many keys, and as many losses. */
-const MAX_LISTED = 20;
+/** The text names at most this many faults, and as many losses. */
+const MAX_LISTED = 10;
 
 export interface SalvageRun {
   readonly from: string;
@@ -17,44 +22,99 @@ export interface SalvageRun {
 }
 
 export function salvageText(report: SalvageReport, run: SalvageRun): string {
-  const { revision, keys, used, unused, proved, uncheckedKeys, home, program } = report;
-  const section = (title: string, items: readonly string[]) =>
-    items.length === 0 ? [] : [title, ...items.map((text) => `  ${text}`)];
+  const { revision, startRevision, grades, faults, losses, program } = report;
+  const keys = keyCountOf(report);
   const lines = [
     ...peerLines(report, run),
-    `Salvaged ${keys} ${keys === 1 ? 'key' : 'keys'} at revision ${revision} into ${run.to}, from:`,
-    ...used.map((text) => `  ${text}`),
-    ...section('Found:', unused),
-    ...section('Proved:', proved),
-    ...section('Unchecked:', uncheckedOf(report)),
-    ...(uncheckedKeys.length === 0 ? [] : ['These keys depend on such conditions:']),
-    ...listed(uncheckedKeys.map((key) => shownKey(key))),
-    ...lossLines(report),
+    `Salvaged ${keys} ${keys === 1 ? 'key' : 'keys'} into ${run.to}, up to revision ${revision}. ${conclusionOf(report)}`,
+    ...gradeLines(grades),
+    ...rightsOf(report),
+    ...section('Damage:', faults),
+    ...section(
+      'Losses:',
+      losses.flatMap(({ id, text }) => (id === 'keys' ? [] : text)),
+    ),
+    ...(startRevision === revision
+      ? []
+      : [
+          `The revision is raised to ${startRevision} and all history is compacted, so that clients list again. Restart those that cache keys, such as kube-apiserver.`,
+        ]),
+    ...oddEntryOf(report),
     ...report.notes,
     ...(run.format === 'etcdkit' && program === 'etcd'
       ? ["The result is converted to etcdkit's format, which etcd cannot open."]
       : []),
-    run.format === 'snapshot'
-      ? 'Restore it like any snapshot:'
-      : 'Start the member with the other flags that it had, such as those for TLS, but without --wal-dir:',
-    `  ${run.command}`,
-    ...section(
-      `Or put the result in place, and start the member as before, such as by its service. The old files stay in ${home?.keptIn}:`,
-      run.install ? [run.install] : [],
-    ),
+    '',
+    ...stepLines(report, run),
   ];
   return `${lines.map(printable).join('\n')}\n`;
 }
 
-function uncheckedOf({ uncheckedRevision, oddEntry }: SalvageReport): string[] {
-  const text = `Entry ${oddEntry} names a revision that its key never had. Unless its client made that up, the member had skipped or repeated entries, and later conditions had other results.`;
-  const odd = oddEntry === undefined ? [] : [text];
-  if (uncheckedRevision === 0) return odd;
+function keyCountOf({ grades }: SalvageReport): number {
+  const { confirmed, unchecked, doubtful } = keyCountsOf(grades);
+  return confirmed + unchecked + doubtful;
+}
+
+function verdictOf(report: SalvageReport): 'proved' | 'unchecked' | 'incomplete' {
+  if (report.losses.length > 0) return 'incomplete';
+  return uncheckedOf(report).length > 0 ? 'unchecked' : 'proved';
+}
+
+function conclusionOf(report: SalvageReport): string {
+  const verdict = verdictOf(report);
+  if (verdict === 'proved') return 'The result is exact: nothing is lost.';
+  if (verdict === 'unchecked') return 'No loss was found, but keep the original.';
+  if (report.losses.some(({ id }) => id !== 'keys')) return 'The result is incomplete.';
+  const { doubtful, lost } = keyCountsOf(report.grades);
+  return `${doubtful + lost === 1 ? 'One key' : `${doubtful + lost} keys`} may be wrong.`;
+}
+
+/** Says how sure the users, roles and leases are. A loss of them speaks for itself. */
+function rightsOf({ confirmers, losses }: SalvageReport): string[] {
+  const isSuspect = losses.some(({ id }) => id !== 'keys' && id !== 'v2-store');
+  const stateOf = (id: keyof typeof confirmers): string | undefined => {
+    if (losses.some((loss) => loss.id === id)) return undefined;
+    return confirmers[id] === undefined || isSuspect
+      ? 'unchecked'
+      : `confirmed by ${confirmers[id]}`;
+  };
+  const [users, leases] = [stateOf('authentication'), stateOf('leases')];
+  if (users === leases) return users ? [`Users, roles and leases are ${users}.`] : [];
+  const sentences = [users && `Users and roles are ${users}.`, leases && `Leases are ${leases}.`];
+  return [sentences.filter(Boolean).join(' ')];
+}
+
+function stepLines({ home }: SalvageReport, { format, command, install }: SalvageRun): string[] {
+  if (format === 'snapshot') return ['Restore it like any snapshot:', `  ${command}`];
+  const flags = 'with the other flags that it had, such as those for TLS, but without --wal-dir:';
+  if (install === undefined) return [`Start the member ${flags}`, `  ${command}`];
   return [
-    `etcd's database has no checksums, so changed bytes in values up to revision ${uncheckedRevision}, which are older than the log or than a lost part of it, would not be noticed.`,
-    'The same holds for its users and leases, and for entries that it skipped before the log begins.',
-    ...odd,
+    `Put it in place, and start the member as before; the old files stay in ${home?.keptIn}:`,
+    `  ${install}`,
+    `Or start it where it is, ${flags}`,
+    `  ${command}`,
   ];
+}
+
+function oddEntryOf({ oddEntry }: SalvageReport): string[] {
+  const text = `Entry ${oddEntry} names a revision that its key never had. Unless its client made that up, the member had skipped or repeated entries, and later conditions had other results.`;
+  return oddEntry === undefined ? [] : [text];
+}
+
+function uncheckedOf(report: SalvageReport): string[] {
+  const { uncheckedRevision, confirmers } = report;
+  const values = `etcd's database has no checksums, so changed bytes in values up to revision ${uncheckedRevision} that no other copy has would not be noticed, nor would entries that it skipped before the log begins.`;
+  return [
+    ...(uncheckedRevision > 0 ? [values] : []),
+    ...(confirmers.authentication ? [] : ['Nothing confirms the users and roles.']),
+    ...(confirmers.leases ? [] : ['Nothing confirms the leases.']),
+    ...oddEntryOf(report),
+  ];
+}
+
+function provedOf({ grades: { confirmed, confirmers } }: SalvageReport): string[] {
+  const keys = `${confirmed} ${confirmed === 1 ? 'key is' : 'keys are'} confirmed by ${confirmers.join(' or ')}`;
+  return confirmed > 0 ? [keys] : [];
 }
 
 function peerLines({ peers, losses }: SalvageReport, { from }: SalvageRun): string[] {
@@ -71,39 +131,11 @@ function peerLines({ peers, losses }: SalvageReport, { from }: SalvageRun): stri
   return losses.some(({ id }) => id === 'peers') ? lines : lines.slice(2);
 }
 
-function lossLines(report: SalvageReport): string[] {
-  const { losses, exactRevision, revision, startRevision, uncertainKeys } = report;
-  if (losses.length === 0 && uncheckedOf(report).length > 0) {
-    return [
-      `No loss was found up to revision ${revision}. A part is unchecked, so keep the original.`,
-    ];
-  }
-  if (losses.length === 0)
-    return [`The result is exact up to revision ${revision}: nothing is lost.`];
-  const count = uncertainKeys.length;
-  return [
-    exactRevision > 1
-      ? `The result is incomplete. It is exact up to revision ${exactRevision}; any key that was changed later may be stale or missing:`
-      : 'The result is incomplete. Any key may be stale or missing:',
-    ...listed(losses.map(({ text }) => text)),
-    ...(count === 0
-      ? []
-      : [
-          `${count} ${count === 1 ? 'key was' : 'keys were'} damaged, or written on top of an incomplete state, and may be wrong:`,
-          ...listed(uncertainKeys.map((key) => shownKey(key))),
-        ]),
-    ...(startRevision === revision
-      ? []
-      : [
-          `The revision is raised to ${startRevision} and all history is compacted, so that clients list again. Restart those that cache keys, such as kube-apiserver.`,
-        ]),
-  ];
-}
-
-function listed(items: readonly string[]): string[] {
+function section(title: string, items: readonly string[]): string[] {
+  if (items.length <= 1) return items.map((item) => `${title} ${item}`);
   const more = items.length - MAX_LISTED;
   const rest = more > 0 ? [`and ${more} more, which -w json lists`] : [];
-  return [...items.slice(0, MAX_LISTED), ...rest].map((item) => `  ${item}`);
+  return [title, ...[...items.slice(0, MAX_LISTED), ...rest].map((item) => `  ${item}`)];
 }
 
 /** Keys are in base64, as in all JSON output. */
@@ -111,25 +143,30 @@ export function salvageJson(
   report: SalvageReport,
   { to, format, command, install }: SalvageRun,
 ): string {
-  const unchecked = uncheckedOf(report);
+  const { unchecked, doubtful, lost } = report.grades;
+  const base64 = (key: KeyText) => keyBytes(key).toString('base64');
+  const sorted = (keys: readonly KeyText[]) => [...new Set(keys)].sort().map(base64);
+  const withReason = ({ key, reason }: NamedKey) => ({ key: base64(key), reason });
   const object = {
     to,
     format,
     exact: report.losses.length === 0,
-    verdict:
-      report.losses.length > 0 ? 'incomplete' : unchecked.length > 0 ? 'unchecked' : 'proved',
-    keys: report.keys,
+    verdict: verdictOf(report),
+    keys: keyCountOf(report),
+    key_counts: keyCountsOf(report.grades),
     revision: report.revision,
     exact_revision: report.exactRevision,
     unchecked_revision: report.uncheckedRevision,
     start_revision: report.startRevision,
     used: report.used,
-    faults: report.unused,
-    proved: report.proved,
-    unchecked,
-    unchecked_keys: report.uncheckedKeys.map((key) => key.toString('base64')),
+    faults: report.faults,
+    proved: provedOf(report),
+    unchecked: uncheckedOf(report),
+    unchecked_keys: sorted([...unchecked.flatMap(({ keys }) => keys), ...report.oddKeys]),
+    doubtful_keys: doubtful.map(withReason),
+    lost_keys: lost.map(withReason),
     losses: report.losses,
-    uncertain_keys: report.uncertainKeys.map((key) => key.toString('base64')),
+    uncertain_keys: sorted([...doubtful, ...lost].map(({ key }) => key)),
     peers: report.peers.map(({ id, name, clientUrls }) => {
       return { id: id.toString(16), name, client_urls: clientUrls };
     }),

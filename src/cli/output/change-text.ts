@@ -1,4 +1,7 @@
+import { keyBytes, keyText } from '../../base/bytes.js';
+import { prefixRange } from '../../base/key-range.js';
 import { plainObject } from '../../base/plain-value.js';
+import { boundsOf, isWithin, type RangeBounds } from '../../base/range-bounds.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import type { OriginalChange } from '../../tools/sources/change-origins.js';
@@ -27,7 +30,7 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
   const name = options.showsKey ? ` ${shownKey(key)}` : '';
   const facts: string[] = [];
   if (isDelete) {
-    facts.push('deleted');
+    facts.push(`deleted${causeText(change)}`);
   } else {
     // A log does not tell the version of a key that is older than itself.
     facts.push(version === 1 ? 'created' : version === 0 ? 'written' : `version ${version}`);
@@ -79,6 +82,7 @@ export function changeRecord(
     ...recordFields(keyValue, format, { ...decoding, earlier: previous?.value }),
     ...(before ?? []).map(([name, value]) => [`prev_${name}`, value] as const),
     ...(origin === undefined ? [] : originMembers(origin)),
+    ...causeMembers(change),
     ...(change.gap ? [['gap', { ...change.gap }] as const] : []),
     ...more,
   ]);
@@ -86,6 +90,37 @@ export function changeRecord(
 }
 
 const isKey = (name: string): boolean => name === 'key' || name === 'key_encoding';
+
+/** Returns the range with which a key was deleted, if its request did not name it. */
+function deletedRangeOf({ isDelete, keyValue, origin }: OriginalChange): RangeBounds | undefined {
+  const key = keyText(keyValue.key);
+  return isDelete ? origin?.deletedRanges?.find((range) => isWithin(key, range)) : undefined;
+}
+
+function causeText(change: OriginalChange): string {
+  const { endedLease, user } = change.origin ?? {};
+  if (endedLease !== undefined)
+    return ` when its lease ${leaseId(endedLease)} ${user ? 'was revoked' : 'expired or was revoked'}`;
+  const range = deletedRangeOf(change);
+  if (range === undefined) return '';
+  const start = shownKey(keyBytes(range.start));
+  if (range.end === undefined)
+    return range.start > '\0' ? ` with all keys from ${start} on` : ' with all keys';
+  const isPrefix = boundsOf(prefixRange(keyBytes(range.start))).end === range.end;
+  return isPrefix
+    ? ` with the prefix ${start}`
+    : ` with the range from ${start} to ${shownKey(keyBytes(range.end))}`;
+}
+
+function causeMembers(change: OriginalChange): Members {
+  const lease = change.origin?.endedLease;
+  if (lease !== undefined)
+    return [
+      ['deleted_with', 'lease'],
+      ['ended_lease', leaseId(lease)],
+    ];
+  return deletedRangeOf(change) === undefined ? [] : [['deleted_with', 'range']];
+}
 
 function originFacts({ user, notBefore }: RequestOrigin): string[] {
   return [

@@ -33,6 +33,7 @@ import { decodeEntryContent } from '../../tools/logs/decode-entry.js';
 import { type EntrySearch, searchFilter, writeFilter } from '../../tools/logs/entry-search.js';
 import type { LogEntry } from '../../tools/logs/log-reader.js';
 import { withWrites } from '../../tools/logs/written-keys.js';
+import { LeaseTrail } from '../../tools/replay/outcomes/lease-trail.js';
 import type { LogOutcomes } from '../../tools/replay/outcomes/log-outcomes.js';
 import { MatchSpan, mayMatch } from '../../tools/replay/outcomes/may-match.js';
 import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
@@ -81,7 +82,7 @@ interface Wanted {
 export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Finds the entries of a write-ahead log that changed a key';
   static override description =
-    'Prints the entries of a write-ahead log that write some keys or values, are of some kind, were sent by a user (if authentication was enabled), made some revisions, or were sent in some period (in a log of etcdkit, or under Kubernetes). Each has its outcome, for which the database beside the log is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Several files are given as arguments, in place of --from. Also reads the log of a running member, and goes on behind damage. Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the log cannot be read.';
+    'Prints the entries of a write-ahead log that write some keys or values, are of some kind, were sent by a user (if authentication was enabled), made some revisions, or were sent in some period (in a log of etcdkit, or under Kubernetes). The end of a lease counts as a write of its keys. Each has its outcome, for which the database beside the log is read too. Entries that a later leader overwrote are printed only with --outcome not-committed. Several files are given as arguments, in place of --from. Also reads the log of a running member, and goes on behind damage. Kubernetes objects are shown as YAML below their entries, and --namespace, --kind and --name select them. Exits with 1 if nothing is found, and with 7 if a part of the log cannot be read.';
   static override knownAs = ['wal find|search|blame'];
   static override formats = ['simple', 'json', 'k8s', 'yaml'] as const;
   static override usage = 'wal grep [options] [key] --from <data dir, WAL dir or file>';
@@ -156,7 +157,12 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     display: LogDisplay,
     { search, span, revisions, kinds, entryText, range }: Wanted,
   ): Promise<number> {
-    const passes = searchFilter(search);
+    const trail = new LeaseTrail(search);
+    const isMatch = searchFilter(search);
+    const isWantedEnd = searchFilter({ kinds: search.kinds, user: search.user });
+    /** Whether the current entry ends the lease of a wanted key. */
+    let endsLease = false;
+    const passes: typeof isMatch = (content) => (endsLease ? isWantedEnd : isMatch)(content);
     const dump = new EntryDump({
       terminal: this.terminal,
       write: display.write,
@@ -171,6 +177,8 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
     let undecided = 0;
     const take = (entry: LogEntry, known: LogOutcomes): Promise<void> | undefined => {
       const outcome = known.of(entry);
+      endsLease = trail.isAffectedBy(entry) && trail.take(entry, outcome);
+      if (entry.index < range.from) return undefined;
       if (kinds.length > 0 && !kinds.includes(outcome.kind)) return undefined;
       const isMade = revisions === undefined || madeRevision(entry, revisions, known);
       if (isMade === undefined && passes(decodeEntryContent(entry))) undecided += 1;
@@ -183,13 +191,19 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
           if (!mayMatch(search, entry)) return undefined;
           if (outcomes !== undefined) return take(entry, outcomes);
           // Outcomes take further passes over the log, which a search without a match is spared.
-          if (!passes(decodeEntryContent(entry))) return undefined;
+          const isFound = entry.index >= range.from && isMatch(decodeEntryContent(entry));
+          if (!isFound && !trail.isAffectedBy(entry)) return undefined;
           return display.outcomesOf(log).then((found) => {
             outcomes = found;
             return take(entry, found);
           });
         },
-        { from: Math.max(range.from, span.from), to: Math.min(range.to, span.to), withReplaced },
+        // A key may have got its lease before the range.
+        {
+          from: Math.max(trail.isActive ? 0 : range.from, span.from),
+          to: Math.min(range.to, span.to),
+          withReplaced,
+        },
       );
     } finally {
       await dump.close();

@@ -20,12 +20,14 @@ import { WalError } from './wal-error.js';
  * write, because a write begins when the one before it is durable. Damage that lies entirely within
  * the last write looks the same, and is not found here.
  *
+ * @param writer the program that wrote the log, if that is known
  * @throws {WalError} lost-entries
  */
 export async function requireNoLostEntries(
   fs: Pick<Fs, 'open'>,
   directory: string,
   contents: WalContents,
+  writer: 'etcd' | 'etcdkit' = 'etcdkit',
 ): Promise<void> {
   const { tail, torn, hardState } = contents;
   const last = tail.segments.at(-1)?.name ?? '';
@@ -44,7 +46,7 @@ export async function requireNoLostEntries(
   if (commit > tail.lastIndex) refuse(`entry ${commit} was committed`);
   const handle = await fs.open(join(directory, file), { read: true });
   try {
-    const write = new LastWrite(tail.lastIndex, hardState ?? EMPTY_HARD_STATE);
+    const write = new LastWrite(tail.lastIndex, hardState ?? EMPTY_HARD_STATE, writer === 'etcd');
     const window = new SegmentWindow(handle, await handle.size());
     for await (const record of recordsBehind(window, tail.offset)) {
       const evidence = write.add(record);
@@ -71,18 +73,20 @@ type LoggedRecord =
  *
  * A hard state that etcdkit writes commits only entries of earlier writes, so it proves that they
  * were synced. Those of etcd and of earlier releases may commit the entries of their own write. One
- * that visibly does so proves nothing.
+ * that visibly does so proves nothing, and in a log of etcd neither does one that may end its write.
  */
 class LastWrite {
   readonly #lastIndex: number;
   readonly #saved: HardState;
+  readonly #isOfEtcd: boolean;
   #hasEntry = false;
   /** The lowest index of the entries since the last gap. */
   #lowestIndex = Number.POSITIVE_INFINITY;
   #previous: LoggedRecord['kind'] = 'gap';
   #isComplete = false;
 
-  constructor(lastIndex: number, saved: HardState) {
+  constructor(lastIndex: number, saved: HardState, isOfEtcd: boolean) {
+    this.#isOfEtcd = isOfEtcd;
     this.#lastIndex = lastIndex;
     this.#saved = saved;
   }
@@ -105,7 +109,8 @@ class LastWrite {
     } else if (record.kind === 'state') {
       const { term, vote, commit } = record.state;
       // The first write of a cluster, in term 1, always commits its own entries.
-      const commitsOwnWrite = term === 1 || commit >= this.#lowestIndex;
+      const commitsOwnWrite =
+        term === 1 || commit >= this.#lowestIndex || (this.#isOfEtcd && !followsState);
       if (commit > this.#lastIndex && !commitsOwnWrite) return `entry ${commit} was committed`;
       this.#isComplete = this.#hasEntry || term !== this.#saved.term || vote !== this.#saved.vote;
     } else {

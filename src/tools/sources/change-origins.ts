@@ -9,7 +9,7 @@ export interface OriginalChange extends KeyChange {
 
 /**
  * Adds to changes who made them, and when, if the source has a log. In a range of keys, changes
- * without a user stay as they are.
+ * without a user or a lease that ended stay as they are.
  */
 export async function* withOrigins(
   batches: AsyncIterable<readonly KeyChange[]>,
@@ -21,7 +21,9 @@ export async function* withOrigins(
     if (changes.length > 0) origins ??= await originsOf(source, range);
     yield changes.map((change) => {
       const origin = change.gap ? undefined : origins?.get(change.keyValue.modRevision);
-      const isShown = origin !== undefined && (origin.user !== '' || range.rangeEnd.length === 0);
+      const isShown =
+        origin !== undefined &&
+        (origin.user !== '' || origin.endedLease !== undefined || range.rangeEnd.length === 0);
       return isShown ? { ...change, origin } : change;
     });
   }

@@ -3,7 +3,6 @@ import { EMPTY_BYTES, type KeyText, keyText } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
-import type { PutRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeTombstone, valueBytesOf } from '../../protocol/proto/hot/key-value.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
@@ -12,6 +11,7 @@ import { encodeRevisionKey } from '../../storage/mvcc/revision-key.js';
 import type { Write } from '../replay/outcomes/courses.js';
 import type { LogOutcomes } from '../replay/outcomes/log-outcomes.js';
 import type { Bounds } from '../replay/outcomes/outcome.js';
+import { keysOf, type Put } from '../replay/outcomes/writes.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
 
 /** Of more doubts than this, each further one widens the last to all keys. */
@@ -89,6 +89,8 @@ class LoggedRows {
   readonly #open = new Map<KeyText, Doubt>();
   /** Whether a key that the log has not written does not exist. */
   #isComplete: boolean;
+  /** The revision that created the last key that was kept, which may be the only one in the scope. */
+  #existsSince = Number.POSITIVE_INFINITY;
   #rows = 0;
 
   constructor(backend: LmdbBackend, scope: RangeBounds, beginsEmpty: boolean) {
@@ -101,6 +103,7 @@ class LoggedRows {
   keep(keyValue: KeyValue, firstRevision: number): void {
     const { key, modRevision: revision, createRevision, version, lease } = keyValue;
     const row = this.#add(revision, KeyValue.encode(keyValue).finish());
+    this.#existsSince = createRevision;
     if (revision <= firstRevision) return;
     this.#kept.set(keyText(key), { revision, createRevision, version, lease, row });
   }
@@ -114,7 +117,8 @@ class LoggedRows {
   take(writes: readonly Write[], changesKeys: boolean, revision: Bounds): void {
     const { low, high } = revision;
     for (const write of writes) {
-      const keys = keysOf(write);
+      const keys =
+        write.kind === 'revoke' ? EVERY_KEY : keysOf(write.kind === 'put' ? write.put : write);
       if (!overlap(keys, this.#scope)) continue;
       if (!write.isCertain || high === Number.POSITIVE_INFINITY) {
         this.#isComplete = false;
@@ -124,12 +128,12 @@ class LoggedRows {
       // The change is placed at the last revision that it can have.
       if (low < high) this.#doubt(keys, low, high, high);
       if (write.kind === 'put') this.#put(write.put, revision);
-      else if (write.kind === 'revoke') this.#revoke(write.lease, high);
+      else if (write.kind === 'revoke') this.#revoke(write, high);
       else this.#delete(keys, high, changesKeys && writes.length === 1);
     }
   }
 
-  #put(request: PutRequest, { low, high: revision }: Bounds): void {
+  #put(request: Put, { low, high: revision }: Bounds): void {
     const key = keyText(request.key);
     const before = this.#stateBefore(key, revision);
     const kept = this.#kept.get(key);
@@ -138,9 +142,9 @@ class LoggedRows {
       return;
     }
     const old = before?.row && this.#backend.get('key', before.row);
-    if (request.ignoreValue && old === undefined) return;
-    const value = request.ignoreValue ? valueBytesOf(old ?? EMPTY_BYTES) : request.value;
-    const lease = request.ignoreLease ? (before?.lease ?? 0n) : request.lease;
+    if (request.value === undefined && old === undefined) return;
+    const value = request.value ?? valueBytesOf(old ?? EMPTY_BYTES);
+    const lease = request.lease ?? before?.lease ?? 0n;
     const isNew = before !== undefined && before.row === undefined;
     const createRevision = isNew ? revision : (before?.createRevision ?? 0);
     const version = createRevision === 0 ? 0 : (before?.version ?? 0) + 1;
@@ -157,7 +161,7 @@ class LoggedRows {
       if (before === undefined ? isHit : before.row !== undefined) this.#remove(start, revision);
       return;
     }
-    if (!this.#isComplete) this.#doubt(range, 0, revision, undefined);
+    if (this.#mayHaveOlderKeys(revision)) this.#doubt(range, 0, revision, undefined);
     const found: KeyText[] = [];
     for (const cursor = this.#keys.cursor(start); cursor.key !== undefined; cursor.advance()) {
       if (end !== undefined && cursor.key >= end) break;
@@ -166,8 +170,16 @@ class LoggedRows {
     for (const key of found) this.#remove(key, revision);
   }
 
-  #revoke(lease: bigint, revision: number): void {
-    if (!this.#isComplete) this.#doubt(EVERY_KEY, 0, revision, undefined);
+  /** Whether the scope may have a key before a revision of which nothing is known. */
+  #mayHaveOlderKeys(revision: number): boolean {
+    if (this.#isComplete) return false;
+    if (!isOneKey(this.#scope)) return true;
+    return this.#keys.get(this.#scope.start) === undefined && this.#existsSince >= revision;
+  }
+
+  #revoke({ lease, isComplete }: Write & { kind: 'revoke' }, revision: number): void {
+    if (!isComplete && this.#mayHaveOlderKeys(revision))
+      this.#doubt(EVERY_KEY, 0, revision, undefined);
     for (const key of [...(this.#leased.get(lease) ?? [])].sort()) this.#remove(key, revision);
     this.#leased.delete(lease);
   }
@@ -216,9 +228,4 @@ class LoggedRows {
     const always = Number.POSITIVE_INFINITY;
     this.doubts[MAX_DOUBTS] = { keys: EVERY_KEY, from: 0, until: always, lastChange: always };
   }
-}
-
-function keysOf(write: Write): RangeBounds {
-  if (write.kind === 'put') return boundsOf({ key: write.put.key, rangeEnd: EMPTY_BYTES });
-  return write.kind === 'delete' ? write.range : EVERY_KEY;
 }

@@ -7,12 +7,8 @@ import { RevisionTimes, TIMES_FILE } from '../../storage/revision-times.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import { LeaseClocks } from '../decoding/lease-clocks.js';
 import type { LogEntry, LogReader } from '../logs/log-reader.js';
-import {
-  forEachOperation,
-  loggedRequestOf,
-  type Operation,
-  operationOf,
-} from '../replay/outcomes/logged-request.js';
+import { loggedRequestOf, type Operation, operationOf } from '../replay/outcomes/logged-request.js';
+import { forEachWrite, writeOf } from '../replay/outcomes/writes.js';
 import { timeOf } from './logged-writes.js';
 
 /** The ids of a member count as times after its counter has begun anew this often in a row. */
@@ -86,9 +82,8 @@ export async function loggedTimes(
       const notAfter = sent + (datesRequests ? 1 : EXACT_MILLIS);
       if (sender.undecided.length < MAX_UNDECIDED)
         sender.undecided.push({ first, last: first, notBefore: sent, notAfter });
-      forEachOperation(operationOf(logged), (operation) => {
-        if (operation.$case !== 'requestPut') return;
-        clocks.see(operation.value.key, operation.value.value, first);
+      forEachWrite(operationOf(logged), (write) => {
+        if (write.kind === 'put' && write.value) clocks.see(write.key, write.value, first);
       });
     }
     if (sender.restarts >= MIN_RESTARTS) for (const span of sender.undecided.splice(0)) add(span);
@@ -111,10 +106,13 @@ class GuardedRenewals {
   /** @param isPlaced whether the revision of this request is known */
   see(operation: Operation | undefined, isPlaced: boolean): void {
     if (operation?.$case !== 'requestTxn') return;
-    const [condition, put] = [operation.value.compare[0], operation.value.success[0]?.request];
-    if (condition?.targetUnion?.$case !== 'modRevision' || put?.$case !== 'requestPut') return;
-    const { key, value } = put.value;
-    if (!key.includes('leases/') || !key.equals(condition.key)) return;
+    const [condition, put] = [
+      operation.value.compare[0],
+      writeOf(operation.value.success[0]?.request),
+    ];
+    if (condition?.targetUnion?.$case !== 'modRevision' || put?.kind !== 'put') return;
+    const { key, value } = put;
+    if (!value || !key.includes('leases/') || !key.equals(condition.key)) return;
     const [name, guard] = [key.toString('latin1'), condition.targetUnion.value];
     const last = this.#last.get(name);
     // Of several requests with one condition, only the first can succeed.

@@ -1,14 +1,10 @@
-import { EMPTY_BYTES } from '../../base/bytes.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import { boundsOf, overlap } from '../../base/range-bounds.js';
+import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
 import { requestTimeOf } from '../../member/proposals/pending-requests.js';
 import { decodeInternalRaftRequest } from '../../protocol/proto/hot/internal-request.js';
-import {
-  forEachOperation,
-  loggedRequestOf,
-  operationOf,
-} from '../replay/outcomes/logged-request.js';
+import { loggedRequestOf, operationOf } from '../replay/outcomes/logged-request.js';
 import type { MemberLog } from '../replay/outcomes/member-log.js';
+import { forEachWrite, keysOf } from '../replay/outcomes/writes.js';
 import type { RequestOrigin, SourceRange } from './source.js';
 
 /** Maximum number of origins, and of leases, that are kept. The latest ones are kept. */
@@ -30,18 +26,25 @@ export async function loggedOrigins(
     const { revision } = outcomes.of(entry);
     if (revision === undefined) return;
     const logged = loggedRequestOf(entry);
-    let isWanted = logged.kind === 'leaseRevoke';
-    forEachOperation(operationOf(logged), ({ $case, value }) => {
-      if ($case !== 'requestPut' && $case !== 'requestDeleteRange') return;
-      const rangeEnd = $case === 'requestPut' ? EMPTY_BYTES : value.rangeEnd;
-      isWanted ||= overlap(boundsOf({ key: value.key, rangeEnd }), wanted);
+    const endedLease = logged.kind === 'leaseRevoke' ? logged.request.ID : undefined;
+    const deletedRanges: RangeBounds[] = [];
+    let isWanted = endedLease !== undefined;
+    forEachWrite(operationOf(logged), (write) => {
+      const keys = keysOf(write);
+      if (!overlap(keys, wanted)) return;
+      isWanted = true;
+      if (!isOneKey(keys)) deletedRanges.push(keys);
     });
     if (!isWanted) return;
     const { id, header } = decodeInternalRaftRequest(entry.data);
+    // A leader revokes an expired lease in the name of root, so that name tells nothing.
+    const mayBeExpiry = endedLease !== undefined && header?.username === 'root';
     origins.add(revision, {
       index: entry.index,
-      user: header?.username ?? '',
+      user: mayBeExpiry ? '' : (header?.username ?? ''),
       notBefore: timeOf(id),
+      ...(endedLease === undefined ? {} : { endedLease }),
+      ...(deletedRanges.length === 0 ? {} : { deletedRanges }),
     });
   });
   return origins.map;

@@ -1,5 +1,6 @@
 import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
+import type { RangeBounds } from '../../base/range-bounds.js';
 import type { TimeBounds, TimeEvidence } from '../../base/time-span.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -148,8 +149,12 @@ export function changesOf(events: readonly Event[]): SourceChange[] {
 export interface RequestOrigin {
   /** Index of the log entry. */
   readonly index: number;
-  /** Empty if authentication was disabled. */
+  /** Empty if authentication was disabled, or if a lease may have expired. */
   readonly user: string;
+  /** The lease whose expiry or revocation deleted the keys. */
+  readonly endedLease?: bigint;
+  /** The ranges of several keys that the request deletes. */
+  readonly deletedRanges?: readonly RangeBounds[];
   /**
    * The request was sent at this time or later, in ms since 1970. etcd's log contains no times, but
    * a request id contains the start time of the member that received the request.

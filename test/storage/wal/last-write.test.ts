@@ -10,7 +10,7 @@ import { encodeSnapshotRecord, RecordType } from '../../../src/storage/wal/recor
  * one of term 3 with a vote for member 7, `snap` a snapshot record, `?` an entry that cannot be
  * decoded, and `_` a hole.
  */
-async function verdictOn(records: string): Promise<string> {
+async function verdictOn(records: string, writer?: 'etcd'): Promise<string> {
   const encoder = new RecordEncoder();
   const holes: [number, number][] = [];
   encoder.crcRecord();
@@ -37,7 +37,7 @@ async function verdictOn(records: string): Promise<string> {
     create: true,
   });
   await file.write([bytes], 0);
-  return requireNoLostEntries(fs, '/wal', await readWal(fs, '/wal')).then(
+  return requireNoLostEntries(fs, '/wal', await readWal(fs, '/wal'), writer).then(
     () => TORN,
     (error: Error) => error.message.replace(/.*, but /, ''),
   );
@@ -82,3 +82,14 @@ it('accepts a log whose last entry is committed, and none whose next entry is', 
 it('accepts a log without a hard state', async () => {
   expect(await verdictOn('e1 _ e3 c0')).toBe(TORN);
 });
+
+it.each([
+  ['e5 c4', TORN],
+  ['c3 c4', 'entry 4 was committed'],
+  ['e5 c4 e6', LATER],
+])(
+  'lets a write of etcd commit its own missing entries, but no later write: %s',
+  async (records, verdict) => {
+    expect(await verdictOn(`e1 e2 e3 c2 _ ${records}`, 'etcd')).toBe(verdict);
+  },
+);

@@ -1,6 +1,4 @@
 import { expect, it } from 'vitest';
-import { keyBytes } from '../../../src/base/bytes.js';
-import { mainRevisionOf } from '../../../src/storage/mvcc/revision-key.js';
 import { differenceText, RowComparison } from '../../../src/tools/replay/state/row-comparison.js';
 import { rowsOf } from './rows.js';
 
@@ -13,7 +11,7 @@ async function compare(first: string, second: string, limit?: number) {
   const keyspace = { bucket: b === '' ? undefined : { rows }, compactRevision: Number(other) };
   const comparison = new RowComparison(keyspace as never, Number(one), limit);
   await comparison.take(rowsOf(a));
-  return { ...(await comparison.finish()), conflicts: [...comparison.conflicts.values()] };
+  return comparison.finish();
 }
 
 it.each<[string, string, string, number, number | undefined, string, number]>([
@@ -38,15 +36,6 @@ it.each<[string, string, string, number, number | undefined, string, number]>([
   const expected = { revision, keys: keys.match(/\w/g) ?? [], confirmed };
   expect(await compare(one, other, limit)).toMatchObject(expected);
   expect(await compare(other, one, limit)).toMatchObject(expected);
-});
-
-it('keeps the rows of the second that the first should have, up to a bound', async () => {
-  const { rows, conflicts } = await compare('3b=y 4c=x 6e=x|2', '2a=x 3b=y 4c=z 5d=x');
-  expect([...rows.keys()].map((key) => mainRevisionOf(keyBytes(key)))).toEqual([4, 5]);
-  expect([...rows.values()]).toEqual(rowsOf('4c=z 5d=x').map(([, row]) => row));
-  expect(conflicts).toEqual(rowsOf('4c=x').map(([, row]) => row));
-  const many = Array.from({ length: 1001 }, (_, at) => `${at + 2}a=x`).join(' ');
-  expect((await compare('', many)).rows.size).toBe(1000);
 });
 
 it.each([

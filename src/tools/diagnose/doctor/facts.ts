@@ -269,6 +269,9 @@ export interface DirectoryFacts {
   readonly differences?: readonly string[];
   /** The last revision in a database of etcd that its log does not confirm. */
   readonly uncheckedRevision?: number;
+  /** If there is such a revision: how many keys have each grade, and a table that names the doubtful ones. */
+  readonly keyCounts?: Readonly<Record<string, number>> | undefined;
+  readonly keyLines?: readonly string[] | undefined;
   readonly place?: DirectoryPlace;
   /** Free space on the directory's disk; undefined if the system does not report it. */
   readonly freeBytes: number | undefined;

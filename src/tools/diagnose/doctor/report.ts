@@ -106,11 +106,7 @@ function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
     },
     { text: `  ${startCommand(directory, self)}`, colour: 'cyan' },
     'If it does not start, the cause is outside its files: add --log=FILE, and --kubeadm or --settings=FILE.',
-    ...(directory.uncheckedRevision
-      ? [
-          `Unchecked: etcd's database has no checksums, and its log confirms only the changes after revision ${directory.uncheckedRevision}.`,
-        ]
-      : []),
+    ...(directory.keyLines ?? []),
   ];
 }
 
@@ -122,7 +118,11 @@ export function reportJson(
 ): string {
   const { omissions } = facts;
   const notes = found.length === 0 ? undefined : found;
-  return `${JSON.stringify({ healthy: verdicts.length === 0, verdicts, omissions, notes })}\n`;
+  const graded = facts.directories.flatMap(({ path, keyCounts }) =>
+    keyCounts ? { path, ...keyCounts } : [],
+  );
+  const keyCounts = graded.length === 0 ? undefined : graded;
+  return `${JSON.stringify({ healthy: verdicts.length === 0, verdicts, omissions, notes, keyCounts })}\n`;
 }
 
 /**
@@ -137,9 +137,11 @@ export function bundleJson(
 ): string {
   const ranges = facts.ranges?.map((range) => ({ ...range, prefix: undefined }));
   const unnamed = (text: string) => text.replace(/\bthe keys? .*/s, 'some keys');
-  const directories = facts.directories.map(({ damage, differences = [], ...rest }) => {
-    return { ...rest, damage: damage.map(unnamed), differences: differences.map(unnamed) };
-  });
+  const directories = facts.directories.map(
+    ({ damage, differences = [], keyLines: _, ...rest }) => {
+      return { ...rest, damage: damage.map(unnamed), differences: differences.map(unnamed) };
+    },
+  );
   const shown = withKeyNames ? facts : { ...facts, directories, ranges, terminating: undefined };
   return `${JSON.stringify({ doctor: 1, verdicts: diagnose(shown), facts: shown }, undefined, 1)}\n`;
 }

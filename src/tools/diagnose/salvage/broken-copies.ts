@@ -1,20 +1,17 @@
 import { basename } from 'node:path';
-import { EMPTY_BYTES, type KeyText } from '../../../base/bytes.js';
+import type { KeyText } from '../../../base/bytes.js';
 import type { CleanupStack } from '../../../base/cleanup-stack.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { RangeBounds } from '../../../base/range-bounds.js';
-import { boundsOf, isOneKey, isWithin } from '../../../base/range-bounds.js';
+import { isOneKey, isWithin } from '../../../base/range-bounds.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { lastSoundIndex, termAt } from '../../logs/log-coverage.js';
 import { LogReader } from '../../logs/log-reader.js';
 import { type EntryLog, mergeLogs } from '../../logs/merged-log.js';
 import type { OpenMember } from '../../replay/examination/examine-member.js';
 import { startOfLog } from '../../replay/examination/start-of-log.js';
-import {
-  forEachOperation,
-  loggedRequestOf,
-  operationOf,
-} from '../../replay/outcomes/logged-request.js';
+import { loggedRequestOf, operationOf } from '../../replay/outcomes/logged-request.js';
+import { forEachWrite, keysOf } from '../../replay/outcomes/writes.js';
 import type { InexactReplay } from './inexact-replay.js';
 import type { Losses } from './losses.js';
 
@@ -25,12 +22,12 @@ export interface CutEntries {
   readonly paths: readonly string[];
 }
 
-/** Reads the `.broken` copies that starts have kept. Those that add nothing go into `unused`. */
+/** Reads the `.broken` copies that starts have kept. Those that add nothing go into `faults`. */
 export async function findCutEntries(
   fs: Fs,
   members: readonly OpenMember[],
   live: EntryLog | undefined,
-  unused: string[],
+  faults: string[],
   cleanups: CleanupStack,
 ): Promise<CutEntries | undefined> {
   const found: { copy: LogReader; path: string; from: number }[] = [];
@@ -43,9 +40,9 @@ export async function findCutEntries(
       const cut = damage[0]?.offset ?? Number.POSITIVE_INFINITY;
       const from = (runs.findLast(({ offset }) => offset < cut)?.lastIndex ?? 0) + 1;
       if (lastIndex < from || !(await isRefused(fs, copy.files.directory, path))) {
-        unused.push(`${path} ends with a torn write, which no client was told of`);
+        faults.push(`${path} ends with a torn write, which no client was told of`);
       } else if (live !== undefined && termAt(live.outline, lastIndex) === lastTerm) {
-        unused.push(`${path} has entries that the log has got again`);
+        faults.push(`${path} has entries that the log has got again`);
       } else found.push({ copy, path, from });
     }
   }
@@ -92,7 +89,7 @@ export async function applyCutEntries(
     : 'They are left out, because the log does not tell what was written since';
   for (const path of paths) {
     const text = `a start has cut committed entries off the log, from ${from} on. ${fate}; "etcdkit wal grep ${shellWord(path)}" shows them`;
-    losses.add('entries', text, 0);
+    losses.addChanges('entries', text, 0);
   }
   if (!isKnown) return;
   await log.entries((entry) => inexact.applyTo(keys, entry.index, loggedRequestOf(entry)), {
@@ -106,11 +103,7 @@ function eachWrite(
   take: (keys: RangeBounds) => unknown,
 ): Promise<void> {
   return log.entries(
-    (entry) =>
-      forEachOperation(operationOf(loggedRequestOf(entry)), ({ $case, value }) => {
-        if ($case === 'requestPut') take(boundsOf({ key: value.key, rangeEnd: EMPTY_BYTES }));
-        if ($case === 'requestDeleteRange') take(boundsOf(value));
-      }),
+    (entry) => forEachWrite(operationOf(loggedRequestOf(entry)), (write) => take(keysOf(write))),
     { from },
   );
 }

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
-import { boundsOf, isWithin } from '../../../base/range-bounds.js';
+import { isOneKey, isWithin } from '../../../base/range-bounds.js';
 import type {
   Compare,
   RequestOp,
@@ -10,21 +10,22 @@ import type { EntryLog } from '../../logs/merged-log.js';
 import type { OutcomeComparison } from '../../replay/examination/compare-with-outcomes.js';
 import { demandedRevision } from '../../replay/outcomes/known-keys.js';
 import {
-  forEachOperation,
   type LoggedRequest,
   loggedRequestOf,
   operationOf,
 } from '../../replay/outcomes/logged-request.js';
 import { type Outcome, UNKNOWN } from '../../replay/outcomes/outcome.js';
+import { forEachWrite, keysOf, writeOf } from '../../replay/outcomes/writes.js';
 import type { Replay } from '../../replay/state/replay.js';
 import type { Losses } from './losses.js';
 
 /** No key has this revision. */
 const NO_REVISION = -1;
+const AFTER_LOSS = 'depends on a request that was applied to an incomplete state';
 
 /**
  * Applies entries to a state that lacks earlier changes, and whose revisions therefore differ from
- * those that clients saw. Every key that it may write becomes uncertain.
+ * those that clients saw. Every key that it may write becomes doubtful.
  *
  * Kubernetes makes every update depend on the key's revision, so plain replay would refuse all that
  * follow the loss. But the successful updates of a key name ever higher revisions, and one that
@@ -41,7 +42,7 @@ export class InexactReplay {
     this.#replay = replay;
     this.#losses = losses;
     replay.store.setChangeListener(({ events }) => {
-      if (losses.hasLostChanges) for (const { key } of events) losses.uncertainKeys.add(key);
+      if (losses.hasLostChanges) for (const { key } of events) losses.doubt(key, AFTER_LOSS);
     });
   }
 
@@ -50,7 +51,12 @@ export class InexactReplay {
     const request = operationOf(logged);
     if (request && 'caller' in logged) this.#write([{ request }], user ?? logged.caller.username);
     // The revision of a compaction means nothing here, and all history is dropped in the end.
-    else if (logged.kind !== 'compaction') this.#replay.apply(entry, logged);
+    else if (logged.kind !== 'compaction') this.#replay.apply(entry, this.#sentBy(user, logged));
+  }
+
+  #sentBy(username: string | undefined, logged: LoggedRequest): LoggedRequest {
+    if (username === undefined || !('caller' in logged)) return logged;
+    return { ...logged, caller: { username, authRevision: this.#replay.auth.revision } };
   }
 
   /** Applies entries up to `to` again, but only to the leases and keys that may lack them. */
@@ -88,8 +94,7 @@ export class InexactReplay {
   ): void {
     const isWanted = (key: KeyText) => (keys.get(key) ?? index + 1) <= index;
     const kept = ({ request }: RequestOp): RequestOp[] => {
-      if (request === undefined || request.$case === 'requestRange') return [];
-      if (request.$case === 'requestTxn') {
+      if (request?.$case === 'requestTxn') {
         // Conditions fail now that held then, so their failure must write nothing.
         const value = {
           ...request.value,
@@ -98,10 +103,10 @@ export class InexactReplay {
         };
         return [{ request: { ...request, value } }];
       }
-      if (request.$case === 'requestPut' || request.value.rangeEnd.length === 0) {
-        return isWanted(keyText(request.value.key)) ? [{ request }] : [];
-      }
-      const range = boundsOf(request.value);
+      const write = writeOf(request);
+      if (write === undefined) return [];
+      const range = keysOf(write);
+      if (isOneKey(range)) return isWanted(range.start) ? [{ request }] : [];
       return [...keys.keys()]
         .filter((key) => isWithin(key, range) && isWanted(key))
         .map(deletionOf);
@@ -119,10 +124,9 @@ export class InexactReplay {
   #write(operations: RequestOp[], user: string): void {
     const before = new Map<KeyText, number>();
     for (const { request } of operations) {
-      forEachOperation(request, ({ $case, value }) => {
-        const isOfKey =
-          $case === 'requestPut' || ($case === 'requestDeleteRange' && value.rangeEnd.length === 0);
-        if (isOfKey) before.set(keyText(value.key), this.#replay.modRevisionOf(keyText(value.key)));
+      forEachWrite(request, (write) => {
+        const range = keysOf(write);
+        if (isOneKey(range)) before.set(range.start, this.#replay.modRevisionOf(range.start));
       });
     }
     const named = new Map<KeyText, number>();
@@ -131,7 +135,7 @@ export class InexactReplay {
       user,
     );
     for (const [key, revision] of before) {
-      this.#losses.uncertainKeys.add(key);
+      this.#losses.doubt(key, AFTER_LOSS);
       if (this.#replay.modRevisionOf(key) === revision) continue;
       this.#superseded.set(
         key,

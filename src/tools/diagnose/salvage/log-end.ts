@@ -1,7 +1,11 @@
 import { SEGMENT_BYTES } from '../../../storage/wal/writer.js';
+import { endOf } from '../../logs/log-coverage.js';
 import type { LogOutline } from '../../logs/log-outline.js';
 import type { Examination, OpenMember } from '../../replay/examination/examine-member.js';
 import { isOfDatabase } from '../../replay/examination/finding.js';
+import { isBlank } from '../../replay/examination/judge-evidence.js';
+import type { Losses } from './losses.js';
+import type { Remains } from './remains.js';
 
 /** Says why a member may have written entries after the last one in its log. */
 export function endDoubtOf({ log, findings, database, reader }: OpenMember): string | undefined {
@@ -50,4 +54,45 @@ export function meetsEveryMajority(
   const voters = members.filter(({ isLearner }) => !isLearner);
   const { length } = voters.filter(({ id }) => given.some(({ self }) => self?.id === id));
   return 2 * length >= voters.length && (length > 1 || voters.length === 1);
+}
+
+export function hasItsEnd(member: OpenMember): boolean {
+  return endDoubtOf(member) === undefined && !isBlank(member);
+}
+
+/** How far a salvaged state goes. */
+interface StateEnd {
+  readonly revision: number;
+  readonly index: number;
+  /** The last entry that any member's database claims to have. */
+  readonly claimedIndex: number;
+}
+
+/** Notes why writes after the last one that is left may have been acknowledged. */
+export function noteLaterWrites(
+  { members, cluster, log }: Remains,
+  { revision, index, claimedIndex }: StateEnd,
+  losses: Losses,
+): void {
+  const lose = (reason: string): void => {
+    const text = `writes after revision ${revision} may be lost: ${reason}`;
+    losses.addChanges('later-writes', text, revision);
+  };
+  // A member that was emptied has forgotten what it had acknowledged.
+  const given = members.length > 1 ? members.filter((each) => !isBlank(each)) : members;
+  if (!meetsEveryMajority(given.filter(hasItsEnd), cluster)) {
+    for (const member of members) {
+      const doubt = endDoubtOf(member);
+      if (doubt) lose(members.length > 1 ? `in ${member.files.dataDirectory}, ${doubt}` : doubt);
+    }
+  }
+  if (log !== undefined && !losses.has('later-writes')) {
+    const end = endOf(log.outline);
+    if (Math.max(index, log.outline.hardState.commit, claimedIndex) > end)
+      lose(`the log ends at entry ${end}`);
+    else if (index < end) lose(`the snapshot of entry ${end} has no usable database`);
+  }
+  if (meetsEveryMajority(given, cluster)) return;
+  const text = `other members of the cluster may have writes after revision ${revision}`;
+  losses.addChanges('peers', text, revision);
 }

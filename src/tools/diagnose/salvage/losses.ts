@@ -1,3 +1,5 @@
+import type { KeyText } from '../../../base/bytes.js';
+
 /** Something that a salvaged state lacks, or may lack. */
 export interface Loss {
   /** Name for scripts. */
@@ -6,6 +8,7 @@ export interface Loss {
     | 'later-writes'
     | 'peers'
     | 'revisions'
+    | 'keys'
     | 'authentication'
     | 'leases'
     | 'unconfirmed-backup'
@@ -16,14 +19,20 @@ export interface Loss {
 /** Collects what a salvaged state lacks. */
 export class Losses {
   readonly all: Loss[] = [];
-  /** Keys that may have a value that no client was told, or a stale one. */
-  readonly uncertainKeys = new Set<string>();
+  /** Keys that may be wrong, each with a phrase that follows its name and says why. */
+  readonly doubts = new Map<KeyText, string>();
   readonly #ids = new Set<Loss['id']>();
   #exactRevision = Number.POSITIVE_INFINITY;
+  #staleRevision = 0;
 
-  /** Every key whose last change is at or before this revision is right, unless it is uncertain. */
+  /** Every key whose last change is at or before this revision is right, unless it is listed. */
   get exactRevision(): number {
     return this.#exactRevision;
+  }
+
+  /** A lost change may have replaced the value of any key that is not newer than this revision. */
+  get staleRevision(): number {
+    return this.#staleRevision;
   }
 
   /** Whether changes of keys may be missing. */
@@ -33,8 +42,10 @@ export class Losses {
 
   copy(): Losses {
     const copy = new Losses();
-    for (const { id, text } of this.all) copy.add(id, text, this.#exactRevision);
-    for (const key of this.uncertainKeys) copy.uncertainKeys.add(key);
+    for (const { id, text } of this.all) copy.add(id, text);
+    for (const [key, reason] of this.doubts) copy.doubt(key, reason);
+    copy.#exactRevision = this.#exactRevision;
+    copy.#staleRevision = this.#staleRevision;
     return copy;
   }
 
@@ -42,11 +53,26 @@ export class Losses {
     return this.#ids.has(id);
   }
 
-  /** @param exactRevision the last revision that the loss does not affect */
-  add(id: Loss['id'], text: string, exactRevision = Number.POSITIVE_INFINITY): void {
+  /** Notes a loss that includes no change of a key. */
+  add(id: Loss['id'], text: string): void {
     this.all.push({ id, text });
     this.#ids.add(id);
-    this.#exactRevision = Math.min(this.#exactRevision, Math.max(0, exactRevision));
+  }
+
+  /**
+   * Notes that changes of keys may be lost.
+   * @param after the last revision that the loss does not affect
+   * @param before the last revision of a row that a lost change may have replaced
+   */
+  addChanges(id: Loss['id'], text: string, after: number, before = Number.POSITIVE_INFINITY): void {
+    this.add(id, text);
+    this.#exactRevision = Math.min(this.#exactRevision, Math.max(0, after));
+    this.#staleRevision = Math.max(this.#staleRevision, before);
+  }
+
+  /** The first reason for a key is kept. */
+  doubt(key: KeyText, reason: string): void {
+    if (!this.doubts.has(key)) this.doubts.set(key, reason);
   }
 }
 

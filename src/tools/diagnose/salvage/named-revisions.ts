@@ -1,11 +1,8 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
 import type { MvccStore } from '../../../storage/mvcc/store.js';
 import { demandedRevision } from '../../replay/outcomes/known-keys.js';
-import {
-  forEachOperation,
-  type LoggedRequest,
-  operationOf,
-} from '../../replay/outcomes/logged-request.js';
+import { type LoggedRequest, operationOf } from '../../replay/outcomes/logged-request.js';
+import { forEachWrite, keysOf } from '../../replay/outcomes/writes.js';
 
 /** Clients make up no more revisions than this without naming a true one in between. */
 const MAX_MADE_UP = 8;
@@ -53,9 +50,6 @@ export class NamedRevisions {
   }
 
   #doubt(logged: LoggedRequest): void {
-    forEachOperation(operationOf(logged), ({ $case, value }) => {
-      if ($case === 'requestPut' || $case === 'requestDeleteRange')
-        this.keys.add(keyText(value.key));
-    });
+    forEachWrite(operationOf(logged), (write) => this.keys.add(keysOf(write).start));
   }
 }

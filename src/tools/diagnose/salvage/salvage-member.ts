@@ -1,6 +1,6 @@
 import { dirname, isAbsolute, join, relative, sep } from 'node:path';
+import { type KeyText, keyBytes } from '../../../base/bytes.js';
 import { CleanupStack } from '../../../base/cleanup-stack.js';
-import { humanizeBytes } from '../../../base/go-format.js';
 import { silentLogger } from '../../../base/logger.js';
 import { type OperationOptions, runStep } from '../../../base/operation.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
@@ -9,6 +9,7 @@ import { missingDirectories } from '../../../base/platform/files/paths.js';
 import { publishFile } from '../../../base/platform/files/whole-file.js';
 import { acquireDirectoryLock } from '../../../base/platform/locks/directory-lock.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { shownKey } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { identities } from '../../../member/bootstrap/new-member.js';
 import { encodeMember, formatId, type Member } from '../../../member/membership/member.js';
@@ -29,10 +30,9 @@ import { type OpenMember, withMembers } from '../../replay/examination/examine-m
 import { lastIndexOf } from '../../replay/examination/judge-evidence.js';
 import { type MemberPlace, memberFiles } from '../../replay/examination/member-files.js';
 import { LogContents } from '../../replay/state/log-contents.js';
-import { findCutEntries } from './broken-copies.js';
+import type { GivenBackup } from './copies/backup-copies.js';
 import type { Loss } from './losses.js';
-import { buildNewestState, type NewestState } from './newest-state.js';
-import { type Bases, findBases, type GivenBackup } from './sound-bases.js';
+import { type SalvagedState, salvageState } from './salvaged-state.js';
 
 /** A restore takes a directory for empty although it has one with this ending. */
 const SCRATCH_SUFFIX = '.salvage.restore.tmp';
@@ -56,19 +56,15 @@ export interface SalvageOptions extends MemberPlace, OperationOptions {
 }
 
 export interface SalvageReport
-  extends Pick<
-    NewestState,
-    'revision' | 'keys' | 'used' | 'proved' | 'uncheckedRevision' | 'oddEntry' | 'uncheckedKeys'
-  > {
-  /** Every key whose last change is at or before this revision is right, unless it is uncertain. */
+  extends Omit<SalvagedState, 'view' | 'losses' | 'estimatedKeys' | 'isRevisionKnown'> {
+  /** Every key whose last change is at or before this revision is right, unless it is listed. */
   readonly exactRevision: number;
   /** The revision at which the result starts. It is raised if changes may be lost. */
   readonly startRevision: number;
-  /** Empty if the result is exact. */
+  /** Empty if no loss was found. */
   readonly losses: readonly Loss[];
-  /** Sorted. */
-  readonly uncertainKeys: readonly Buffer[];
-  readonly unused: readonly string[];
+  /** The damage that was found, also if other sources make up for it. */
+  readonly faults: readonly string[];
   /** The only member of the result. */
   readonly member: Pick<Member, 'name' | 'peerUrls' | 'clientUrls'>;
   /** What the user must check about the member and the revision. */
@@ -113,42 +109,71 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
         const known = members.filter((each) => each.members.length > 0);
         const cluster = known.sort((a, b) => lastIndexOf(b) - lastIndexOf(a))[0]?.members ?? [];
         const identity = identityOf(members, cluster, options.name);
-        const shared = { fs, members, log, backup, onProgress };
-        const bases = await findBases(shared);
-        await requireSpace(options, scratch, bases);
-        const cut = await findCutEntries(fs, members, log, bases.unused, cleanups);
-        const state = await buildNewestState({ ...shared, cluster, bases, cut, scratch, signal });
+        const faults = faultsOf(members);
+        let scratchFiles = 0;
+        const scratchPath = () => join(scratch, `state-${scratchFiles++}`);
+        const remains = {
+          fs,
+          members,
+          cluster,
+          log,
+          faults,
+          scratchPath,
+          cleanups,
+          signal,
+          onProgress,
+        };
+        const state = await salvageState(remains, backup, options.to);
         // No entry makes more than one revision, but a restore may have raised it by any number.
         const named = Math.max((await LogContents.of(log)).namedRevision - state.revision, 0);
         const missed = named + Math.max(...members.map(lastIndexOf));
-        const mayBeRaised =
-          !log?.outline.beginsEmpty &&
-          named === 0 &&
-          (bases.sound ? bases.sound.doubt : !state.comparison);
-        return { state, identity, missed, mayBeRaised, unused: bases.unused };
+        const mayBeRaised = !log?.outline.beginsEmpty && named === 0 && !state.isRevisionKnown;
+        return { state, identity, missed, mayBeRaised, faults };
       }),
     );
-    const { base, losses, revision, keys, used, proved, uncheckedRevision } = state;
-    const { member, own, program, peers, notes } = identity;
+    const { view, losses, estimatedKeys, isRevisionKnown: _, ...told } = state;
+    const { member, own, program, peers } = identity;
     const bump = losses.hasLostChanges ? safeRevisionBump(found.missed, 0) : 0;
-    const alarms = await storedAlarms(fs, base.path);
+    const alarms = await storedAlarms(fs, view.path);
     const place = places.find(({ dataDirectory }) => dataDirectory === own?.files.dataDirectory);
     const home = own && place && { ...place, ...(await directoryPlace(fs, own.files)) };
-    await writeResult(options, base.path, scratch, identity.cluster, bump);
+    await writeResult(options, view.path, scratch, identity.cluster, bump);
     return {
-      ...{ revision, keys, used, proved, uncheckedRevision, member, home, program, peers, alarms },
-      exactRevision: Math.min(losses.exactRevision, revision),
-      startRevision: revision + bump,
+      ...told,
+      ...{ member, home, program, peers, alarms },
+      exactRevision: Math.min(losses.exactRevision, state.revision),
+      startRevision: state.revision + bump,
       losses: losses.all,
-      uncertainKeys: [...losses.uncertainKeys].sort().map((key) => Buffer.from(key, 'latin1')),
-      oddEntry: state.oddEntry,
-      uncheckedKeys: state.uncheckedKeys,
-      unused: found.unused,
-      notes: [...notes, ...(found.mayBeRaised ? [MAY_BE_RAISED] : [])],
+      faults: [...new Set(found.faults)],
+      notes: [
+        ...identity.notes,
+        ...(found.mayBeRaised ? [MAY_BE_RAISED] : []),
+        ...estimateNotes(estimatedKeys),
+      ],
     };
   } finally {
     await cleanups.unwind();
   }
+}
+
+/** A `.snap` file that no start needs has brought nobody here. */
+function faultsOf(members: readonly OpenMember[]): string[] {
+  return members.flatMap(({ findings, files }) =>
+    findings
+      .filter(({ kind, effect }) => kind !== 'snapshot-file' || effect !== 'none')
+      .map(({ text }) => {
+        const namesMember = members.length === 1 || text.includes(files.dataDirectory);
+        return namesMember ? text : `in ${files.dataDirectory}, ${text}`;
+      }),
+  );
+}
+
+function estimateNotes([first, ...others]: readonly KeyText[]): string[] {
+  if (first === undefined) return [];
+  const keys = shownKey(keyBytes(first)) + (others.length > 0 ? ` and ${others.length} more` : '');
+  return [
+    `The log has the value of ${keys}, but the version and the creation revision may be wrong.`,
+  ];
 }
 
 async function requireOneHistory(members: readonly OpenMember[]): Promise<void> {
@@ -192,17 +217,6 @@ async function requireUsablePaths(
   }
   if (format !== 'snapshot') await RestoreTarget.check(fs, to, walDirectoryOf(to));
   else if ((await fs.stat(to)) !== undefined) throw new ToolError('failed', `${to} exists`);
-}
-
-/** Refuses a disk that cannot even hold the rows. */
-async function requireSpace({ fs, to }: SalvageOptions, scratch: string, { sound }: Bases) {
-  const { verdict } = sound?.examined ?? {};
-  const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
-  const needed = buckets.reduce((sum, { bytes }) => sum + bytes, 0);
-  const free = (await fs.availableBytes?.(scratch)) ?? needed;
-  if (free >= needed) return;
-  const sizes = `${humanizeBytes(free)} are free, and at least ${humanizeBytes(needed)} are needed`;
-  throw new ToolError('failed', `the disk of ${to} is too full: ${sizes}`);
 }
 
 /** Makes a directory on the disk of the result. An empty target may be a mounted volume. */

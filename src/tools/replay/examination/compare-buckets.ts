@@ -44,6 +44,19 @@ export async function differentPart(
   return undefined;
 }
 
+/** Like {@link differentPart}, for one row of two members. Undefined stands for an absent row. */
+export function differenceInRow(
+  bucket: Bucket,
+  one: Buffer | undefined,
+  other: Buffer | undefined,
+): string | undefined {
+  const [a, b] = [one, other].map((row) => (bucket !== 'auth' || row?.[0] === 1 ? row : undefined));
+  if (a === undefined && b === undefined) return undefined;
+  return PARTS.find(
+    ([name, , isSame]) => name === bucket && (!a || !b || isSame?.(a, b, 'member') === false),
+  )?.[1];
+}
+
 /** Of the bucket `auth`, only a switch that is on counts. */
 async function rowsByKey(read: BucketReader, bucket: Bucket): Promise<Map<KeyText, Buffer>> {
   const rows = (await read(bucket)).filter(([, value]) => bucket !== 'auth' || value[0] === 1);

@@ -31,6 +31,8 @@ export interface KnownDamage {
 
 interface RowFault {
   readonly revision: number;
+  /** The last revision that it affects. */
+  readonly high: number;
   readonly reason: string;
   /** Set if the fault is in a row, and not that one is missing. */
   readonly row?: { readonly rowKey: Buffer; readonly key: KeyText };
@@ -77,6 +79,8 @@ export class OutcomeComparison {
   readonly lacking = new Map<KeyText, number>();
   readonly writes = new LastWrites();
   readonly outcomes: LogOutcomes | undefined;
+  /** Whether the outcomes lead to the database's revision. */
+  readonly fits: boolean;
   fault: string | undefined;
   hasSlipped: boolean;
   uncheckedRevision: number;
@@ -84,7 +88,6 @@ export class OutcomeComparison {
   /** The last entry that is found to have made a row. */
   lastIndex = 0;
   readonly #facts: StoredFacts;
-  readonly #fits: boolean;
   readonly #lost: Bounds[];
   readonly #history: HistoryCheck;
   /** The revisions that unbroken parts of the log have made. `low` holds only if the outcomes fit. */
@@ -95,7 +98,6 @@ export class OutcomeComparison {
   #lastRevision = 0;
   #omission: string | undefined;
 
-  /** @param fits whether the outcomes lead to the database's revision */
   constructor(
     facts: StoredFacts,
     outcomes: LogOutcomes | undefined,
@@ -103,12 +105,17 @@ export class OutcomeComparison {
     lost: readonly Bounds[] = [],
   ) {
     this.#facts = facts;
-    this.#fits = fits;
+    this.fits = fits;
     this.#lost = [...lost];
     this.#history = new HistoryCheck(facts.compacted);
     this.outcomes = outcomes;
     this.hasSlipped = !fits;
     this.uncheckedRevision = facts.revision;
+  }
+
+  /** The keys with a put that does not follow from their earlier changes, and its revision. */
+  get brokenKeys(): ReadonlyMap<KeyText, number> {
+    return this.#history.brokenKeys;
   }
 
   async readLog(log: EntryLog | undefined): Promise<void> {
@@ -125,7 +132,7 @@ export class OutcomeComparison {
           this.#covered.push(span);
         }
         // No entry of etcd makes more than one revision.
-        [last, span.high] = [index, this.#fits ? after.low : revision - (to - index)];
+        [last, span.high] = [index, this.fits ? after.low : revision - (to - index)];
         this.writes.take(index, logged, this.outcomes.of(entry), after);
       },
       { to },
@@ -133,7 +140,7 @@ export class OutcomeComparison {
     this.isUnrelated = this.writes.puts.size > 0;
     if (last !== to) return;
     this.#unbrokenFrom = first;
-    if (this.#fits) this.uncheckedRevision = Math.min(this.uncheckedRevision, span.low - 1);
+    if (this.fits) this.uncheckedRevision = Math.min(this.uncheckedRevision, span.low - 1);
   }
 
   take(rowKey: Buffer, keyValue: KeyValue): void {
@@ -141,10 +148,8 @@ export class OutcomeComparison {
     const stored = isTombstoneKey(rowKey) ? undefined : keyValue;
     const missing = Math.max(revision, this.#facts.compacted) + 1;
     if (missing < this.#lastRevision && this.#isCovered(missing)) {
-      this.#fail(
-        { revision: missing, reason: `revision ${missing} is missing` },
-        this.#lastRevision,
-      );
+      const reason = `revision ${missing} is missing`;
+      this.#fail({ revision: missing, high: this.#lastRevision, reason });
     }
     this.#lastRevision = revision;
     this.#history.take(rowKey, keyValue);
@@ -152,7 +157,7 @@ export class OutcomeComparison {
       if (this.writes.isLogged(stored)) this.isUnrelated = false;
       else if (this.#isCovered(revision)) {
         const reason = `the key ${shownKey(stored.key)} at revision ${revision} is not what the log says`;
-        this.#fail({ revision, reason, row: { rowKey: Buffer.from(rowKey), key } }, revision);
+        this.#fail({ revision, high: revision, reason, row: { rowKey: Buffer.from(rowKey), key } });
         return;
       }
     }
@@ -174,7 +179,7 @@ export class OutcomeComparison {
     const misfit = `its revisions do not follow from the entries up to ${appliedIndex}, which it claims to have`;
 
     this.fault = this.faults[0]?.reason ?? this.#omission ?? this.#history.finish();
-    if (!this.#fits) this.fault ??= misfit;
+    if (!this.fits) this.fault ??= misfit;
     if (this.uncheckedRevision <= 1) this.uncheckedRevision = 0;
   }
 
@@ -186,7 +191,7 @@ export class OutcomeComparison {
     this.#seen.add(key);
     const found = all.findLastIndex(
       (write) =>
-        (write.isMade !== false || (!this.#fits && stored)) && this.writes.explains(write, stored),
+        (write.isMade !== false || (!this.fits && stored)) && this.writes.explains(write, stored),
     );
     if (stored !== undefined) this.lastIndex = Math.max(this.lastIndex, all[found]?.index ?? 0);
     // A request cannot have failed for a mod revision that the key had then, and still has.
@@ -202,7 +207,7 @@ export class OutcomeComparison {
       this.#lost.some((lost) => lost.low <= high && low <= lost.high);
     const later = all.slice(found + 1);
     const omitted = later.find((each) =>
-      each.isMade ? isFinal(each) : this.#fits && isUnchanged(each),
+      each.isMade ? isFinal(each) : this.fits && isUnchanged(each),
     );
     if (omitted !== undefined) {
       this.hasSlipped ||= !later.some(isInLoss);
@@ -210,21 +215,21 @@ export class OutcomeComparison {
     }
     const mayBeLost = (write: LoggedWrite): boolean => {
       const isLater = isFinal(write) || found >= 0 || write.revision.low > revision;
-      return write.isMade !== false && isLater && (!this.#fits || isInLoss(write));
+      return write.isMade !== false && isLater && (!this.fits || isInLoss(write));
     };
     const first = later.find((each) => each === omitted || mayBeLost(each));
     if (first !== undefined) this.lacking.set(key, first.index);
   }
 
   #isCovered(revision: number): boolean {
-    return this.#fits && this.#covered.some(({ low, high }) => low <= revision && revision <= high);
+    return this.fits && this.#covered.some(({ low, high }) => low <= revision && revision <= high);
   }
 
-  #fail(fault: RowFault, high: number): void {
+  #fail(fault: RowFault): void {
     if (this.faults.length === MAX_FAULTS) this.hasSlipped = true;
     else {
       this.faults.push(fault);
-      this.#lost.push({ low: fault.revision, high });
+      this.#lost.push({ low: fault.revision, high: fault.high });
     }
   }
 }
@@ -240,6 +245,7 @@ interface AwaitedChange {
  * a compaction keeps. Takes rows from the newest to the oldest.
  */
 class HistoryCheck {
+  readonly brokenKeys = new Map<KeyText, number>();
   readonly #compactRevision: number;
   readonly #awaited = new Map<string, AwaitedChange>();
   #broken: string | undefined;
@@ -271,7 +277,8 @@ class HistoryCheck {
     return this.#broken;
   }
 
-  #report(key: string, { revision }: AwaitedChange): void {
+  #report(key: string, { revision, next }: AwaitedChange): void {
+    if (next !== undefined && !this.brokenKeys.has(key)) this.brokenKeys.set(key, revision);
     const shown = () => shownKey(Buffer.from(key, 'latin1'));
     this.#broken ??= `the change of the key ${shown()} at revision ${revision} does not follow from its earlier changes`;
   }

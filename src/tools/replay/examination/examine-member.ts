@@ -88,7 +88,7 @@ export async function withMembers<T>(
           opened instanceof Error
             ? opened
             : { verdict: opened.verdict, outline: opened.reader.outline },
-        start: await startOfFlawedLog(fs, resultOf(opened)),
+        start: await startOfFlawedLog(fs, files, resultOf(opened)),
         recovery: await readRecoveryRecord(fs, join(files.dataDirectory, 'member')),
         database: isComparable ? await withAgreement(fs, used, reader) : used,
         ...membership,
@@ -101,9 +101,9 @@ export async function withMembers<T>(
   }
 }
 
-async function startOfFlawedLog(fs: Fs, log: CheckedLog | undefined) {
+async function startOfFlawedLog(fs: Fs, { program }: MemberFiles, log: CheckedLog | undefined) {
   if ((log?.verdict.damage ?? log?.verdict.torn) === undefined) return undefined;
-  return log && startOfLog(fs, log.reader.files.directory);
+  return log && startOfLog(fs, log.reader.files.directory, program);
 }
 
 function openLog(fs: Fs, files: MemberFiles, onProgress?: Progress): Promise<CheckedLog> {

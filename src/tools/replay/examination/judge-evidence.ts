@@ -119,7 +119,9 @@ function databaseFaults({ database, isDatabaseForeign }: MemberEvidence): Findin
 function lostEnd(evidence: MemberEvidence, outline: LogOutline): Finding[] {
   const { files, database, isDatabaseForeign, start, members } = evidence;
   const { snapNames = [] } = files;
-  const { commit, term: loggedTerm } = outline.hardState;
+  const { term: loggedTerm } = outline.hardState;
+  // A start cuts the hard state of a torn write off with its entries.
+  const { commit } = start === undefined || start instanceof Error ? outline.hardState : start;
   const end = start === undefined || start instanceof Error ? endOf(outline) : start.lastIndex;
   const { appliedIndex = 0, term = 0 } = (isDatabaseForeign ? undefined : database?.position) ?? {};
   const lost = (text: string, etcdText?: string) =>

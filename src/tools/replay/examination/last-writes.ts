@@ -1,13 +1,14 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
 import { crc32c } from '../../../base/crc32c.js';
 import type { RangeBounds } from '../../../base/range-bounds.js';
-import { boundsOf, isOneKey, isWithin } from '../../../base/range-bounds.js';
+import { isOneKey, isWithin } from '../../../base/range-bounds.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { SortedRows } from '../../../storage/backend/sorted-rows.js';
 import { demandedRevision, MAX_KEYS } from '../outcomes/known-keys.js';
 import { type LoggedRequest, type Operation, operationOf } from '../outcomes/logged-request.js';
 import type { Bounds, Maybe, Outcome } from '../outcomes/outcome.js';
 import { Fingerprints } from '../outcomes/revision-traces.js';
+import { writeOf } from '../outcomes/writes.js';
 
 /** Maximum number of writes that are kept of one key, and of deleted ranges: the latest ones. */
 const MAX_WRITES = 16;
@@ -68,9 +69,11 @@ export class LastWrites {
   #add(operation: Operation | undefined, write: LoggedWrite, succeeded?: boolean): void {
     // Spreading the write would take most of the time.
     const { index, isMade, revision, demanded } = write;
-    if (operation?.$case === 'requestPut') {
-      const { key, lease, ignoreValue, ignoreLease } = operation.value;
-      const print = ignoreValue || ignoreLease ? crc32c(key) : printOf(operation.value);
+    const made = writeOf(operation);
+    if (made?.kind === 'put') {
+      const { key, value, lease } = made;
+      const print =
+        value === undefined || lease === undefined ? crc32c(key) : printOf({ key, value, lease });
       this.puts.add(print);
       this.#push(keyText(key), {
         index,
@@ -78,10 +81,10 @@ export class LastWrites {
         revision,
         demanded,
         print,
-        lease: ignoreLease ? undefined : lease,
+        lease,
       });
-    } else if (operation?.$case === 'requestDeleteRange') {
-      const range = boundsOf(operation.value);
+    } else if (made !== undefined) {
+      const { range } = made;
       if (isOneKey(range)) this.#push(range.start, write);
       else if (isMade !== false) this.#delete(range, { index, isMade, revision });
     } else if (operation?.$case === 'requestTxn') {

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type KeyText, keyText } from '../../../base/bytes.js';
+import { keyText } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { checkRow } from '../../../member/bootstrap/take-over-rows.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
@@ -11,52 +11,29 @@ import {
 } from '../../../storage/backend/backend.js';
 import { writeBuckets } from '../../../storage/bbolt/stream-file.js';
 import {
-  encodeMainRevision,
   isRevisionKey,
   isTombstoneKey,
   mainRevisionOf,
 } from '../../../storage/mvcc/revision-key.js';
 import {
   type Database,
+  type DatabaseDamage,
   findBucket,
   isDatabaseDamage,
   isLmdbFile,
   openDatabase,
-  readDatabase,
   rowsOf,
 } from '../../files/database/database.js';
-import { openKeyspace } from '../../files/database/keyspace.js';
 import { scanLeaves } from '../../files/database/scan-keys.js';
-import type { Bounds } from '../outcomes/outcome.js';
 import { type DatabaseView, openScratchBackend } from '../state/replayed-file.js';
-import { RowComparison } from '../state/row-comparison.js';
 import { attempt, resultOf } from './examine-database.js';
 
 /** A deletion that is further than this from the last readable put has a damaged revision. */
-const MAX_FINAL_DELETIONS = 1_000_000;
+export const MAX_FINAL_DELETIONS = 1_000_000;
 /** Further gaps count as a part of the last one. */
 const MAX_GAPS = 100;
 
 type Report = (damage: { file: string; offset: number | undefined; reason: string }) => void;
-
-/** Another database of the cluster, which may be damaged too. */
-export interface Donor extends DatabaseView {
-  /** Whether it has the same compaction, and so the same rows as far as it goes. */
-  readonly isAlike?: boolean;
-  /** Whether it also ends with the same entry. */
-  readonly isLevel?: boolean;
-}
-
-export interface SoundCopy extends DatabaseView {
-  /** Revisions of which rows may be missing, or may be ones that a compaction had removed. */
-  readonly lost: readonly Bounds[];
-  /** The donors that had all rows of a damaged part. */
-  readonly used: readonly Donor[];
-  /** Whether the tree has lost rows or has outdated ones, in an unknown place. */
-  readonly isPlaceUnknown: boolean;
-  /** The highest revision of a put. */
-  readonly revision: number;
-}
 
 /** The rows between two others. */
 type Gap = readonly [after: Buffer, before: Buffer];
@@ -65,113 +42,136 @@ type Gap = readonly [after: Buffer, before: Buffer];
 const START = Buffer.alloc(1);
 const END = Buffer.alloc(1, 0xff);
 
-export interface SoundCopyOptions {
-  readonly isLmdb: boolean;
-  readonly donors: readonly Donor[];
-  /** The copy's other buckets. */
-  readonly buckets: ReadonlyMap<Bucket, readonly Row[]>;
-  /** A temporary directory for the copy. */
-  readonly directory: string;
-  readonly report?: Report;
+/** A part of the bucket `key` in a tree that may be damaged. */
+export type TreePart =
+  /** The rows are valid until the next part is requested. */
+  | { readonly kind: 'rows'; readonly rows: readonly Row[] }
+  /** A page or a row that cannot be read. */
+  | { readonly kind: 'gap'; readonly damage?: DatabaseDamage | undefined }
+  /** Damage that ends the walk. After its last row, a tree of LMDB compares its totals. */
+  | { readonly kind: 'failure'; readonly damage: DatabaseDamage };
+
+/** Yields the sound rows of a tree and the gaps between them, in their order. */
+export async function* treeParts({ fs, path }: DatabaseView): AsyncGenerator<TreePart> {
+  const skipped: TreePart[] = [];
+  const onDamage = (damage: DatabaseDamage): void => {
+    skipped[0] ??= { kind: 'gap', damage };
+  };
+  let database: Database | undefined;
+  try {
+    database = await openDatabase(fs, path);
+    const bucket = await findBucket(database, 'key');
+    if (bucket === undefined) yield { kind: 'gap' };
+    for await (const rows of bucket?.rows({ reuses: true, blocks: true, onDamage }) ?? []) {
+      yield* skipped.splice(0);
+      if (rows.every(isSoundKeyRow)) yield { kind: 'rows', rows };
+      else {
+        for (const row of rows)
+          yield isSoundKeyRow(row) ? { kind: 'rows', rows: [row] } : { kind: 'gap' };
+      }
+    }
+    yield* skipped;
+  } catch (damage) {
+    if (!isDatabaseDamage(damage)) throw damage;
+    yield* skipped;
+    yield { kind: 'failure', damage };
+  } finally {
+    await database?.close();
+  }
 }
 
 /**
- * Copies the readable rows of the bucket `key` to a new database. The rows of damaged pages come
- * from the donors, and else from all pages of the file, also free ones.
+ * Searches all pages of a file, also free ones, and puts the wanted rows into `found`. A commit
+ * writes changed pages to new places, so free pages have old copies of rows. They also have rows
+ * that a compaction has removed.
  */
-export async function copySoundKeys(
-  damaged: DatabaseView,
-  options: SoundCopyOptions,
-): Promise<SoundCopy> {
-  const { fs, path: file } = damaged;
-  const { directory, buckets, report } = options;
-  let revision = 0;
-  const notePuts = (rows: Iterable<Row>): undefined => {
-    for (const [key] of rows) {
-      if (!isTombstoneKey(key)) revision = Math.max(revision, mainRevisionOf(key));
-    }
-  };
-  const { gaps, damage, isPlaceUnknown } = await walk(damaged, { rows: notePuts });
-  if (isDatabaseDamage(damage)) report?.({ file, offset: damage.offset, reason: damage.reason });
-  const patches = await openScratchBackend(fs, directory);
-  try {
-    const { open, used } = await findLostRows(damaged, gaps, patches, options);
-    const path = join(directory, 'db');
-    notePuts(patches.range('key', START));
-    let hasWildRows = false;
-    await writeBuckets(fs, path, async (add) => {
-      const rows = (all: readonly Row[]): Promise<void> => {
-        const kept = all.filter(([key]) => mainRevisionOf(key) < revision + MAX_FINAL_DELETIONS);
-        hasWildRows ||= kept.length < all.length;
-        return add('key', kept);
-      };
-      const gap = async (gap: Gap): Promise<void> => {
-        for (const row of found.range('key', ...gap)) if (isIn(gap, row[0])) await rows([row]);
-      };
-      await rows([]);
-      await patches.commit();
-      const found = await patches.snapshot();
-      await walk(damaged, { rows, gap }).finally(() => found.close());
-      for (const [name, kept] of buckets) await add(name, kept);
-    });
-    if (hasWildRows) open.push([encodeMainRevision(revision), END]);
-    const lost = open.map(([after, before]) => ({
-      low: after === START ? 1 : mainRevisionOf(after),
-      high: before === END ? Number.POSITIVE_INFINITY : mainRevisionOf(before),
-    }));
-    return { fs, path, lost, used, isPlaceUnknown, revision };
-  } finally {
-    await patches.close();
-  }
-}
-
-/** Puts rows for the gaps into `patches`. Returns the gaps of which no donor had all rows. */
-async function findLostRows(
+export async function scanForRows(
   { fs, path: file }: DatabaseView,
-  gaps: readonly Gap[],
-  patches: Backend,
-  { donors, isLmdb, report }: SoundCopyOptions,
-): Promise<{ open: Gap[]; used: Donor[] }> {
-  let open = [...gaps];
-  const used: Donor[] = [];
-  const patch = (rows: readonly Row[]): Promise<void> | undefined => {
-    for (const [key, value] of rows) {
-      if (open.some((gap) => isIn(gap, key))) patches.put('key', keyText(key), Buffer.from(value));
-    }
-    return patches.backpressure();
-  };
-  for (const donor of donors) {
-    if (!donor.isAlike || open.length === 0) continue;
-    const unseen = new Set(open.flat().map((edge) => keyText(edge)));
-    for (const edge of donor.isLevel ? [START, END] : [START]) unseen.delete(keyText(edge));
-    const own = await walk(donor, {
-      rows: (rows) => {
-        for (const [key] of rows) unseen.delete(keyText(key));
-        return patch(rows);
-      },
-    });
-    const left = open.filter(
-      (gap) =>
-        own.isPlaceUnknown ||
-        gap.some((edge) => unseen.has(keyText(edge))) ||
-        own.gaps.some(([after, before]) => after.compare(gap[1]) < 0 && before.compare(gap[0]) > 0),
-    );
-    if (left.length < open.length) used.push(donor);
-    open = left;
-  }
-  if (open.length === 0) return { open, used };
-  for await (const leaf of scanLeaves(fs, file, isLmdb ? 'lmdb' : 'bbolt')) {
+  kind: Database['kind'],
+  isWanted: (row: Row) => boolean,
+  found: Backend,
+  report?: Report,
+): Promise<void> {
+  for await (const leaf of scanLeaves(fs, file, kind)) {
     const tell = (problem: string) =>
       report?.({ file, offset: undefined, reason: `page ${leaf.page}: ${problem}` });
     if ('problem' in leaf) tell(leaf.problem);
     for (const row of 'rows' in leaf ? leaf.rows : []) {
-      if (!isRevisionKey(row[0]) || !open.some((gap) => isIn(gap, row[0]))) continue;
-      if (isSoundKeyRow(row)) await patch([row]);
-      else tell(`the row ${row[0].toString('hex')} is not a KeyValue`);
+      const [key, value] = row;
+      if (!isRevisionKey(key) || !isWanted(row)) continue;
+      if (isSoundKeyRow(row)) found.put('key', keyText(key), Buffer.from(value));
+      else tell(`the row ${key.toString('hex')} is not a KeyValue`);
     }
+    await found.backpressure();
   }
-  for (const donor of donors) await walk(donor, { rows: patch });
-  return { open, used };
+  await found.commit();
+}
+
+/** Returns the highest revision of a put. Unlike a deletion, a put repeats it in its value. */
+export function lastPutIn(rows: Iterable<Row>): number {
+  let revision = 0;
+  for (const [key] of rows) {
+    if (!isTombstoneKey(key)) revision = Math.max(revision, mainRevisionOf(key));
+  }
+  return revision;
+}
+
+/**
+ * Copies the readable revisions of a damaged database to a new one, and returns its path. The rows
+ * of damaged pages come from all pages of the file, also free ones.
+ * @param report called at least once: for the first fault, and for what cannot be read
+ */
+export async function salvageDatabase(
+  fs: Fs,
+  file: string,
+  directory: string,
+  report: Report,
+): Promise<string> {
+  const damaged = { fs, path: file };
+  let isReported = false;
+  const tell: Report = (damage) => {
+    isReported = true;
+    report(damage);
+  };
+  const gaps: Gap[] = [];
+  let lastPut = 0;
+  const damage = await walk(damaged, {
+    rows: (rows) => {
+      lastPut = Math.max(lastPut, lastPutIn(rows));
+    },
+    gap: ([after, before]) => {
+      gaps.push([(gaps.length === MAX_GAPS ? gaps.pop()?.[0] : undefined) ?? after, before]);
+    },
+  });
+  if (damage !== undefined) tell({ file, offset: damage.offset, reason: damage.reason });
+  const path = join(directory, 'db');
+  const patches = await openScratchBackend(fs, directory);
+  try {
+    const kind = (await isLmdbFile(fs, file)) ? 'lmdb' : 'bbolt';
+    const isLost = ([key]: Row) => gaps.some((gap) => isIn(gap, key));
+    if (gaps.length > 0) await scanForRows(damaged, kind, isLost, patches, tell);
+    const limit = Math.max(lastPut, lastPutIn(patches.range('key', START))) + MAX_FINAL_DELETIONS;
+    const meta = (await soundBuckets(damaged, ['meta']))?.get('meta') ?? [];
+    const compactionMarks = meta.filter(([, value]) => isRevisionKey(value));
+    await writeBuckets(fs, path, async (add) => {
+      const rows = (all: readonly Row[]): Promise<void> =>
+        add(
+          'key',
+          all.filter(([key]) => mainRevisionOf(key) < limit),
+        );
+      const gap = async (gap: Gap): Promise<void> => {
+        for (const row of found.range('key', ...gap)) if (isIn(gap, row[0])) await rows([row]);
+      };
+      await rows([]);
+      const found = await patches.snapshot();
+      await walk(damaged, { rows, gap }).finally(() => found.close());
+      await add('meta', compactionMarks);
+    });
+  } finally {
+    await patches.close();
+  }
+  if (!isReported) report({ file, offset: undefined, reason: 'a row cannot be read' });
+  return path;
 }
 
 function isIn([after, before]: Gap, key: Buffer): boolean {
@@ -179,102 +179,28 @@ function isIn([after, before]: Gap, key: Buffer): boolean {
 }
 
 interface TreeVisitor {
-  /** The rows are valid only during the call. */
-  rows(rows: readonly Row[]): Promise<void> | undefined;
-  gap?(gap: Gap): Promise<void>;
+  rows(rows: readonly Row[]): Promise<void> | void;
+  gap(gap: Gap): Promise<void> | void;
 }
 
-/** Passes the sound rows of a tree and the gaps between them, in their order. */
-async function walk(
-  view: DatabaseView,
-  visitor: TreeVisitor,
-): Promise<{ gaps: Gap[]; damage: Error | undefined; isPlaceUnknown: boolean }> {
-  const gaps: Gap[] = [];
-  let damage: Error | undefined;
-  let [last, hasSkipped, isPlaceUnknown] = [START, false, false];
-  const onDamage = (error?: Error): void => {
-    damage ??= error;
-    hasSkipped = true;
-  };
-  const endGap = (before: Buffer): Promise<void> | undefined => {
-    hasSkipped = false;
-    gaps.push([(gaps.length === MAX_GAPS ? gaps.pop()?.[0] : undefined) ?? last, before]);
-    return visitor.gap?.([last, before]);
-  };
-  const take = async (rows: readonly Row[]): Promise<void> => {
-    const [first, final] = [rows[0], rows.at(-1)];
-    if (first === undefined || final === undefined) return;
-    if (hasSkipped) await endGap(Buffer.from(first[0]));
-    last = Buffer.from(final[0]);
-    await visitor.rows(rows);
-  };
-  let database: Database | undefined;
-  try {
-    database = await openDatabase(view.fs, view.path);
-    const bucket = await findBucket(database, 'key');
-    if (bucket === undefined) onDamage();
-    for await (const rows of bucket?.rows({ reuses: true, blocks: true, onDamage }) ?? []) {
-      if (rows.every(isSoundKeyRow)) await take(rows);
-      else for (const row of rows) await (isSoundKeyRow(row) ? take([row]) : onDamage());
+/** Like {@link treeParts}, with the edges of each gap. Returns the first damage. */
+async function walk(view: DatabaseView, visitor: TreeVisitor): Promise<DatabaseDamage | undefined> {
+  let damage: DatabaseDamage | undefined;
+  let [last, isInGap] = [START, false];
+  for await (const part of treeParts(view)) {
+    if (part.kind !== 'rows') {
+      damage ??= part.damage;
+      isInGap = true;
+      continue;
     }
-  } catch (error) {
-    if (!isDatabaseDamage(error)) throw error;
-    // After its last row, a tree of LMDB compares its totals.
-    isPlaceUnknown = last !== START;
-    onDamage(error);
-  } finally {
-    await database?.close();
+    const [first, final] = [part.rows[0], part.rows.at(-1)];
+    if (first === undefined || final === undefined) continue;
+    if (isInGap) await visitor.gap([last, Buffer.from(first[0])]);
+    [last, isInGap] = [Buffer.from(final[0]), false];
+    await visitor.rows(part.rows);
   }
-  if (hasSkipped) await endGap(END);
-  return { gaps, damage, isPlaceUnknown };
-}
-
-/** Returns the readable rows of a damaged database in whose place a sound one has others. */
-export function conflictingRows(
-  damaged: DatabaseView,
-  { fs, path }: DatabaseView,
-  lastRevision: number,
-): Promise<ReadonlyMap<KeyText, Buffer>> {
-  return readDatabase(fs, path, async (sound) => {
-    const comparison = new RowComparison(await openKeyspace(sound), 0, lastRevision);
-    await walk(damaged, { rows: (rows) => comparison.take(rows) });
-    await comparison.finish();
-    return comparison.conflicts;
-  });
-}
-
-/** Returns the rows that record compactions, or undefined if they cannot be read. */
-export async function compactionMarks(view: DatabaseView): Promise<Row[] | undefined> {
-  const meta = (await soundBuckets(view, ['meta']))?.get('meta');
-  return meta?.filter(([, value]) => isRevisionKey(value));
-}
-
-/**
- * Copies the readable revisions of a damaged database to a new one, and returns its path.
- * @param report called at least once: for the first fault, and for what cannot be read
- */
-export async function salvageDatabase(
-  fs: Fs,
-  path: string,
-  directory: string,
-  report: Report,
-): Promise<string> {
-  let isReported = false;
-  const copy = await copySoundKeys(
-    { fs, path },
-    {
-      isLmdb: await isLmdbFile(fs, path),
-      donors: [],
-      buckets: new Map([['meta', (await compactionMarks({ fs, path })) ?? []]]),
-      directory,
-      report: (damage) => {
-        isReported = true;
-        report(damage);
-      },
-    },
-  );
-  if (!isReported) report({ file: path, offset: undefined, reason: 'a row cannot be read' });
-  return copy.path;
+  if (isInGap) await visitor.gap([last, END]);
+  return damage;
 }
 
 /** Returns the rows of small buckets, or undefined if one of them is damaged. */

@@ -1,20 +1,18 @@
 import { keyText } from '../../../base/bytes.js';
-import { boundsOf, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
+import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { type EtcdErrorName, etcdError } from '../../../protocol/proto/errors.js';
-import type {
-  PutRequest,
-  RequestOp,
-  TxnRequest,
-} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { RequestOp, TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KnownKeys } from './known-keys.js';
 import type { Operation } from './logged-request.js';
 import type { Bounds, Maybe } from './outcome.js';
+import { type Put, writeOf } from './writes.js';
 
 /** A write in a branch. It is not certain if it is in a nested transaction of unknown course. */
 export type Write = { readonly isCertain: boolean } & (
-  | { readonly kind: 'put'; readonly put: PutRequest }
+  | { readonly kind: 'put'; readonly put: Put }
   | { readonly kind: 'delete'; readonly range: RangeBounds }
-  | { readonly kind: 'revoke'; readonly lease: bigint }
+  /** `isComplete` tells whether the log has attached all keys of the lease. */
+  | { readonly kind: 'revoke'; readonly lease: bigint; readonly isComplete: boolean }
 );
 
 /** One way in which a request may have gone. */
@@ -58,7 +56,8 @@ export function revocationCourses(lease: bigint, { keys }: Situation): Course[] 
   const exists = keys.hasLease(lease);
   const attached = keys.keysOfLease(lease);
   const changesKeys = attached.keys.length > 0 || (attached.isComplete ? false : undefined);
-  const writes = [{ kind: 'revoke', lease, isCertain: true } as const];
+  const { isComplete } = attached;
+  const writes = [{ kind: 'revoke', lease, isComplete, isCertain: true } as const];
   return [
     ...(exists === true ? [] : [refusedCourse(etcdError('LeaseNotFound').message)]),
     ...(exists === false ? [] : [{ isRefused: false, writes, changesKeys }]),
@@ -102,22 +101,21 @@ class Branch {
   #take(operations: readonly RequestOp[], isCertain: boolean): void {
     const { keys, revision, compacted, doomedKey } = this.#situation;
     for (const { request } of operations) {
-      if (request?.$case === 'requestPut') {
-        const put = request.value;
-        if (put.lease !== 0n) this.#require(keys.hasLease(put.lease), 'LeaseNotFound', isCertain);
-        if (put.ignoreValue || put.ignoreLease) {
-          this.#require(keys.stateOf(keyText(put.key)).exists, 'KeyNotFound', isCertain);
-        }
-        this.#add({ kind: 'put', put, isCertain }, true);
-      } else if (request?.$case === 'requestDeleteRange') {
-        const range = boundsOf(request.value);
+      const write = writeOf(request);
+      if (write?.kind === 'put') {
+        const { key, lease, needsKey } = write;
+        if (lease) this.#require(keys.hasLease(lease), 'LeaseNotFound', isCertain);
+        if (needsKey) this.#require(keys.stateOf(keyText(key)).exists, 'KeyNotFound', isCertain);
+        this.#add({ kind: 'put', put: write, isCertain }, true);
+      } else if (write !== undefined) {
+        const { range } = write;
         const isHit = doomedKey !== undefined && isWithin(doomedKey, range);
         this.#add({ kind: 'delete', range, isCertain }, isHit || keys.hasKeyIn(range));
       } else if (request?.$case === 'requestTxn') {
         const holds = comparisonsHold(request.value, keys);
         if (holds !== false) this.#take(request.value.success, isCertain && holds === true);
         if (holds !== true) this.#take(request.value.failure, isCertain && holds === false);
-      } else if (request !== undefined && request.value.revision > 0) {
+      } else if (request?.$case === 'requestRange' && request.value.revision > 0) {
         const read = request.value.revision;
         this.#require(isAtLeast(revision, read), 'FutureRev', isCertain);
         const isGone = isAtLeast(compacted, read + 1);

@@ -18,8 +18,9 @@ import {
 import { MemoryBackend } from '../../../storage/backend/memory.js';
 import type { KnownKeys } from './known-keys.js';
 import { authChangeOf, changesAlarms, type LogSurvey } from './log-survey.js';
-import { type AppliedRequest, forEachOperation, operationOf } from './logged-request.js';
+import { type AppliedRequest, operationOf } from './logged-request.js';
 import { GUARD_BUCKETS, type StoredFacts } from './stored-facts.js';
+import { forEachWrite } from './writes.js';
 
 /** The error of a refused request, `undefined` if it is let in, or `MAYBE`. */
 export type Refusal = EtcdError | undefined | typeof MAYBE;
@@ -106,7 +107,11 @@ export class Guards {
     }
     const alarm = this.#checkAlarms(logged);
     if (alarm instanceof EtcdError) return alarm;
-    return this.#checkPermission(index, logged) ?? alarm;
+    const refusal = this.#checkPermission(index, logged);
+    const mayBeFull =
+      this.#alarms?.has(AlarmType.NOSPACE) ?? !this.#proofs.has(`${this.#alarmEpoch} no alarm`);
+    const maySkip = mayBeFull && maySkipPermissions(this.#version, logged);
+    return refusal !== undefined && maySkip ? MAYBE : (refusal ?? alarm);
   }
 
   /** Applies a request to users, roles and alarms, after {@link check} has not refused it. */
@@ -201,8 +206,8 @@ export class Guards {
     if (refusal !== undefined || store.user(caller.username)?.isAdmin === true) return refusal;
     // To use a lease, a user must be allowed to write all of its keys.
     const leases = logged.kind === 'leaseRevoke' ? [logged.request.ID] : [];
-    forEachOperation(operationOf(logged), ({ $case, value }) => {
-      if ($case === 'requestPut' && value.lease !== 0n) leases.push(value.lease);
+    forEachWrite(operationOf(logged), (write) => {
+      if (write.kind === 'put' && write.lease) leases.push(write.lease);
     });
     return leases.every((id) => this.#keys.keysOfLease(id).isComplete) ? undefined : MAYBE;
   }
@@ -238,6 +243,14 @@ export function dependsOnRelease(
     isRefused(request) &&
     !isRefused({ compare, success: success.map(checked), failure: failure.map(checked) })
   );
+}
+
+/**
+ * Whether a request may have been applied without any check of permissions, if the alarm NOSPACE
+ * was active. From that alarm to their next start, etcd 3.4 and early releases of 3.5 check none.
+ */
+export function maySkipPermissions(version: string, logged: AppliedRequest): boolean {
+  return !(Number(version.split('.')[1]) >= 6) && !needsSpace(logged);
 }
 
 function alarmsOf(facts: StoredFacts | undefined): AlarmStore {

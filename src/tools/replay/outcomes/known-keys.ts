@@ -5,11 +5,11 @@ import {
   type Compare,
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
-  type PutRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { SortedRows } from '../../../storage/backend/sorted-rows.js';
 import { hashOf } from '../../files/keys/key-row.js';
 import type { Bounds, Maybe } from './outcome.js';
+import type { Put } from './writes.js';
 
 /** Maximum number of keys, and of leases, in memory. When there are more, all are forgotten. */
 export const MAX_KEYS = 250_000;
@@ -139,21 +139,22 @@ export class KnownKeys {
   }
 
   /** @param revision undefined if the put may not have been made */
-  put(request: PutRequest, revision: Bounds | undefined, writer: number): void {
+  put(request: Put, revision: Bounds | undefined, writer: number): void {
     const { askedKeys, comparesValues } = this.#options;
-    const { lease, ignoreLease, ignoreValue } = request;
+    const { value, lease = 0n } = request;
+    const keepsLease = request.lease === undefined;
     if (lease === 0n && askedKeys?.size === 0 && this.#keys.size === 0) return;
     const key = keyText(request.key);
     if (lease === 0n && askedKeys?.has(key) === false && this.#keys.get(key) === undefined) return;
     const before = this.stateOf(key);
     if (lease !== 0n) this.#lease(lease).keys.add(key);
-    if (revision === undefined || (ignoreLease && before.exists !== true)) {
+    if (revision === undefined || (keepsLease && before.exists !== true)) {
       this.#set(key, UNKNOWN_KEY);
       return;
     }
     const old = before.exists ? before : undefined;
     if (lease !== 0n) this.#lease(lease).exists = true;
-    if (old !== undefined && old.lease !== lease && !ignoreLease) {
+    if (old !== undefined && old.lease !== lease && !keepsLease) {
       this.#leases.get(old.lease)?.keys.delete(key);
     }
     const any = { low: 1, high: revision.high };
@@ -163,8 +164,8 @@ export class KnownKeys {
       mod: revision,
       create: old?.create ?? (before.exists === false ? revision : any),
       version: version ?? (before.exists === false ? ONE : any),
-      value: ignoreValue ? old?.value : comparesValues ? valueText(request.value) : undefined,
-      lease: ignoreLease ? (old?.lease ?? 0n) : lease,
+      value: value === undefined ? old?.value : comparesValues ? valueText(value) : undefined,
+      lease: keepsLease ? (old?.lease ?? 0n) : lease,
       writer,
     });
   }

@@ -1,4 +1,5 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
+import { isOneKey } from '../../../base/range-bounds.js';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   Compare_CompareTarget as CompareTarget,
@@ -12,6 +13,7 @@ import {
   operationOf,
 } from './logged-request.js';
 import type { StoredFacts } from './stored-facts.js';
+import { writeOf } from './writes.js';
 
 /** More changes of users and roles than this count as gaps. */
 const MAX_AUTH_CHANGES = 100_000;
@@ -132,18 +134,19 @@ export class LogSurvey {
     else this.roles.set(change.role, index);
   }
 
-  #takeOperation({ $case, value }: Operation): void {
-    if ($case === 'requestDeleteRange') this.#ask(value.key, value.rangeEnd.length > 0);
-    if ($case === 'requestPut' && (value.ignoreValue || value.ignoreLease)) this.#ask(value.key);
-    if ($case !== 'requestTxn') return;
-    for (const { key, rangeEnd, target } of value.compare) {
-      this.#ask(key, rangeEnd.length > 0);
+  #takeOperation(operation: Operation): void {
+    const write = writeOf(operation);
+    if (write?.kind === 'delete') this.#ask(write.range.start, !isOneKey(write.range));
+    else if (write?.needsKey) this.#ask(keyText(write.key));
+    if (operation.$case !== 'requestTxn') return;
+    for (const { key, rangeEnd, target } of operation.value.compare) {
+      this.#ask(keyText(key), rangeEnd.length > 0);
       this.comparesValues ||= target === CompareTarget.VALUE;
     }
   }
 
-  #ask(key: Buffer, isRange = false): void {
+  #ask(key: KeyText, isRange = false): void {
     if (isRange || (this.askedKeys?.size ?? 0) >= MAX_KEYS) this.askedKeys = undefined;
-    this.askedKeys?.add(keyText(key));
+    this.askedKeys?.add(key);
   }
 }

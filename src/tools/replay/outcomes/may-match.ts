@@ -4,7 +4,8 @@ import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import type { RecordFields } from '../../../protocol/proto/hot/record.js';
 import { decodeLogEntry, RecordType } from '../../../storage/wal/record-types.js';
 import type { EntrySearch } from '../../logs/entry-search.js';
-import { forEachOperation, loggedRequestOf, operationOf } from './logged-request.js';
+import { loggedRequestOf, operationOf } from './logged-request.js';
+import { forEachWrite } from './writes.js';
 
 /** Rules out most entries that `searchFilter` would, at a small part of its cost. */
 export function mayMatch({ keys, value }: EntrySearch, entry: EntryFields): boolean {
@@ -12,10 +13,10 @@ export function mayMatch({ keys, value }: EntrySearch, entry: EntryFields): bool
   const operation = keys && operationOf(loggedRequestOf(entry));
   if (keys === undefined || operation === undefined) return true;
   let isPossible = false;
-  forEachOperation(operation, ({ $case, value: request }) => {
-    if ($case === 'requestDeleteRange') isPossible = true;
-    if ($case !== 'requestPut' || isPossible || isBelow(request.key, keys.key)) return;
-    isPossible = keys.end === undefined || isBelow(request.key, keys.end);
+  forEachWrite(operation, (write) => {
+    if (write.kind === 'delete') isPossible = true;
+    else if (!isPossible && !isBelow(write.key, keys.key))
+      isPossible = keys.end === undefined || isBelow(write.key, keys.end);
   });
   return isPossible;
 }

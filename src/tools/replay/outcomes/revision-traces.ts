@@ -1,15 +1,16 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
 import { crc32c } from '../../../base/crc32c.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { boundsOf, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
+import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { type Database, openDatabase } from '../../files/database/database.js';
 import { openKeyspace } from '../../files/database/keyspace.js';
 import type { Write } from './courses.js';
 import { demandedRevision, MAX_KEYS } from './known-keys.js';
-import { forEachOperation, type LoggedRequest, operationOf } from './logged-request.js';
+import { type LoggedRequest, operationOf } from './logged-request.js';
 import { isUnusable, type StoredFacts } from './stored-facts.js';
+import { forEachWrite } from './writes.js';
 
 /** Maximum number of puts that are kept. Later requests count as able to make any revision. */
 const MAX_PUTS = 8_000_000;
@@ -79,11 +80,10 @@ export class RevisionTraces {
   takeRequest(position: number, logged: LoggedRequest): void {
     let flags = logged.kind === 'leaseRevoke' ? ANY_DELETION : 0;
     const ranges: RangeBounds[] = [];
-    forEachOperation(operationOf(logged), ({ $case, value }) => {
-      if ($case === 'requestDeleteRange') ranges.push(boundsOf(value));
-      if ($case !== 'requestPut') return;
-      if (value.ignoreValue || this.#puts.size === MAX_PUTS) flags |= ANY_PUT;
-      else this.#puts.add(fingerprint(value.key, value.value));
+    forEachWrite(operationOf(logged), (write) => {
+      if (write.kind === 'delete') ranges.push(write.range);
+      else if (write.value === undefined || this.#puts.size === MAX_PUTS) flags |= ANY_PUT;
+      else this.#puts.add(fingerprint(write.key, write.value));
     });
     if (logged.kind === 'txn' && logged.request.compare.some((each) => demandedRevision(each))) {
       flags |= IS_UPDATE;
@@ -128,7 +128,9 @@ export class RevisionTraces {
         return key !== undefined && (write.kind === 'revoke' || isWithin(key, write.range));
       }
       const { put } = write;
-      return stored !== 0 && (put.ignoreValue || fingerprint(put.key, put.value) === stored);
+      return (
+        stored !== 0 && (put.value === undefined || fingerprint(put.key, put.value) === stored)
+      );
     });
   }
 

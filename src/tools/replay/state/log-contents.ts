@@ -8,6 +8,7 @@ import { EntryType } from '../../../raft/types.js';
 import type { EntryLog } from '../../logs/merged-log.js';
 import { MAX_KEYS } from '../outcomes/known-keys.js';
 import { forEachOperation, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
+import { putOf } from '../outcomes/writes.js';
 
 /** A higher number in a request is no revision that a client has seen. */
 const MAX_REVISION = 2 ** 50;
@@ -43,7 +44,7 @@ export class LogContents {
     else if (logged.kind === 'follow') [this.isOfFollower, this.valueKeys] = [true, undefined];
     else if (logged.kind === 'compaction') this.#name(logged.request.revision);
     forEachOperation(operationOf(logged), ({ $case, value }) => {
-      if ($case === 'requestPut' && (value.ignoreValue || value.ignoreLease)) this.#ask(value.key);
+      if ($case === 'requestPut' && putOf(value).needsKey) this.#ask(value.key);
       if ($case !== 'requestTxn') return;
       for (const { key, rangeEnd, target, result, targetUnion } of value.compare) {
         if (target >= CompareTarget.VALUE) this.#ask(key, rangeEnd.length > 0);

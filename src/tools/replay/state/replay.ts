@@ -6,6 +6,7 @@ import { finish } from '../../../base/steps.js';
 import { AlarmStore } from '../../../member/alarm/alarm-store.js';
 import { Quota } from '../../../member/alarm/quota.js';
 import { Applier } from '../../../member/apply/applier.js';
+import { authorizeApplied } from '../../../member/apply/authorize.js';
 import { encodeConfState } from '../../../member/apply/conf-state-json.js';
 import { ConsistentIndex } from '../../../member/apply/consistent-index.js';
 import {
@@ -22,7 +23,7 @@ import { FollowStore } from '../../../member/follow/follow-store.js';
 import { Lessor } from '../../../member/lease/lessor.js';
 import { Cluster } from '../../../member/membership/cluster.js';
 import { EtcdError } from '../../../protocol/proto/errors.js';
-import type { TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { AlarmType, type TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import { keyOf } from '../../../protocol/proto/hot/key-value.js';
 import { EMPTY_CONF_STATE } from '../../../raft/types.js';
@@ -37,7 +38,7 @@ import {
   type PageVisit,
   rowsOf,
 } from '../../files/database/database.js';
-import { dependsOnRelease } from '../outcomes/guards.js';
+import { dependsOnRelease, maySkipPermissions } from '../outcomes/guards.js';
 import { type AppliedRequest, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
 
 /** etcd's default, for the passwords that etcd 3.4 logs in plain text. */
@@ -50,8 +51,8 @@ export const SMALL_BUCKETS = BUCKETS.filter((name) => name !== 'key');
 export interface ReplayOptions {
   /** The state before the first entry; undefined for that of a new cluster. */
   readonly base?: Database | undefined;
-  /** Rows of `base` to replace, or to drop. */
-  readonly corrections?: ReadonlyMap<KeyText, Buffer | undefined> | undefined;
+  /** The keys of rows in `base` that are left out. */
+  readonly omitted?: ReadonlySet<KeyText> | undefined;
   /** Gets all rows of keys in their order, those of `base` first. It must not keep them. */
   readonly onRows: (rows: readonly Row[]) => Promise<void>;
   /** The keys whose values requests may ask for, or an empty backend that holds all rows. */
@@ -113,14 +114,17 @@ export class Replay {
 
   /** Applies an entry. Returns false, and changes nothing, if its effect cannot be known. */
   apply(entry: EntryFields, logged = loggedRequestOf(entry)): boolean {
-    const { consistentIndex, authorizer } = this.#parts;
+    const { consistentIndex } = this.#parts;
     consistentIndex.advance(entry.index, entry.term, entry.data.length > 0);
     // A result gets its members when it is restored.
     if (logged.kind === 'conf') consistentIndex.setConfState(encodeConfState(EMPTY_CONF_STATE));
     if (!('caller' in logged)) return logged.kind !== 'unreadable';
-    if (dependsOnRelease(this.version, authorizer, logged)) return false;
+    if (this.#dependsOnRelease(logged)) return false;
     // Roles and copied rows keep bytes of their request, whose memory the log's reader reuses.
-    const copy = () => loggedRequestOf({ ...entry, data: Buffer.from(entry.data) });
+    const copy = () => ({
+      ...loggedRequestOf({ ...entry, data: Buffer.from(entry.data) }),
+      caller: logged.caller,
+    });
     this.#carryOut(operationOf(logged) ? logged : (copy() as AppliedRequest));
     return true;
   }
@@ -169,7 +173,7 @@ export class Replay {
   }
 
   async #load(): Promise<void> {
-    const { base, onRows, visit, corrections } = this.#options;
+    const { base, onRows, visit, omitted } = this.#options;
     const { backend, store, lessor, auth, alarms, following } = this.#parts;
     for (const name of SMALL_BUCKETS) {
       for (const row of base ? await rowsOf(base, name) : []) backend.put(name, ...row);
@@ -177,12 +181,8 @@ export class Replay {
     const restorer = store.newRestorer();
     const keys = base && (await findBucket(base, 'key'));
     const reuses = backend instanceof PassingBackend;
-    const corrected = ([key, stored]: Row): Row[] => {
-      const value = corrections?.has(keyText(key)) ? corrections.get(keyText(key)) : stored;
-      return value === undefined ? [] : [[key, value]];
-    };
     for await (const batch of keys?.rows({ visit, reuses, blocks: reuses }) ?? []) {
-      const rows = corrections?.size ? batch.flatMap(corrected) : batch;
+      const rows = omitted?.size ? batch.filter(([key]) => !omitted.has(keyText(key))) : batch;
       for (const [key, value] of rows) {
         restorer.add(key, value);
         if (reuses) backend.keep(key, value);
@@ -198,6 +198,25 @@ export class Replay {
     }
     await store.stopCompactions();
     for (const part of [auth, alarms, following]) part.restore();
+  }
+
+  #dependsOnRelease(logged: AppliedRequest): boolean {
+    const { authorizer, alarms } = this.#parts;
+    const { version } = this;
+    if (dependsOnRelease(version, authorizer, logged)) return true;
+    if (
+      !alarms.has(AlarmType.NOSPACE) ||
+      ANSWERS_ONLY.has(logged.kind) ||
+      !maySkipPermissions(version, logged)
+    )
+      return false;
+    try {
+      authorizeApplied(authorizer, this.auth, logged.kind, logged.request, logged.caller);
+      return false;
+    } catch (error) {
+      if (error instanceof EtcdError) return true;
+      throw error;
+    }
   }
 
   #carryOut({ kind, request, caller }: AppliedRequest): void {

@@ -23,7 +23,7 @@ export interface DatabaseView {
 }
 
 /** `path` is that of the new file, in a temporary directory. */
-export interface ReplayedFile extends DatabaseView, Pick<ReplayOptions, 'corrections'> {
+export interface ReplayedFile extends DatabaseView, Pick<ReplayOptions, 'omitted'> {
   readonly base?: DatabaseView | undefined;
   /** See {@link LogContents}. */
   readonly valueKeys: ReadonlySet<KeyText> | undefined;
@@ -39,7 +39,7 @@ export async function openScratchBackend(fs: Fs, directory: string): Promise<Lmd
 
 /** Writes the state that `work` makes of a base, as a database of etcd, in one pass. */
 export async function writeReplayed<T>(
-  { fs, path, base: view, valueKeys, corrections, edit = (rows) => rows, onProgress }: ReplayedFile,
+  { fs, path, base: view, valueKeys, omitted, edit = (rows) => rows, onProgress }: ReplayedFile,
   work: (replay: Replay) => Promise<T>,
 ): Promise<T> {
   const cleanups = new CleanupStack();
@@ -55,7 +55,7 @@ export async function writeReplayed<T>(
       await onRows([]);
       const replay = await Replay.open({
         base,
-        corrections,
+        omitted,
         kept,
         onRows,
         visit,

@@ -8,9 +8,8 @@ import { readDatabase } from '../../files/database/database.js';
 import { type Keyspace, openKeyspace } from '../../files/database/keyspace.js';
 import type { DatabaseView } from './replayed-file.js';
 
-/** Maximum number of keys that are followed at a time, and of rows in {@link Difference}. */
+/** Maximum number of keys that are followed at a time. */
 const MAX_OPEN_KEYS = 1_000_000;
-const MAX_ROWS = 1000;
 const MAX_NAMED_KEYS = 10;
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -22,20 +21,15 @@ export interface Difference {
   readonly keys: readonly KeyText[];
   /** The revision up to which each confirms the other. */
   readonly confirmed: number;
-  /** Rows that only the second has, although the first has not compacted them. */
-  readonly rows: ReadonlyMap<KeyText, Buffer>;
 }
 
 /** Compares rows that are passed in their order with those of a database. */
 export class RowComparison {
-  /** Passed rows in whose place the database has others. */
-  readonly conflicts = new Map<KeyText, Buffer>();
   readonly #batches: AsyncIterator<readonly Row[]> | undefined;
   readonly #compacted: readonly [number, number];
   readonly #limit: number;
   /** Keys with rows that only one side has, since the last row that both have. */
   readonly #open = new Map<KeyText, { revision: number; values: (number | undefined)[] }>();
-  readonly #rows = new Map<KeyText, Buffer>();
   #batch: readonly Row[] | undefined = [];
   #at = 0;
   #first = NEVER;
@@ -76,7 +70,6 @@ export class RowComparison {
       revision: first === NEVER ? undefined : first,
       keys: open.flatMap(([key, { values }]) => (values[0] === values[1] ? [] : key)).sort(),
       confirmed: this.#limit < Math.max(...this.#compacted) ? 0 : confirmed,
-      rows: this.#rows,
     };
   }
 
@@ -88,11 +81,7 @@ export class RowComparison {
     const mayBeCompacted = !isInBoth && revision <= compacted;
     // The change that made the row needless may be one that this side has not reached.
     if (mayBeCompacted && compacted > this.#limit) return;
-    if (!mayBeCompacted) {
-      this.#first = Math.min(this.#first, revision);
-      const kept = side === 1 ? this.#rows : isInBoth && this.conflicts;
-      if (kept && kept.size < MAX_ROWS) kept.set(keyText(rowKey), Buffer.from(row));
-    }
+    if (!mayBeCompacted) this.#first = Math.min(this.#first, revision);
     const key = keyText(keyOf(row));
     const { values = [] } = this.#open.get(key) ?? {};
     const deleted = mayBeCompacted ? undefined : -1;
@@ -121,7 +110,7 @@ export function compareDatabases(
 }
 
 /** Returns a phrase such as `from revision 7 on, in the keys /a, /b`. */
-export function differenceText({ revision, keys }: Difference): string {
+export function differenceText({ revision, keys }: Pick<Difference, 'revision' | 'keys'>): string {
   const named = keys.slice(0, MAX_NAMED_KEYS).map((key) => shownKey(keyBytes(key)));
   const more = keys.length > named.length ? ` and ${keys.length - named.length} more` : '';
   const where = `in the ${keys.length === 1 ? 'key' : 'keys'} ${named.join(', ')}${more}`;

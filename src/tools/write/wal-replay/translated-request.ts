@@ -9,6 +9,7 @@ import {
   type RequestOp,
   type TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { keysOf, putOf } from '../../replay/outcomes/writes.js';
 
 /** A write request from a log. */
 export type LoggedRequest =
@@ -43,9 +44,7 @@ export class RequestTranslator {
     switch (logged.kind) {
       case 'put': {
         const { request } = logged;
-        // With `ignoreLease` the key keeps a lease that the request does not name.
-        if (request.ignoreLease) this.#keys.forget(request.key);
-        else this.#keys.put(request.key, request.lease);
+        this.#note({ $case: 'requestPut', value: request }, []);
         const lease = leaseOf(request.lease);
         return { kind: 'put', request: { ...request, lease }, isOutdated: false };
       }
@@ -122,12 +121,16 @@ export class RequestTranslator {
       // After the deletion of a range, nothing is known about any key.
       if (open.length === 0 || rangeEnd.length > 0) this.#keys.delete(key, rangeEnd);
       else this.#keys.forget(key);
-    } else if (request.value.ignoreLease) {
+      return;
+    }
+    const { lease } = putOf(request.value);
+    if (lease === undefined) {
+      // The key keeps a lease that the request does not name.
       this.#keys.forget(key);
     } else if (open.length === 0) {
-      this.#keys.put(key, request.value.lease);
+      this.#keys.put(key, lease);
     } else if (open.every((compare) => asksIfMissing(compare) && compare.key.equals(key))) {
-      this.#keys.exists(key, request.value.lease);
+      this.#keys.exists(key, lease);
     } else {
       this.#keys.forget(key);
     }
@@ -169,7 +172,10 @@ function isOfLoggedCluster({ targetUnion }: Compare): boolean {
 
 /** Returns the leases that a request attaches to keys. */
 export function leasesOf({ kind, request }: LoggedRequest): bigint[] {
-  if (kind === 'put') return request.lease === 0n ? [] : [request.lease];
+  if (kind === 'put') {
+    const { lease } = putOf(request);
+    return lease ? [lease] : [];
+  }
   if (kind === 'deleteRange') return [];
   return [...request.success, ...request.failure].flatMap(({ request: operation }) => {
     if (operation?.$case === 'requestPut')
@@ -182,7 +188,7 @@ export function leasesOf({ kind, request }: LoggedRequest): bigint[] {
 
 /** Returns the keys that a request depends on or may change. */
 export function touchedKeys({ kind, request }: LoggedRequest): RangeBounds[] {
-  if (kind === 'put') return [boundsOf({ key: request.key, rangeEnd: EMPTY_BYTES })];
+  if (kind === 'put') return [keysOf(putOf(request))];
   return kind === 'deleteRange' ? [boundsOf(request)] : transactionKeys(request);
 }
 

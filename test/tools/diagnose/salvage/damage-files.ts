@@ -2,10 +2,11 @@ import { existsSync } from 'node:fs';
 import { copyFile, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Random } from '../../../../src/base/platform/random/random.js';
-import type { Aged } from '../../../support/aged/aged-directory.js';
+import { type Aged, type AgedMember, keysAt } from '../../../support/aged/aged-directory.js';
 
 const KINDS = ['flip', 'zero', 'cut', 'empty', 'remove', 'roll back'] as const;
 const SECTOR_BYTES = 512;
+const PAGE_BYTES = 4096;
 
 export interface FileDamage {
   readonly part: 'log' | 'database' | 'snapshot';
@@ -72,6 +73,73 @@ async function damage(
   if (kind === 'cut' || kind === 'empty') bytes = bytes.subarray(0, kind === 'cut' ? at : 0);
   await writeFile(path, bytes);
   return kind === 'empty' ? '' : ` at ${at}`;
+}
+
+const databaseIn = (directory: string) => join(directory, 'member', 'snap', 'db');
+
+async function bytesOf(path: string): Promise<Buffer> {
+  return existsSync(path) ? readFile(path) : Buffer.alloc(0);
+}
+
+/** Zeroes a sector inside a large value in etcd's database, which leaves all pages readable. */
+export async function zeroInsideValue(
+  { members, record }: Aged,
+  random: Random,
+): Promise<FileDamage[]> {
+  const path = databaseIn(members[0].dataDirectory);
+  const bytes = await bytesOf(path);
+  const large = [...keysAt(record)].filter(([, value]) => value.length > 3 * SECTOR_BYTES);
+  const [key, value] = pick(large, random);
+  const sparesFreePages = random.integer(2) === 0;
+  if (!bytes.includes(value)) return [];
+  for (let at = bytes.indexOf(value); at >= 0; at = sparesFreePages ? -1 : bytes.indexOf(value)) {
+    const start = at - (at % SECTOR_BYTES) + 2 * SECTOR_BYTES;
+    bytes.fill(0, start, start + SECTOR_BYTES);
+  }
+  await writeFile(path, bytes);
+  return [{ part: 'database', kind: 'zero', text: `zeros inside ${key}` }];
+}
+
+/** Leaves what `cp` makes of etcd's database while etcd writes: its first pages are older. */
+export async function copyWhileRunning(
+  { members, record, shape }: Aged,
+  random: Random,
+): Promise<FileDamage[]> {
+  const path = databaseIn(members[0].dataDirectory);
+  const bytes = await bytesOf(path);
+  // The members of the cluster have got new files since their older copy.
+  if (shape === 'cluster' || bytes.length === 0) return [];
+  const older = await readFile(databaseIn(record.olderCopies.at(-1)?.directory ?? ''));
+  const pages = random.integer(2) === 0 ? 2 : 2 + random.integer(older.length / PAGE_BYTES - 2);
+  older.copy(bytes, 0, 0, pages * PAGE_BYTES);
+  await writeFile(path, bytes);
+  return [
+    {
+      part: 'database',
+      kind: 'roll back',
+      text: `copy of a running member, with ${pages} older pages`,
+    },
+  ];
+}
+
+/** Takes evidence away, and leaves nothing false in its place. */
+export async function destroyPart(
+  { dataDirectory, walDirectory }: AgedMember,
+  random: Random,
+): Promise<FileDamage> {
+  const segments = (await readdir(walDirectory)).filter((name) => name.endsWith('.wal')).sort();
+  const what = pick(['first pages', 'database', 'oldest log file'], random);
+  const text = `then lose the ${what}`;
+  if (what === 'oldest log file' && segments.length > 1) {
+    await rm(join(walDirectory, segments[0] ?? ''));
+    return { part: 'log', kind: 'remove', text };
+  }
+  const path = databaseIn(dataDirectory);
+  const bytes = await bytesOf(path);
+  if (what === 'first pages')
+    await writeFile(path, bytes.fill(0, 0, Math.min(bytes.length, 2 * PAGE_BYTES)));
+  else await rm(path, { force: true });
+  return { part: 'database', kind: 'remove', text };
 }
 
 /** Returns the offset of a byte in a sector that holds something. */

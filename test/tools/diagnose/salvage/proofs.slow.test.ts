@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { cp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, it, onTestFinished, vi } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { bcryptPasswordHasher } from '../../../../src/base/platform/passwords/bcrypt-password-hasher.js';
@@ -18,7 +19,14 @@ import { keysAt } from '../../../support/aged/record.js';
 import { runCommand } from '../../../support/run-command.js';
 import { seededRandom } from '../../../support/seeded-random.js';
 import { makeTempDir, tempDir } from '../../../support/temp-dir.js';
-import { damageFiles, type FileDamage } from './damage-files.js';
+import { type AgedBackup, backupOf } from './aged-backups.js';
+import {
+  copyWhileRunning,
+  damageFiles,
+  destroyPart,
+  type FileDamage,
+  zeroInsideValue,
+} from './damage-files.js';
 import { recordedMembers } from './recorded-members.js';
 import { differentKeys, hashOfFiles, keysIn, type SalvageJson } from './support.js';
 
@@ -48,19 +56,20 @@ beforeAll(async () => {
 }, AGING_MILLIS);
 
 const counts = new Map<string, number>();
-afterAll(() =>
-  console.log(
-    [...counts]
-      .sort()
-      .map(([name, count]) => `${count}\t${name}`)
-      .join('\n'),
-  ),
-);
+const count = (name: string) => counts.set(name, (counts.get(name) ?? 0) + 1);
+/** For each kind of result: the unchecked keys, and all keys. */
+const shares = new Map<string, [number, number]>();
+afterAll(() => {
+  const lines = [...counts].sort().map(([name, count]) => `${count}\t${name}`);
+  for (const [name, [part, all]] of [...shares].sort())
+    lines.push(`${((100 * part) / all).toFixed(1)} %\tof ${all} keys are unchecked ${name}`);
+  console.log(`${COUNT} seeds from ${FIRST_SEED} on, and the hard ones:\n${lines.join('\n')}`);
+});
 
 it.each([
   ...new Set([...Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at), ...HARD_SEEDS]),
 ])(
-  'what salvage calls proved is what the clients were told (seed %i)',
+  'salvage confirms only what the clients were told, and more evidence never harms it (seed %i)',
   async (seed) => {
     // Hashing the plain passwords in a log of 3.4 would take most of the time. Nobody logs in here.
     const hashing = vi.spyOn(bcryptPasswordHasher, 'hashWithSalt').mockReturnValue('hash');
@@ -71,22 +80,87 @@ it.each([
     const original = recorded.find((each) => each.server === server && each.shape === shape);
     assert(original !== undefined);
     const aged = await copyAged(original, await tempDir());
-    const damage: (readonly FileDamage[])[] = [];
+    const damage: FileDamage[][] = [];
     const purges = random.integer(2) === 0;
     for (const member of aged.members) {
       if (purges) await purge(member, random);
-      damage.push(await harm(aged, member, random));
+      damage.push([...(await harm(aged, member, random))]);
     }
+    const first = random.integer(4);
+    if (first === 0) damage[0]?.push(...(await zeroInsideValue(aged, random)));
+    // Only pages of one file are mixed.
+    const isReplaced = damage[0]?.some(({ text }) => /^(roll back db|skip entries)/.test(text));
+    if (first === 1 && !isReplaced) damage[0]?.push(...(await copyWhileRunning(aged, random)));
+    const backup = await backupOf(original, random);
     try {
-      const outcome = await check(original, aged, damage);
-      counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
+      await checkLaws(original, aged, damage, backup, random);
     } catch (error) {
       const what = damage.map((each) => each.map(({ text }) => text).join(', ')).join('; ');
-      throw new Error(`${aged.server} ${shape}, ${what}: ${error}`, { cause: error });
+      throw new Error(`${aged.server} ${shape}, ${what}, ${backup.text}: ${error}`, {
+        cause: error,
+      });
     }
   },
   AGING_MILLIS,
 );
+
+/** Salvages the damaged members, then with a backup, and then with a further part destroyed. */
+async function checkLaws(
+  original: Aged,
+  aged: Aged,
+  damage: FileDamage[][],
+  backup: AgedBackup,
+  random: Random,
+): Promise<void> {
+  await checkExamination(aged, damage);
+  const alone = await check(original, aged, damage);
+  count(alone.outcome);
+  const backed = await check(original, aged, damage, backup);
+  assertNoWorse('a backup', alone, backed);
+  if (backup.isOfDayBefore) addShares(alone, backed);
+
+  const keepsBackup = random.integer(2) === 0;
+  const at = random.integer(aged.members.length);
+  const holdsFalseData = hasFalseData(aged, damage.flat());
+  damage[at]?.push(await destroyPart(aged.members[at] as AgedMember, random));
+  const rest = await check(original, aged, damage, keepsBackup ? backup : undefined);
+  const before = keepsBackup ? backed : alone;
+  // Changed bytes and skipped entries are no evidence: without them, a true copy may decide.
+  const explained = holdsFalseData ? before.listed : new Set<string>();
+  assertNoWorse('a part that was destroyed afterwards', rest, before, explained);
+}
+
+/** Compares a result with the one that has a further source. */
+function assertNoWorse(
+  source: string,
+  without: Result,
+  given: Result,
+  exempt = new Set<string>(),
+): void {
+  const spoiled = [...without.right].filter((key) => !given.right.has(key) && !exempt.has(key));
+  const reports = `without it: ${without.stdout} with it: ${given.stdout}`;
+  assert(spoiled.length === 0, `${source} has spoiled ${spoiled}; ${reports}`);
+  const isLosing = without.hasRights && !given.hasRights && exempt.size === 0;
+  assert(!isLosing, `${source} has spoiled users or leases; ${reports}`);
+}
+
+function addShares(alone: Result, backed: Result): void {
+  const isWhole = [alone, backed].every(
+    ({ report }) => report && report.start_revision === report.revision,
+  );
+  for (const [name, { report }] of [
+    ['without a backup', alone],
+    ['with a backup of the day before', backed],
+  ] as const) {
+    for (const kind of ['in all results', ...(isWhole ? ['where no write may be lost'] : [])]) {
+      const [part, all] = shares.get(`${kind}, ${name}`) ?? [0, 0];
+      shares.set(`${kind}, ${name}`, [
+        part + (report?.key_counts.unchecked ?? 0),
+        all + (report?.keys ?? 0),
+      ]);
+    }
+  }
+}
 
 const databaseOf = (directory: string) => join(directory, 'member', 'snap', 'db');
 const indexIn = (name = '') => Number.parseInt(name.slice(17, 33), 16);
@@ -118,82 +192,136 @@ async function harm(
   ];
 }
 
-async function check(
-  original: Aged,
-  aged: Aged,
-  damage: readonly (readonly FileDamage[])[],
-): Promise<string> {
-  const { record, members, shape, directory } = aged;
-  const hasSlipped = shape === 'skipped' || shape === 'repeated';
-  const hit = (part: FileDamage['part']) =>
-    damage.map((each) => each.some((one) => one.part === part));
-  for (const [at, member] of members.entries()) {
-    if (hasSlipped || hit('database')[at]) continue;
+type Damage = readonly (readonly FileDamage[])[];
+
+interface Result {
+  readonly outcome: string;
+  readonly stdout: string;
+  /** Undefined if nothing is left. */
+  readonly report: SalvageJson | undefined;
+  /** The keys that exist, and have the right value. */
+  readonly right: ReadonlySet<string>;
+  /** The doubtful, lost and unchecked keys. */
+  readonly listed: Set<string>;
+  /** Whether the users, roles and leases are right. */
+  readonly hasRights: boolean;
+}
+
+const hasSlipped = ({ shape }: Aged) => shape === 'skipped' || shape === 'repeated';
+const hits = (damage: Damage, part: FileDamage['part']) =>
+  damage.map((each) => each.some((one) => one.part === part));
+
+/** Whether a database may have readable rows that no client was told, or lack some unseen. */
+function hasFalseData(aged: Aged, damage: readonly FileDamage[]): boolean {
+  return (
+    hasSlipped(aged) ||
+    damage.some(({ part, kind }) => part === 'database' && /flip|zero/.test(kind))
+  );
+}
+
+async function checkExamination(aged: Aged, damage: Damage): Promise<void> {
+  for (const [at, member] of aged.members.entries()) {
+    if (hasSlipped(aged) || hits(damage, 'database')[at]) continue;
     const { database, findings } = await examineMember(nodeFs, member);
     assert.equal(database?.fault, undefined);
     if (damage[at]?.length === 0) assert.deepEqual(findings, []);
   }
+}
+
+async function check(
+  original: Aged,
+  aged: Aged,
+  damage: Damage,
+  backup?: AgedBackup,
+): Promise<Result> {
+  const { record, members, directory } = aged;
   const to = join(await tempDir(), 'new');
   const before = await hashOfFiles(directory);
   const places = members.flatMap((each) => [each.dataDirectory, `--wal-dir=${each.walDirectory}`]);
-  const { stdout, stderr, exitCode } = await runCommand(Salvage, [
-    ...places,
-    '--to',
-    to,
-    '-w=json',
-  ]);
+  const flags = ['--to', to, '-w=json', ...(backup ? ['--backup', backup.path] : [])];
+  const { stdout, stderr, exitCode } = await runCommand(Salvage, [...places, ...flags]);
   assert.equal(await hashOfFiles(directory), before, 'the files were changed');
   const provable = await provableKeys(original, aged);
+  const isHit = hits(damage, 'database');
   if (
     stderr.includes('nothing can be salvaged') &&
+    !backup &&
     provable.length === 0 &&
-    hit('database').every(Boolean)
-  )
-    return 'nothing is left';
+    isHit.every(Boolean)
+  ) {
+    const none = new Set<string>();
+    return {
+      outcome: 'nothing is left',
+      stdout,
+      report: undefined,
+      right: none,
+      listed: none,
+      hasRights: false,
+    };
+  }
   assert(exitCode === 0 || exitCode === 7, stderr);
   const report: SalvageJson = JSON.parse(stdout);
-  const keys = await keysIn(to);
-  const wrong = differentKeys(keys, keysAt(record));
+  const [keys, truth] = [await keysIn(to), keysAt(record)];
+  const wrong = differentKeys(keys, truth);
   const fail = (what: string, named: readonly string[]) =>
     assert(named.length === 0, `${what}: ${named} ${stdout}`);
-  assert.equal(report.keys, keys.size);
+  const listed = new Set([...report.unchecked_keys, ...report.uncertain_keys].map(atob));
+  const confirmed = [...keys.keys()].filter((key) => !listed.has(key));
+  assert.deepEqual(
+    [report.keys, report.key_counts.confirmed],
+    [keys.size, confirmed.length],
+    stdout,
+  );
+  fail(
+    'confirmed, but wrong',
+    confirmed.filter((key) => wrong.includes(key)),
+  );
+
+  // A missing key may have left no name. The report must then admit that its revision is affected.
   const lastChange = (key: string) =>
     record.changes.findLast((each) => each.key === key)?.revision ?? 0;
-  const mayHide =
-    hasSlipped ||
-    damage.flat().some(({ part, kind }) => part === 'database' && /flip|zero/.test(kind));
+  const mayHide = hasFalseData(aged, damage.flat());
   // The three entries that were skipped made revisions that the database gave to later ones.
-  const unchecked = report.unchecked_revision && report.unchecked_revision + (hasSlipped ? 3 : 0);
-  const isOdd = report.unchecked_keys.length > 0;
-  assert(mayHide || !isOdd, stdout);
+  const unchecked =
+    report.unchecked_revision && report.unchecked_revision + (hasSlipped(aged) ? 3 : 0);
+  const unnamed = wrong.filter((key) => !listed.has(key));
   const isAdmitted = (key: string) =>
-    report.unchecked_keys.includes(btoa(key)) ||
     (mayHide && unchecked > 0 && lastChange(key) <= unchecked) ||
-    (report.start_revision > report.revision &&
-      (lastChange(key) === 0 ||
-        lastChange(key) > report.exact_revision ||
-        report.uncertain_keys.includes(btoa(key))));
+    (report.start_revision > report.revision && lastChange(key) > report.exact_revision);
   fail(
-    'wrong in silence',
-    wrong.filter((key) => !isAdmitted(key)),
+    'missing in silence',
+    unnamed.filter((key) => !isAdmitted(key)),
   );
+
+  const isOdd = stdout.includes('names a revision that its key never had');
+  assert(mayHide || !isOdd, stdout);
   if (report.exact && !isOdd) assert.equal(report.revision, record.revision, stdout);
   else if (!report.exact && report.start_revision < record.revision)
     assert.match(stdout, /--bump-revision/);
-  if (!hasSlipped && hit('database').includes(false))
+  if (!hasSlipped(aged) && isHit.includes(false)) {
     fail(
       'a sound database has more',
       wrong.filter((key) => !report.uncertain_keys.includes(btoa(key)) || !mayHide),
     );
+  }
   fail(
     'the log has more',
     wrong.filter((key) => provable.includes(key)),
   );
-  if (report.verdict === 'proved') {
-    fail('proved, but wrong', wrong);
-    assert.deepEqual(await rightsIn(to), await rightsIn(original.members[0].dataDirectory));
-  }
-  return `${report.verdict}, ${wrong.length === 0 ? 'all keys right' : 'some keys wrong, as it admits'}`;
+  const hasRights = isDeepStrictEqual(
+    await rightsIn(to),
+    await rightsIn(original.members[0].dataDirectory),
+  );
+  if (report.verdict === 'proved')
+    fail('proved, but wrong', [...wrong, ...(hasRights ? [] : ['users or leases'])]);
+  const state =
+    wrong.length === 0
+      ? 'all keys right'
+      : unnamed.length === 0
+        ? 'each wrong key is listed'
+        : 'keys of lost or unchecked revisions are missing, and no source has their names';
+  const right = new Set([...truth.keys()].filter((key) => !wrong.includes(key)));
+  return { outcome: `${report.verdict}, ${state}`, stdout, report, right, listed, hasRights };
 }
 
 /** Returns the leases, roles and users of a member. The hash of a password may have another salt. */

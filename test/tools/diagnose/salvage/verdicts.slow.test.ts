@@ -14,7 +14,6 @@ import { Snapshotter } from '../../../../src/storage/snap/snapshotter.js';
 import { encodeV2Store } from '../../../../src/storage/snap/v2-store-json.js';
 import { salvageMember } from '../../../../src/tools/diagnose/salvage/salvage-member.js';
 import { readDatabase, rowsOf } from '../../../../src/tools/files/database/database.js';
-import { factsOf } from '../../../../src/tools/replay/outcomes/stored-facts.js';
 import { runCommand } from '../../../support/run-command.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import {
@@ -65,15 +64,12 @@ describe('a lone member', () => {
 
   it('is unchecked before its log, and is not called exact then', async () => {
     const member = await writeMember(PUTS, { logFrom: 13, applied: 14 });
-    const proved = [
-      `${member.database}: its keys agree with the log after revision 3`,
-      'entries 15 to 16: the checksums are right, and none is missing',
-    ];
     expect(await salvage([member])).toMatchObject({
       ...PROVED,
       verdict: 'unchecked',
       unchecked_revision: 3,
-      proved,
+      proved: ['4 keys are confirmed by the log'],
+      unchecked_keys: ['/1', '/2'].map(btoa),
     });
     const { stdout } = await runCommand(Salvage, [member.path, '--to', `${member.path}.new`]);
     expect(stdout).toContain('keep the original');
@@ -161,7 +157,7 @@ describe('a lone member', () => {
       exact_revision: 4,
       uncertain: ['/5', '/6'],
       text: expect.stringContaining('entry 14 of'),
-      proved: [expect.any(String)],
+      unchecked_keys: ['/1', '/2', '/3'].map(btoa),
     });
     expect(await salvage([ahead])).toMatchObject({ values: ALL, ids: [] });
   });
@@ -171,9 +167,9 @@ describe('a lone member', () => {
     await zeroPage(member.database, 'v4.');
     expect(await salvage([member])).toMatchObject({
       values: 'v1 v2 v4 v5 v6',
-      ids: ['revisions'],
-      exact_revision: 2,
-      uncertain: ['/4'],
+      ids: [],
+      start_revision: 8,
+      uncertain: [],
     });
   });
 
@@ -183,11 +179,11 @@ describe('a lone member', () => {
     });
     for (const value of ['v3.', 'w3.']) await zeroPage(member.database, value);
     const report = await salvage([member]);
-    expect(report.text.match(/\d+ to \d+/g)).toEqual(['3 to 6', '9 to 12']);
+    expect(report.text.match(/\d+ to \d+/g)).toEqual(['3 to 5', '9 to 11']);
     expect(report).toMatchObject({
       values: 'w1 w2 w5 w6',
       used: [`the sound pages of ${member.database}`],
-      proved: [],
+      key_counts: { confirmed: 1, unchecked: 3 },
       unchecked_revision: 12,
     });
   });
@@ -206,8 +202,11 @@ describe('a lone member', () => {
     await flip(member.log, 'in-the-hole');
     expect(await salvage([member], ...flags)).toMatchObject({
       values,
-      ids: ['revisions'],
-      used: [`the sound pages of ${member.database}`, used[0], 'entries 14 to 18 of the log'],
+      ids: [],
+      used: [
+        `the sound pages of ${member.database}`,
+        `the backup ${backup.database} with the log, up to entry 18`,
+      ],
     });
   });
 
@@ -228,7 +227,7 @@ describe('a lone member', () => {
     expect(await salvage([member])).toMatchObject({
       values: '3 b',
       ids: ['entries'],
-      used: [`the sound pages of ${member.database}`],
+      used: [member.database],
     });
     const late = await writeMember(['put /b b', 'put /a 1', 'put /a 2', 'put /c c', 'compact 5'], {
       skipped: [11, 13, 14],
@@ -236,14 +235,14 @@ describe('a lone member', () => {
     expect(await salvage([late])).toMatchObject({ values: '2 b c', ids: ['entries'] });
   });
 
-  it('keeps a wrong row if the log has nothing to put in its place', async () => {
+  it("corrects a row that is no key's last", async () => {
     const member = await writeMember(['put /z z', 'put /a first', 'put /a second', 'put /b b'], {
       logFrom: 12,
     });
     await flip(member.database, 'first');
     const { rows, ...report } = await salvage([member]);
-    expect(report).toMatchObject({ values: 'second b z', uncertain: ['/a'], revision: 5 });
-    expect(`${await rows('key')}`).toContain('!irst');
+    expect(report).toMatchObject({ values: 'second b z', ids: [], revision: 5 });
+    expect(`${await rows('key')}`).toContain('first');
   });
 
   it('leaves compacted rows to the first start only if its entries add little', async () => {
@@ -319,7 +318,7 @@ describe('a lone member', () => {
       unchecked_keys: [btoa('/a')],
     });
     const { stdout } = await runCommand(Salvage, [member.path, '--to', `${member.path}.new`]);
-    expect(stdout).toMatch(/Entry 12 names.*conditions:\n {2}\/a\n.*keep the original/s);
+    expect(stdout).toMatch(/keep the original.*1 unchecked .*condition.*Entry 12 names/s);
   });
 
   it('that has never had a leader has lost nothing', async () => {
@@ -333,7 +332,7 @@ describe('a lone member', () => {
     });
     const member = await writeMember(PUTS);
     expect(await salvage([member])).toMatchObject({
-      proved: [`${member.database}: its keys agree with the log`],
+      proved: ['6 keys are confirmed by the log'],
     });
   });
 
@@ -342,7 +341,7 @@ describe('a lone member', () => {
     const own = { ...member, path: (await salvage([member], '--format=etcdkit')).to };
     expect(await salvage([own])).toMatchObject({
       ...PROVED,
-      proved: [expect.stringContaining('its checksums are right')],
+      proved: ['6 keys are confirmed by checksums'],
     });
     await flip(join(own.path, 'member', 'snap', 'db.lmdb'), 'v3.');
     expect(await salvage([own])).toMatchObject({
@@ -358,8 +357,8 @@ describe('a lone member', () => {
     await flip(member.database, '/key');
     expect(await salvage([member])).toMatchObject({
       values: `${ALL} v7 v8`,
-      exact_revision: 7,
-      uncertain: ['!key', '/key'],
+      exact_revision: 9,
+      uncertain: [],
     });
   });
 
@@ -443,7 +442,9 @@ describe('a lone member', () => {
     const { path } = await writeMember(PUTS.slice(4), { applied: 0, isRestored: true });
     await mkdir(join(path, 'lost+found'));
     const backup = (await salvage([await writeMember(PUTS)], '--format=snapshot')).to;
-    const { verdicts } = JSON.parse((await runCommand(Doctor, [path, '-w=json'])).stdout);
+    const { stdout, stderr } = await runCommand(Doctor, [path, '-w=json']);
+    expect(stdout, stderr).not.toBe('');
+    const { verdicts } = JSON.parse(stdout);
     const [first, install, restore] = verdicts[0].next;
     await runCommand(Salvage, first.command.split(' ').slice(2));
     await rename(/move (\S+) away.*the step before/.exec(restore.text)?.[1] ?? '', `${path}.few`);
@@ -483,11 +484,10 @@ describe('a backup with stored changes', () => {
       await writeMember(requests, { applied: 11 }),
       await writeMember(requests, { applied: stored, storedIndex: 11, skipped }),
     ];
-    const { revision } = await readDatabase(nodeFs, later.database, factsOf);
     const backup = {
       name: 'store',
       path: full.database,
-      extended: { path: later.database, revision },
+      extended: { path: later.database },
     };
     const to = join(await tempDir(), 'new');
     const report = await salvageMember({
@@ -555,9 +555,9 @@ describe('a backup with stored changes', () => {
   it('gives its rows to a damaged database that has later ones', async () => {
     const member = await writeMember(PUTS, { logFrom: 14 });
     await zeroPage(member.database, 'v1.');
-    const { used, keys } = await salvaged(member, 14, PUTS);
-    expect([used, keys]).toEqual([
-      [`the sound pages of ${member.database}`, 'the backup store, up to entry 14'],
+    const { used, grades } = await salvaged(member, 14, PUTS);
+    expect([used, grades.confirmed]).toEqual([
+      [`the sound pages of ${member.database}`, 'the backup store'],
       6,
     ]);
   });
@@ -570,9 +570,9 @@ describe('a backup with stored changes', () => {
     expect(await salvaged({ applied: 0, logFrom: 12 }, 17)).toMatchObject({ revision: 8, ids: [] });
   });
 
-  it('is named if it has more than the log', async () => {
+  it('is used if it has more than the log', async () => {
     expect(await salvaged({ applied: 0, logTo: 15 }, 16)).toMatchObject({
-      revision: 6,
+      revision: 7,
       ids: ['later-writes'],
     });
   });
@@ -717,13 +717,12 @@ describe('several members', () => {
     await flip(a.database, 'v1.');
     expect(await salvage([a, b, c])).toMatchObject(PROVED);
     expect(await salvage([a, b])).toMatchObject({
-      ids: ['revisions'],
+      ids: ['keys'],
       uncertain: ['/1'],
-      exact_revision: 1,
-      proved: [],
+      key_counts: { confirmed: 5, doubtful: 1 },
     });
     await flip(b.database, 'v2.');
-    expect(await salvage([a, b, c])).toMatchObject({ verdict: 'incomplete', values: ALL });
+    expect(await salvage([a, b, c])).toMatchObject(PROVED);
   });
 
   it('confirm each other only if their users are the same too', async () => {
@@ -733,7 +732,7 @@ describe('several members', () => {
       await salvage([a, await write(2, { logFrom: 17, applied: 17 }, requests)]),
     ).toMatchObject({
       ...PROVED,
-      proved: [expect.stringContaining('has the same keys')],
+      proved: [expect.stringContaining('another member')],
     });
     await flip(a.database, 'digest');
     expect(await salvage([a, b])).toMatchObject({
@@ -763,14 +762,14 @@ describe('several members', () => {
       { applied: 18, logTo: 18 },
       'unchecked',
     ],
-    ['a user that the other has not reached', {}, { applied: 20 }, 'unchecked'],
+    ['a user that the other has not reached', {}, { applied: 20 }, 'proved'],
     [
       'a grant that etcd 3.4 has, although its index is older',
       { applied: 19, storedIndex: 18, lacksTerm: true },
       { applied: 18 },
-      'proved',
+      'unchecked',
     ],
-    ['a grant that etcd 3.4 lacks', { skipped: [11], lacksTerm: true }, {}, 'unchecked'],
+    ['a grant that etcd 3.4 lacks', { skipped: [11], lacksTerm: true }, {}, 'leases'],
   ])('differ by %s', async (_, one, other, expected) => {
     const requests = ['grant 4', 'grant 5', ...PUTS, 'grant 6', 'revoke 5', 'user alice hash'];
     const members = [
@@ -781,7 +780,7 @@ describe('several members', () => {
     expect(ids[0] ?? verdict).toBe(expected);
   });
 
-  it('that lag outvote a missing lease, unless they differ in another way', async () => {
+  it('that lag outvote a missing lease', async () => {
     const requests = ['grant 4', ...PUTS, 'user alice hash'];
     const at = (id: number, applied: number, ...skipped: number[]) =>
       write(id, { logFrom: 16, applied, skipped }, requests);
@@ -791,12 +790,11 @@ describe('several members', () => {
       await at(3, 16),
     ]);
     expect([verdict, (await rows('lease')).length]).toEqual(['proved', 1]);
-    expect(
-      (await salvage([await at(1, 18, 11), await at(2, 18), await at(3, 17)])).used[0],
-    ).toContain('m3');
+    const later = await salvage([await at(1, 18, 11), await at(2, 18), await at(3, 17)]);
+    expect([later.verdict, (await later.rows('lease')).length]).toEqual(['proved', 1]);
   });
 
-  it('outvote a value with their sound pages, but only two together', async () => {
+  it('outvote a value with their sound pages', async () => {
     const [a, b, c] = await three({ logFrom: 16 });
     for (const { database } of [b, c]) await zeroPage(database, 'v3.');
     await flip(b.database, 'v2.');
@@ -804,8 +802,8 @@ describe('several members', () => {
     await flip(a.database, 'v1.');
     expect(await salvage([a, b, c])).toMatchObject({
       values: ALL,
-      uncertain: ['/1'],
-      exact_revision: 1,
+      uncertain: [],
+      unchecked_keys: ['/3', '/4'].map(btoa),
     });
   });
 
@@ -837,7 +835,7 @@ describe('several members', () => {
     await zeroPage(b.database, 'v3.');
     await flip(b.database, 'v2.');
     await cp(b.database, join(dirname(b.database), '0000000000000010.snap.db'));
-    expect(await salvage([a, b])).toMatchObject({ verdict: 'unchecked', values: ALL });
+    expect(await salvage([a, b])).toMatchObject({ uncertain: ['/2'], values: ALL });
   });
 
   it('confirm the revisions, whatever their clients name', async () => {

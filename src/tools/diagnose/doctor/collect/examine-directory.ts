@@ -21,11 +21,13 @@ import {
 import { type OpenMember, withMembers } from '../../../replay/examination/examine-member.js';
 import { type Finding, isOfDatabase, noteOf } from '../../../replay/examination/finding.js';
 import { isBlank, isRemoved, lastIndexOf } from '../../../replay/examination/judge-evidence.js';
+import { keyCountsOf, storedKeyLines } from '../../../replay/examination/key-grades.js';
 import {
   type MemberFiles,
   type MemberPlace,
   memberFiles,
 } from '../../../replay/examination/member-files.js';
+import { gradeStoredKeys } from '../../../replay/examination/stored-keys.js';
 import type { DirectoryFacts, MemberFacts } from '../facts.js';
 
 /** Examines the data directory of a stopped member. Changes nothing. */
@@ -148,6 +150,7 @@ async function readFacts(
   const withEffect = (wanted: Finding['effect']) =>
     findings.filter(({ effect }) => effect === wanted);
   const fatal = withEffect('fatal');
+  const grades = await gradeStoredKeys(fs, examination);
   const repairs = (await recentRepairs(fs, snapDirectory, Date.now())).length;
   const isFailing = fatal.length > 0 && repairs >= MAX_REPAIRS;
   const failing = `it was repaired ${repairs} times within a day: the disk or the memory is probably failing`;
@@ -174,6 +177,8 @@ async function readFacts(
     hasV2Keys: examination.hasV2Keys,
     clusterVersion: await clusterVersionIn(fs, examination),
     uncheckedRevision: database?.agreement?.uncheckedRevision ?? 0,
+    keyCounts: grades && keyCountsOf(grades),
+    keyLines: grades && storedKeyLines(grades),
     isRepairable: program === 'etcdkit' && !isFailing && fatal.length > 0 && !isMixed,
     isLogDamaged: !fatal.every(isOfDatabase),
     lacksWalDirectory: !hasWalDirectory && base.walDirectory === undefined,

@@ -1,13 +1,13 @@
-import { readDatabase } from '../../files/database/database.js';
-import type { EntryLog } from '../../logs/merged-log.js';
+import { readDatabase } from '../../../files/database/database.js';
+import type { EntryLog } from '../../../logs/merged-log.js';
 import {
   compareWithOutcomes,
   type OutcomeComparison,
-} from '../../replay/examination/compare-with-outcomes.js';
-import { loggedRequestOf } from '../../replay/outcomes/logged-request.js';
-import { RevisionTraces } from '../../replay/outcomes/revision-traces.js';
-import { factsOf } from '../../replay/outcomes/stored-facts.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
+} from '../../../replay/examination/compare-with-outcomes.js';
+import { loggedRequestOf } from '../../../replay/outcomes/logged-request.js';
+import { RevisionTraces } from '../../../replay/outcomes/revision-traces.js';
+import { factsOf } from '../../../replay/outcomes/stored-facts.js';
+import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 
 /** Number of the backup's last revisions that are searched in the log. */
 const SEARCHED_REVISIONS = 256;

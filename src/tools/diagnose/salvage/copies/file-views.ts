@@ -1,15 +1,18 @@
 import { basename } from 'node:path';
-import type { FileHandle, Fs } from '../../../base/platform/files/fs.js';
-import { LMDB_PAGE_BYTES } from '../../../storage/backend/lmdb-page.js';
-import { decodeMetaPage, encodeMetaPage } from '../../../storage/bbolt/meta.js';
-import { decodePageHeader, PAGE_BYTES, PAGE_HEADER_BYTES } from '../../../storage/bbolt/page.js';
-import { scanLeaves } from '../../files/database/scan-keys.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
+import type { FileHandle, Fs } from '../../../../base/platform/files/fs.js';
+import { LMDB_PAGE_BYTES } from '../../../../storage/backend/lmdb-page.js';
+import { decodeMetaPage, encodeMetaPage } from '../../../../storage/bbolt/meta.js';
+import { decodePageHeader, PAGE_BYTES, PAGE_HEADER_BYTES } from '../../../../storage/bbolt/page.js';
+import { scanLeaves } from '../../../files/database/scan-keys.js';
+import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 
 /** A truncated file is taken to have had at most this many bytes. */
 const MAX_FILE_BYTES = 2 ** 40;
 /** The header of the page that a cut has hit is searched this far before the cut. */
 const MAX_SEARCHED_BYTES = 64 * 1024 * 1024;
+
+/** Each commit that a search finds may cost a pass over the file. */
+const MAX_FOUND_COMMITS = 3;
 
 const INDEX_NAME = 'consistent_index';
 
@@ -18,18 +21,24 @@ export function hasLmdbName(path: string): boolean {
   return basename(path).includes('.lmdb');
 }
 
+/** The ways to read a database file, each of which shows one commit. */
+export interface CommitViews {
+  /** What the meta pages name: the last commit, and the one before, which a torn write spares. */
+  readonly named: readonly DatabaseView[];
+  /**
+   * Searches a bbolt file for its newest commits. The meta pages may be lost, or, in a copy of a
+   * running member, older than the other pages.
+   * @param lastIndex a commit that claims later entries is left from before a restore
+   */
+  search(lastIndex: number): Promise<readonly DatabaseView[]>;
+}
+
 /**
- * Returns ways to read a damaged database, the newest commit first. Both formats
- * keep the commit before the last one, each with a meta page of its own, and a write that a power
- * cut has torn spares that commit. The first view has both meta pages, and the others an earlier one. In
- * all of them, the part that was cut off a bbolt file reads as zeros, and so does the page that
+ * In all views, the part that was cut off a bbolt file reads as zeros, and so does the page that
  * the cut has hit.
  * @throws ErrnoException
  */
-export async function commitViews(
-  fs: Fs,
-  path: string,
-): Promise<readonly [DatabaseView, ...DatabaseView[]]> {
+export async function commitViews(fs: Fs, path: string): Promise<CommitViews> {
   const isLmdb = hasLmdbName(path);
   const file = await fs.open(path, { read: true });
   try {
@@ -47,49 +56,48 @@ export async function commitViews(
     const [one, other] = metas;
     const older =
       one && other ? [pages[one.transaction < other.transaction ? 0 : 1] as Buffer] : [];
-    const found = isLmdb || one ? [] : await metasFromRoots(fs, path, Math.floor(size / pageBytes));
-    const [newest = pages, ...earlier] = found.map((page) => [page, page]);
     const view = (head: Buffer[]) => ({
       path,
       fs: viewOf(fs, path, Buffer.concat(head), { whole, bytes }),
     });
-    return [
-      view(newest),
-      ...[...earlier, ...(isLmdb ? pages : older).map((page) => [page, page])].map(view),
-    ];
+    const commit = (meta: Buffer) => view([meta, meta]);
+    const shape = { pageBytes, highWaterMark: Math.floor(bytes / pageBytes) };
+    return {
+      named: [view(pages), ...(isLmdb ? pages : older).map(commit)],
+      search: async (lastIndex) =>
+        isLmdb
+          ? []
+          : (await newestRoots(fs, path, lastIndex)).map((root) => commit(metaPage(root, shape))),
+    };
   } finally {
     await file.close();
   }
 }
 
 /**
- * Makes meta pages for a bbolt file that has lost both. Each commit writes a new list of the buckets,
- * which contains the small bucket `meta` with the index of the last entry.
+ * Each commit writes a new list of the buckets, which contains the small bucket `meta` with the
+ * index of the last entry. Returns the pages of the newest lists.
  */
-async function metasFromRoots(fs: Fs, path: string, highWaterMark: number): Promise<Buffer[]> {
-  const roots: { root: number; index: Buffer }[] = [];
+async function newestRoots(fs: Fs, path: string, lastIndex: number): Promise<number[]> {
+  const roots: { page: number; index: number }[] = [];
   for await (const leaf of scanLeaves(fs, path, 'bbolt')) {
     const rows = 'rows' in leaf ? leaf.rows : [];
+    if (rows[0]?.[0].toString() !== 'alarm') continue;
     const meta = rows.find(([key]) => key.toString() === 'meta')?.[1];
     const at = meta?.indexOf(INDEX_NAME) ?? -1;
-    if (meta === undefined || at < 0 || rows[0]?.[0].toString() !== 'alarm') continue;
     const start = at + INDEX_NAME.length;
-    roots.push({ root: leaf.page, index: Buffer.from(meta.subarray(start, start + 8)) });
+    if (meta === undefined || at < 0 || start + 8 > meta.length) continue;
+    const index = Number(meta.readBigUInt64BE(start));
+    if (index <= lastIndex) roots.push({ page: leaf.page, index });
   }
-  return roots
-    .sort((a, b) => b.index.compare(a.index))
-    .slice(0, 2)
-    .map(({ root }) => {
-      const page = Buffer.alloc(PAGE_BYTES);
-      encodeMetaPage(page, 0, 0, {
-        pageBytes: PAGE_BYTES,
-        root,
-        freelist: undefined,
-        highWaterMark,
-        transaction: 2n,
-      });
-      return page;
-    });
+  roots.sort((a, b) => b.index - a.index);
+  return roots.slice(0, MAX_FOUND_COMMITS).map(({ page }) => page);
+}
+
+function metaPage(root: number, shape: { pageBytes: number; highWaterMark: number }): Buffer {
+  const page = Buffer.alloc(shape.pageBytes);
+  encodeMetaPage(page, 0, 0, { ...shape, root, freelist: undefined, transaction: 2n });
+  return page;
 }
 
 /**

@@ -1,0 +1,118 @@
+import type { Row } from '../../../../storage/backend/backend.js';
+import { mainRevisionOf } from '../../../../storage/mvcc/revision-key.js';
+import { findBucket, openDatabase, readDatabase } from '../../../files/database/database.js';
+import { openKeyspace } from '../../../files/database/keyspace.js';
+import type { ExaminedDatabase } from '../../../replay/examination/examine-database.js';
+import type { DatabaseView } from '../../../replay/state/replayed-file.js';
+import { complementOf, type RevisionRanges } from '../revision-ranges.js';
+
+/** Anything that has rows of the bucket `key`. */
+export interface RowSource {
+  /** What the user calls it. */
+  readonly name: string;
+  /** Sources that may share their damage, such as all files of one member, have one witness. */
+  readonly witness: string;
+  /** Yields the rows in their order. A batch is valid until the next one is requested. */
+  rows(): AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>;
+  /** The revisions of which it has every row that its compaction has left. */
+  readonly covered: RevisionRanges;
+  /** Rows up to this revision may have been removed by a compaction. */
+  readonly compacted: number;
+  /** The log or checksums prove the rows after this revision. Infinite if they prove none. */
+  readonly provedAfter: number;
+  readonly provedBy: 'the log' | 'checksums';
+  /** Whether a hash shows that it has not changed since it was saved. */
+  readonly hasHash: boolean;
+}
+
+/** The last entry of the members' log that a state has. */
+export interface LogPosition {
+  readonly index: number;
+  /** 0 if unknown. etcd 3.4 stores none, and may have later entries if they changed no key. */
+  readonly term: number;
+}
+
+/** The whole state of the cluster at one time, or what is left of it. */
+export interface Copy extends RowSource {
+  readonly origin: 'member' | 'backup' | 'replay';
+  /** Has the leases, users and roles. */
+  readonly view: DatabaseView;
+  /**
+   * - `sound`: no fault was found.
+   * - `damaged`: parts cannot be read, or contradict the log.
+   * - `end-lost`: likewise, and it may have had later revisions than those that can be read.
+   * - `slipped`: its member has skipped or repeated entries.
+   */
+  readonly condition: 'sound' | 'damaged' | 'end-lost' | 'slipped';
+  /** The last revision that it is known to have. */
+  readonly revision: number;
+  /** Undefined if the copy does not tell, or may be from before a restore renumbered the entries. */
+  readonly position: LogPosition | undefined;
+  /** A small bucket with a row that is known to be wrong. */
+  readonly faultyBucket?: string | undefined;
+  /** The size of its rows, if that is known. */
+  readonly bytes: number;
+}
+
+/** The witness of all backups. */
+export const BACKUP = 'backup';
+
+/** Describes a database of which every page and row can be read. */
+export async function wholeCopy(
+  view: DatabaseView,
+  examined: ExaminedDatabase,
+  source: Pick<Copy, 'name' | 'witness' | 'origin'>,
+): Promise<Copy> {
+  const { fault, agreement, verdict } = examined;
+  const { currentRevision, compactRevision } = await readDatabase(view.fs, view.path, openKeyspace);
+  const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
+  const hasChecksums = examined.position?.kind === 'lmdb';
+  const unchecked = fault === undefined ? agreement?.uncheckedRevision : undefined;
+  const flaw = agreement?.hasSlipped === true ? 'slipped' : 'damaged';
+  return {
+    ...source,
+    view,
+    rows: () => wholeRows(view),
+    covered: complementOf([], currentRevision),
+    compacted: Math.max(compactRevision, 0),
+    provedAfter: hasChecksums ? 0 : (unchecked ?? Number.POSITIVE_INFINITY),
+    provedBy: hasChecksums ? 'checksums' : 'the log',
+    hasHash: false,
+    condition: fault === undefined ? 'sound' : flaw,
+    revision: currentRevision,
+    position: positionOf(examined),
+    bytes: buckets.reduce((sum, { bytes }) => sum + bytes, 0),
+  };
+}
+
+export function positionOf({ position }: ExaminedDatabase): LogPosition | undefined {
+  return position?.appliedIndex ? { index: position.appliedIndex, term: position.term } : undefined;
+}
+
+export async function* wholeRows({ fs, path }: DatabaseView): AsyncGenerator<readonly Row[]> {
+  const database = await openDatabase(fs, path);
+  try {
+    yield* (await findBucket(database, 'key'))?.rows({ reuses: true, blocks: true }) ?? [];
+  } finally {
+    await database.close();
+  }
+}
+
+/** Returns 0 for a copy whose position is unknown. */
+export function indexOf({ position }: Copy): number {
+  return position?.index ?? 0;
+}
+
+/** Leaves of a source only its rows up to a revision. That it lacks a row then says nothing. */
+export function rowsOnly(source: RowSource, last: number): RowSource {
+  const { name, witness, provedBy } = source;
+  async function* rows(): AsyncGenerator<readonly Row[]> {
+    for await (const batch of source.rows()) {
+      const kept = batch.filter(([key]) => mainRevisionOf(key) <= last);
+      yield kept;
+      if (kept.length < batch.length) return;
+    }
+  }
+  const provedAfter = Number.POSITIVE_INFINITY;
+  return { name, witness, rows, covered: [], compacted: 0, provedAfter, provedBy, hasHash: false };
+}

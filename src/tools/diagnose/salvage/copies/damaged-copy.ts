@@ -1,0 +1,99 @@
+import type { Row } from '../../../../storage/backend/backend.js';
+import { MemoryBackend } from '../../../../storage/backend/memory.js';
+import {
+  type CompactionMarks,
+  readCompactionMarks,
+} from '../../../../storage/mvcc/compaction-marks.js';
+import { mainRevisionOf, subRevisionOf } from '../../../../storage/mvcc/revision-key.js';
+import type { ExaminedDatabase } from '../../../replay/examination/examine-database.js';
+import {
+  lastPutIn,
+  MAX_FINAL_DELETIONS,
+  soundBuckets,
+  treeParts,
+} from '../../../replay/examination/sound-pages.js';
+import type { Bounds } from '../../../replay/outcomes/outcome.js';
+import { SMALL_BUCKETS } from '../../../replay/state/replay.js';
+import type { DatabaseView } from '../../../replay/state/replayed-file.js';
+import { complementOf, FIRST_CHANGE } from '../revision-ranges.js';
+import { type Copy, positionOf } from './copy.js';
+import { hasLmdbName } from './file-views.js';
+
+const NO_END = Number.POSITIVE_INFINITY;
+
+/** Describes a database with pages or rows that cannot be read. Reads its tree once. */
+export async function damagedCopy(
+  view: DatabaseView,
+  examined: ExaminedDatabase,
+  source: Pick<Copy, 'name' | 'witness'>,
+): Promise<Copy> {
+  const marks = await compactionMarksOf(view);
+  const compacted = marks && Math.max(marks.scheduled ?? 0, marks.finished ?? 0);
+  const tree = await surveyTree(view, compacted);
+  const revision = Math.max(tree.revision, compacted ?? 0);
+  const damage = examined.verdict?.isSound === false ? examined.verdict.damage : undefined;
+  const isLmdb = hasLmdbName(view.path);
+  const isLocated =
+    isLmdb ||
+    tree.gaps.length > 0 ||
+    damage?.row !== undefined ||
+    (await soundBuckets(view, SMALL_BUCKETS)) === undefined;
+  // Later revisions follow each other, so only among the compacted ones can rows vanish unseen.
+  const unseen = tree.hasFailed || !isLocated ? [{ low: 0, high: compacted ?? revision }] : [];
+  return {
+    ...source,
+    origin: 'member',
+    view,
+    rows: () => soundRows(view),
+    covered: complementOf([...tree.gaps, ...unseen], revision),
+    compacted: compacted ?? revision,
+    provedAfter: isLmdb ? 0 : NO_END,
+    provedBy: 'checksums',
+    hasHash: false,
+    condition: tree.gaps.at(-1)?.high === NO_END ? 'end-lost' : 'damaged',
+    revision,
+    position: positionOf(examined),
+    faultyBucket: damage?.row?.bucket,
+    bytes: 0,
+  };
+}
+
+/** Returns undefined if the marks cannot be read. */
+export async function compactionMarksOf(view: DatabaseView): Promise<CompactionMarks | undefined> {
+  const rows = (await soundBuckets(view, ['meta']))?.get('meta');
+  if (rows === undefined) return undefined;
+  const backend = new MemoryBackend();
+  for (const row of rows) backend.put('meta', ...row);
+  return readCompactionMarks(backend);
+}
+
+async function* soundRows(view: DatabaseView): AsyncGenerator<readonly Row[]> {
+  for await (const part of treeParts(view)) if (part.kind === 'rows') yield part.rows;
+}
+
+/** Finds the revisions of which a tree may lack rows, and the last one that it has. */
+async function surveyTree(view: DatabaseView, compacted: number | undefined) {
+  const gaps: Bounds[] = [];
+  let [revision, lastPut] = [FIRST_CHANGE - 1, 0];
+  let [isInGap, hasFailed] = [false, false];
+  for await (const part of treeParts(view)) {
+    hasFailed ||= part.kind === 'failure';
+    if (part.kind !== 'rows') isInGap = true;
+    for (const row of part.kind === 'rows' ? part.rows : []) {
+      const next = mainRevisionOf(row[0]);
+      lastPut = Math.max(lastPut, lastPutIn([row]));
+      if (next > Math.max(lastPut, compacted ?? 0) + MAX_FINAL_DELETIONS) {
+        isInGap = true;
+        continue;
+      }
+      // The revision before a gap may have had more rows, and so may the one after it.
+      const high = subRevisionOf(row[0]) === 0 ? next - 1 : next;
+      if (isInGap) gaps.push({ low: revision, high });
+      else if (next > Math.max(revision, compacted ?? next) + 1)
+        gaps.push({ low: revision + 1, high });
+      [revision, isInGap] = [next, false];
+    }
+  }
+  if (isInGap) gaps.push({ low: revision, high: NO_END });
+  return { gaps, revision, hasFailed };
+}

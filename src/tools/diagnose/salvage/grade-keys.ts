@@ -1,0 +1,74 @@
+import type { KeyText } from '../../../base/bytes.js';
+import { FROM_KEY } from '../../../base/key-range.js';
+import type { IndexEntry } from '../../../storage/mvcc/key-index.js';
+import type { MvccStore } from '../../../storage/mvcc/store.js';
+import {
+  type KeyGrades,
+  type NamedKey,
+  NO_SECOND_COPY,
+} from '../../replay/examination/key-grades.js';
+import type { FinalState } from './apply-log.js';
+import type { StartingState } from './starting-state.js';
+
+const KEYS_PER_CHUNK = 10_000;
+const MAY_BE_STALE = 'a write that is lost may have changed them';
+const ODD_CONDITION = 'they depend on a condition that names a revision that its key never had';
+const CONFIRMERS = ['checksums', 'the log', 'the backup', 'another member'];
+
+/** Grades each key of the result by its last row, and by the losses that may have followed it. */
+export function gradeKeys(start: StartingState, final: FinalState): KeyGrades {
+  const { findings, uncheckedRevision } = start;
+  const { replay, losses, oddKeys } = final;
+  const doubts = new Map(losses.doubts);
+  for (const [key, { revision, reason }] of findings.doubts) {
+    const isLast = replay.modRevisionOf(key) <= revision;
+    if (isLast && !isInLog(start, revision)) doubts.set(key, reason);
+  }
+  const reasonOf = ({ key, main }: IndexEntry): string | undefined => {
+    if (oddKeys.has(key)) return ODD_CONDITION;
+    if (main <= uncheckedRevision && findings.unchecked.has(key)) return NO_SECOND_COPY;
+    return main <= losses.staleRevision ? MAY_BE_STALE : undefined;
+  };
+  const unchecked = new Map<string, KeyText[]>();
+  let confirmed = 0;
+  let hasLoggedKeys = false;
+  for (const entry of keysOf(replay.store)) {
+    if (doubts.has(entry.key)) continue;
+    const reason = reasonOf(entry);
+    if (reason === undefined) {
+      confirmed += 1;
+      hasLoggedKeys ||= entry.main > final.startRevision || findings.unchecked.has(entry.key);
+    } else if (unchecked.has(reason)) unchecked.get(reason)?.push(entry.key);
+    else unchecked.set(reason, [entry.key]);
+  }
+  const named = [...doubts].map(([key, reason]) => ({ key, reason })).sort(byKey);
+  const exists = ({ key }: NamedKey): boolean => replay.modRevisionOf(key) > 0;
+  return {
+    confirmed,
+    confirmers: CONFIRMERS.filter(
+      (name) => findings.confirmers.has(name) || (name === 'the log' && hasLoggedKeys),
+    ),
+    unchecked: [...unchecked].map(([reason, keys]) => ({ reason, keys })),
+    doubtful: named.filter(exists),
+    lost: named.filter((each) => !exists(each)),
+  };
+}
+
+/** Whether the comparison of the merged rows with the log has confirmed a revision. */
+function isInLog({ comparison }: StartingState, revision: number): boolean {
+  return comparison?.fits === true && revision > comparison.uncheckedRevision;
+}
+
+function* keysOf({ reader, currentRevision }: MvccStore): Generator<IndexEntry> {
+  // A restore that bumps the revision leaves a row without a key.
+  let next: KeyText | undefined = '\0';
+  while (next !== undefined) {
+    const chunk = reader.selectChunk(next, FROM_KEY, currentRevision, 0, KEYS_PER_CHUNK);
+    yield* chunk.entries;
+    next = chunk.next;
+  }
+}
+
+function byKey(a: NamedKey, b: NamedKey): number {
+  return a.key < b.key ? -1 : 1;
+}

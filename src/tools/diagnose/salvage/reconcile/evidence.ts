@@ -1,0 +1,54 @@
+import { BACKUP, type RowSource } from '../copies/copy.js';
+
+/** One version of a row, and what speaks for it. */
+export interface Evidence {
+  /** Whether the log or a checksum proves it. */
+  readonly isProved: boolean;
+  /** Why it looks damaged. */
+  readonly suspicion: string | undefined;
+  /** The number of members that have it. A backup counts as one more. */
+  readonly witnesses: number;
+  readonly hasHash: boolean;
+}
+
+/**
+ * @param holders the sources that have this version
+ * @param revision that of the row; 1 for a lease, a user or a role
+ */
+export function evidenceOf(
+  holders: readonly RowSource[],
+  revision: number,
+  suspect: () => string | undefined = () => undefined,
+): Evidence {
+  const isProved = holders.some(({ provedAfter }) => provedAfter < revision);
+  const witnesses = new Set(holders.map(({ witness }) => witness));
+  // Two disks do not fail alike, but a backup may have been made after the damage.
+  const disks = witnesses.size - (witnesses.has(BACKUP) ? 1 : 0);
+  return {
+    isProved,
+    suspicion: isProved || disks > 1 ? undefined : suspect(),
+    witnesses: witnesses.size,
+    hasHash: holders.some(({ hasHash }) => hasHash),
+  };
+}
+
+/** The order of evidence. Returns a negative number if `a` is better, and 0 if nothing decides. */
+export function compareEvidence(a: Evidence, b: Evidence): number {
+  return (
+    Number(b.isProved) - Number(a.isProved) ||
+    Number(a.suspicion !== undefined) - Number(b.suspicion !== undefined) ||
+    b.witnesses - a.witnesses ||
+    Number(b.hasHash) - Number(a.hasHash)
+  );
+}
+
+export function isConfirmed({ isProved, suspicion, witnesses, hasHash }: Evidence): boolean {
+  return isProved || (suspicion === undefined && (witnesses > 1 || hasHash));
+}
+
+/** Says what confirms a row, such as `the backup`. */
+export function confirmerOf(holders: readonly RowSource[], revision: number): string {
+  const prover = holders.find(({ provedAfter }) => provedAfter < revision);
+  if (prover !== undefined) return prover.provedBy;
+  return holders.some(({ witness }) => witness === BACKUP) ? 'the backup' : 'another member';
+}

@@ -1,0 +1,122 @@
+import { isTombstoneKey } from '../../../../storage/mvcc/revision-key.js';
+import type { Copy, RowSource } from '../copies/copy.js';
+import { isReplayed } from '../copies/replayed-copy.js';
+import type { Version } from './merge-rows.js';
+
+/** How two copies have compared so far. */
+interface Pair {
+  readonly sides: readonly [Copy, Copy];
+  /** The last revision with a put that both have; 0 if there is none. */
+  agreedUpTo: number;
+  /** The number of rows since then in which they differ, and the revision of the first. */
+  differences: number;
+  differsFrom: number;
+}
+
+/** Two copies that are not of one history, and so cannot give each other their later rows. */
+export interface Fork {
+  readonly kept: Copy;
+  readonly dropped: Copy;
+  readonly agreedUpTo: number;
+  readonly differsFrom: number;
+  /** Whether any evidence speaks for the kept one. */
+  readonly isDecided: boolean;
+}
+
+/**
+ * Tells damage from a fork. Damage changes single rows. But once a member has skipped an entry, or
+ * was restored to an earlier state, its revisions mean other changes, and no later row agrees.
+ */
+export class Disagreements {
+  readonly #copies: readonly Copy[];
+  readonly #pairs: Pair[];
+
+  /** @param copies where nothing else decides, the earlier one is kept */
+  constructor(copies: readonly Copy[]) {
+    this.#copies = copies;
+    this.#pairs = copies.flatMap((one, at) =>
+      copies.slice(at + 1).map((other): Pair => {
+        return { sides: [one, other], agreedUpTo: 0, differences: 0, differsFrom: 0 };
+      }),
+    );
+  }
+
+  /** @param lacking the sources that cover the revision, and do not have this row */
+  take(versions: readonly Version[], lacking: readonly RowSource[], revision: number): void {
+    const versionOf = (copy: Copy) => versions.find(({ holders }) => holders.includes(copy));
+    const denies = (copy: Copy) => revision > copy.compacted && lacking.includes(copy);
+    for (const pair of this.#pairs) {
+      const [one, other] = pair.sides;
+      const [a, b] = [versionOf(one), versionOf(other)];
+      if (a !== undefined && a === b) {
+        if (!isTombstoneKey(a.row[0])) [pair.agreedUpTo, pair.differences] = [revision, 0];
+        continue;
+      }
+      const isDamage = (a?.evidence.suspicion ?? b?.evidence.suspicion) !== undefined;
+      const differs = a && b ? !isDamage : (a && denies(other)) || (b && denies(one));
+      if (differs && pair.differences++ === 0) pair.differsFrom = revision;
+    }
+  }
+
+  /** Whether a copy has a row in common with one of another witness. */
+  isRelated(copy: Copy): boolean {
+    return this.#pairs.some(
+      ({ sides, agreedUpTo }) =>
+        agreedUpTo > 0 && sides.includes(copy) && sides[0].witness !== sides[1].witness,
+    );
+  }
+
+  /**
+   * Returns the fork of the copy that most witnesses contradict, or else of the least trusted one.
+   * @param isAlone whether the cluster has one member
+   */
+  worstFork(isAlone: boolean): Fork | undefined {
+    const forked = this.#pairs.filter(({ sides, differences }) => {
+      const hasSlipped = sides.some(({ condition }) => condition === 'slipped');
+      return differences >= (hasSlipped ? 1 : 2);
+    });
+    const opponentsOf = (copy: Copy): number => {
+      const sides = forked.flatMap((pair) => (pair.sides.includes(copy) ? pair.sides : []));
+      return new Set(sides.filter((each) => each !== copy).map(({ witness }) => witness)).size;
+    };
+    const forks = forked.map(({ sides: [one, other], agreedUpTo, differsFrom }) => {
+      const trust = (copy: Copy) => trustIn(copy, differsFrom, isAlone);
+      const order = opponentsOf(other) - opponentsOf(one) || trust(one) - trust(other);
+      const [kept, dropped] = order >= 0 ? [one, other] : [other, one];
+      const isDecided = order !== 0 || one.witness === other.witness;
+      return { kept, dropped, agreedUpTo, differsFrom, isDecided };
+    });
+    const place = ({ dropped }: Fork) => this.#copies.indexOf(dropped);
+    return forks.sort(
+      (a, b) =>
+        opponentsOf(b.dropped) - opponentsOf(a.dropped) ||
+        Number(b.isDecided) - Number(a.isDecided) ||
+        place(b) - place(a),
+    )[0];
+  }
+}
+
+/** From the least trusted to the most. */
+const TRUST = [
+  'backup',
+  'slipped member',
+  'replay on an unchecked state',
+  'member',
+  'member that its log confirms',
+  'replay on a proved state',
+  'only member',
+] as const;
+
+function trustIn(copy: Copy, revision: number, isAlone: boolean): number {
+  return TRUST.indexOf(kindOf(copy, revision, isAlone));
+}
+
+function kindOf(copy: Copy, revision: number, isAlone: boolean): (typeof TRUST)[number] {
+  if (copy.origin === 'backup') return 'backup';
+  if (isReplayed(copy))
+    return copy.provedAfter === 0 ? 'replay on a proved state' : 'replay on an unchecked state';
+  // Its clients were told what its database has, even if it has skipped entries.
+  if (isAlone) return 'only member';
+  if (copy.condition === 'slipped') return 'slipped member';
+  return copy.provedAfter < revision ? 'member that its log confirms' : 'member';
+}

@@ -1,0 +1,209 @@
+import { type KeyText, keyText } from '../../../../base/bytes.js';
+import { encodeTombstone, keyOf } from '../../../../protocol/proto/hot/key-value.js';
+import type { Row } from '../../../../storage/backend/backend.js';
+import {
+  encodeRevisionKey,
+  isTombstoneKey,
+  mainRevisionOf,
+  REVISION_KEY_BYTES,
+  subRevisionOf,
+} from '../../../../storage/mvcc/revision-key.js';
+import { suspicionOf } from '../../../replay/examination/suspect-values.js';
+import type { RowSource } from '../copies/copy.js';
+import { includes } from '../revision-ranges.js';
+import {
+  compareEvidence,
+  confirmerOf,
+  type Evidence,
+  evidenceOf,
+  isConfirmed,
+} from './evidence.js';
+import type { Disagreements } from './forks.js';
+import { RowCursor } from './row-cursor.js';
+
+/** One of the differing copies of a row. */
+export interface Version {
+  readonly row: Row;
+  readonly holders: readonly RowSource[];
+  readonly evidence: Evidence;
+}
+
+/** Why a key may be wrong, as long as the row at `revision` is its last. */
+export interface RowDoubt {
+  readonly revision: number;
+  readonly reason: string;
+}
+
+/** What a merge has found out about the last row of each key. Keys that it omits are confirmed. */
+export class RowFindings {
+  /** The revision of each key that only one source without checksums has. */
+  readonly unchecked = new Map<KeyText, number>();
+  readonly doubts = new Map<KeyText, RowDoubt>();
+  /** Keys that an older copy has, and a later one has compacted away. */
+  readonly vanished = new Map<KeyText, number>();
+  readonly confirmers = new Set<string>();
+  /** The sources without which some row would be missing or another. */
+  readonly used = new Set<RowSource>();
+  /** For each source, the number of its rows that better evidence has replaced, and a key of one. */
+  readonly outvoted = new Map<RowSource, { count: number; key: KeyText }>();
+  /** The first revision with a row that nothing confirms. */
+  firstUnconfirmed = Number.POSITIVE_INFINITY;
+  /** Whether there are rows that a compaction has removed from some copy. */
+  hasCompactedRows = false;
+}
+
+export interface MergeOptions {
+  /** Where nothing else decides, the earlier source does. */
+  readonly sources: readonly RowSource[];
+  /** Later rows are left out. */
+  readonly lastRevision: number;
+  readonly disagreements: Disagreements;
+  /** Gets the chosen rows in their order. It must not keep them. */
+  readonly onRows: (rows: readonly Row[]) => Promise<void>;
+}
+
+/** Reads all sources side by side, once, and decides each row from all its copies. */
+export async function mergeRows(options: MergeOptions): Promise<RowFindings> {
+  const { sources, lastRevision, onRows } = options;
+  const cursors = sources.map((source) => new RowCursor(source));
+  const judge = new RowJudge(options);
+  const chosen: Row[] = [];
+  try {
+    for (;;) {
+      if (cursors.some(({ needsBatch }) => needsBatch)) {
+        await onRows(chosen.splice(0));
+        for (const cursor of cursors) await cursor.readBatch();
+      }
+      const next = atLowestRow(cursors);
+      const revision = next[0]?.row && mainRevisionOf(next[0].row[0]);
+      if (revision === undefined || revision > lastRevision) break;
+      const row = judge.decide(versionsAt(next, revision), revision);
+      if (row !== undefined) chosen.push(row);
+      for (const cursor of next) cursor.advance();
+    }
+    await onRows(chosen);
+    return judge.findings;
+  } finally {
+    for (const cursor of cursors) await cursor.close();
+  }
+}
+
+/** A put and a deletion with the same revision are two versions of one row. */
+function atLowestRow(cursors: readonly RowCursor[]): RowCursor[] {
+  let lowest: RowCursor[] = [];
+  for (const cursor of cursors) {
+    const [key, least] = [cursor.row?.[0], lowest[0]?.row?.[0]];
+    if (key === undefined) continue;
+    const order = least ? key.compare(least, 0, REVISION_KEY_BYTES, 0, REVISION_KEY_BYTES) : -1;
+    if (order < 0) lowest = [cursor];
+    else if (order === 0) lowest.push(cursor);
+  }
+  return lowest;
+}
+
+/** Returns the versions of a row, the best first. */
+function versionsAt(cursors: readonly RowCursor[], revision: number): Version[] {
+  const groups: { row: Row; holders: RowSource[] }[] = [];
+  for (const { row, source } of cursors) {
+    if (row === undefined) continue;
+    const same = groups.find(
+      (each) => each.row[0].length === row[0].length && each.row[1].equals(row[1]),
+    );
+    if (same === undefined) groups.push({ row, holders: [source] });
+    else same.holders.push(source);
+  }
+  return groups
+    .map(({ row, holders }) => {
+      return { row, holders, evidence: evidenceOf(holders, revision, () => suspicionOf(row[1])) };
+    })
+    .sort((a, b) => compareEvidence(a.evidence, b.evidence));
+}
+
+class RowJudge {
+  readonly findings = new RowFindings();
+  readonly #options: MergeOptions;
+  /** The highest compaction of any source. */
+  readonly #compacted: number;
+  /** Keys with a row that fills a gap, although the compaction may have removed it. */
+  readonly #borrowed = new Set<KeyText>();
+
+  constructor(options: MergeOptions) {
+    this.#options = options;
+    this.#compacted = Math.max(...options.sources.map(({ compacted }) => compacted));
+  }
+
+  /** Returns the row for the result, if there is one. */
+  decide(versions: readonly Version[], revision: number): Row | undefined {
+    const { sources, disagreements } = this.#options;
+    const best = versions[0] as Version;
+    const lacking = sources.filter(
+      (source) =>
+        !versions.some(({ holders }) => holders.includes(source)) &&
+        includes(source.covered, revision),
+    );
+    disagreements.take(versions, lacking, revision);
+    // A restore that bumps the revision leaves a row with an empty value.
+    if (best.row[1].length === 0) return best.row;
+    const key = keyText(keyOf(best.row[1]));
+    const isRemoved = lacking.some(({ compacted }) => revision <= compacted);
+    const isAccounted = versions.some(({ holders }) =>
+      holders.some((each) => this.#tellsFate(each, revision)),
+    );
+    if (isRemoved && !isAccounted) return this.#remove(key, best.row, revision);
+    this.findings.hasCompactedRows ||= isRemoved;
+    this.#note(key, versions, revision);
+    if (isAccounted || isTombstoneKey(best.row[0])) return best.row;
+    this.#borrowed.add(key);
+    const reason = `comes from ${best.holders[0]?.name}, and may have been deleted since`;
+    this.findings.doubts.set(key, { revision, reason });
+    return best.row;
+  }
+
+  /**
+   * A compaction removes a deleted key without a trace. So a row from before it is safe only from a
+   * source that has kept it through that compaction, or that has the deletion too.
+   */
+  #tellsFate({ compacted, covered }: RowSource, revision: number): boolean {
+    const last = this.#compacted;
+    return revision > last || compacted >= last || includes(covered, revision, last);
+  }
+
+  /** Leaves out a row that a compaction has removed. That ends all earlier rows of its key too. */
+  #remove(key: KeyText, [rowKey]: Row, revision: number): Row | undefined {
+    const { vanished, unchecked, doubts } = this.findings;
+    if (isTombstoneKey(rowKey)) vanished.delete(key);
+    else vanished.set(key, revision);
+    if (!this.#borrowed.delete(key)) return undefined;
+    unchecked.delete(key);
+    doubts.delete(key);
+    this.findings.hasCompactedRows = true;
+    return [encodeRevisionKey(revision, subRevisionOf(rowKey), true), encodeTombstone(key)];
+  }
+
+  #note(key: KeyText, versions: readonly Version[], revision: number): void {
+    const { findings } = this;
+    const { unchecked, doubts, vanished, outvoted } = findings;
+    const [{ row, holders, evidence }, ...others] = versions as [Version, ...Version[]];
+    for (const earlier of [unchecked, doubts, vanished, this.#borrowed]) earlier.delete(key);
+    findings.used.add(holders[0] as RowSource);
+    const rivals = others.filter((other) => compareEvidence(evidence, other.evidence) === 0);
+    if (isConfirmed(evidence) && rivals.length === 0) {
+      findings.confirmers.add(confirmerOf(holders, revision));
+    } else {
+      findings.firstUnconfirmed = Math.min(findings.firstUnconfirmed, revision);
+      if (!isTombstoneKey(row[0])) unchecked.set(key, revision);
+    }
+    if (evidence.suspicion !== undefined) doubts.set(key, { revision, reason: evidence.suspicion });
+    for (const other of others) {
+      if (rivals.includes(other)) {
+        const reason = `differs between ${holders[0]?.name} and ${other.holders[0]?.name}`;
+        for (const each of [key, keyText(keyOf(other.row[1]))])
+          doubts.set(each, { revision, reason });
+        continue;
+      }
+      for (const source of other.holders) {
+        outvoted.set(source, { key, count: (outvoted.get(source)?.count ?? 0) + 1 });
+      }
+    }
+  }
+}

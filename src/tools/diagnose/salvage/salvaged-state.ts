@@ -1,0 +1,143 @@
+import { dirname } from 'node:path';
+import type { KeyText } from '../../../base/bytes.js';
+import { humanizeBytes } from '../../../base/go-format.js';
+import { ToolError } from '../../../base/tool-error.js';
+import type { KeyGrades } from '../../replay/examination/key-grades.js';
+import { LogContents } from '../../replay/state/log-contents.js';
+import type { DatabaseView } from '../../replay/state/replayed-file.js';
+import { applyLog, type FinalState } from './apply-log.js';
+import { findCutEntries } from './broken-copies.js';
+import { backupCopies, type GivenBackup, isBackup } from './copies/backup-copies.js';
+import { type Copy, indexOf } from './copies/copy.js';
+import { memberCopies } from './copies/member-copies.js';
+import { gradeKeys } from './grade-keys.js';
+import { noteLaterWrites } from './log-end.js';
+import { type Losses, rangeText } from './losses.js';
+import type { Confirmers } from './reconcile/merge-buckets.js';
+import { reconcile } from './reconcile/reconcile.js';
+import type { Remains } from './remains.js';
+import { emptyState, type StartingState, startingState } from './starting-state.js';
+
+/** A database with the newest state that the remains support, and what is known about it. */
+export interface SalvagedState {
+  readonly view: DatabaseView;
+  readonly revision: number;
+  readonly grades: KeyGrades;
+  readonly confirmers: Confirmers;
+  readonly losses: Losses;
+  /** What it was made from. */
+  readonly used: readonly string[];
+  /** The last revision from a file without checksums that nothing confirms; 0 if there is none. */
+  readonly uncheckedRevision: number;
+  /** The first entry that names a revision that its key never had, and the keys that depend on such. */
+  readonly oddEntry: number | undefined;
+  readonly oddKeys: readonly KeyText[];
+  /** Keys from the log whose version and creation revision nothing tells. */
+  readonly estimatedKeys: readonly KeyText[];
+  /** Whether a database shows which revisions the members had reached. */
+  readonly isRevisionKnown: boolean;
+}
+
+/**
+ * Gathers every copy of every row, reconciles them, applies the rest of the log, and grades the keys.
+ * `../../replay/DESIGN.md` explains the method.
+ * @param target where the result will be, for messages
+ * @throws ToolError if nothing is left, or the backup cannot be used
+ */
+export async function salvageState(
+  remains: Remains,
+  backup: GivenBackup | undefined,
+  target: string,
+): Promise<SalvagedState> {
+  const { fs, members, log, faults, cleanups } = remains;
+  const { copies: own, fragments } = await memberCopies(remains);
+  const copies = [...own, ...(backup ? await backupCopies(remains, backup, own) : [])];
+  await requireSpace(remains, copies, target);
+  const cut = await findCutEntries(fs, members, log, faults, cleanups);
+
+  const reconciled =
+    copies.length > 0 ? await reconcile(remains, { copies, fragments }) : undefined;
+  const start = reconciled ? await startingState(remains, reconciled) : emptyState(remains);
+  const final = await applyLog(remains, { start, cut });
+
+  const { losses, index } = final;
+  const revision = final.replay.store.currentRevision;
+  await noteOtherLosses(remains, start, final);
+  noteLaterWrites(
+    remains,
+    { revision, index, claimedIndex: Math.max(0, ...own.map(indexOf)) },
+    losses,
+  );
+  noteNewerBackup(copies, revision, losses);
+  if (final.oddEntry !== undefined && losses.hasLostChanges) {
+    const text = `entry ${final.oddEntry} leaves it open which revisions the loss affects`;
+    losses.addChanges('revisions', text, 0);
+  }
+  const grades = gradeKeys(start, final);
+  const named = grades.doubtful.length + grades.lost.length;
+  if (named > 0 && losses.all.length === 0)
+    losses.add('keys', `${named} ${named === 1 ? 'key' : 'keys'} may be wrong`);
+  const newest = reconciled?.merged.newest;
+  return {
+    view: final.view,
+    revision,
+    grades,
+    confirmers: start.confirmers,
+    losses,
+    used: [...start.used, ...logSources(remains, start.firstLogged, index)],
+    uncheckedRevision: start.uncheckedRevision,
+    oddEntry: final.oddEntry,
+    oddKeys: [...final.oddKeys],
+    estimatedKeys: reconciled?.estimatedKeys ?? [],
+    isRevisionKnown: newest !== undefined && !(isBackup(newest) && newest.doubt),
+  };
+}
+
+/** Refuses a disk that cannot even hold the rows. */
+async function requireSpace(
+  remains: Remains,
+  copies: readonly Copy[],
+  target: string,
+): Promise<void> {
+  const needed = Math.max(0, ...copies.map(({ bytes }) => bytes));
+  const free = (await remains.fs.availableBytes?.(dirname(remains.scratchPath()))) ?? needed;
+  if (free >= needed) return;
+  const sizes = `${humanizeBytes(free)} are free, and at least ${humanizeBytes(needed)} are needed`;
+  throw new ToolError('failed', `the disk of ${target} is too full: ${sizes}`);
+}
+
+async function noteOtherLosses(
+  { members, log }: Remains,
+  start: StartingState,
+  { losses, replay }: FinalState,
+): Promise<void> {
+  const lacksBeginning = start.base === undefined && !log?.outline.beginsEmpty;
+  if ((lacksBeginning || losses.has('authentication')) && !replay.auth.enabled) {
+    losses.add('authentication', 'authentication is off, even if it was on');
+  }
+  if (members.some(({ hasV2Keys }) => hasV2Keys) || (await LogContents.of(log)).hasV2Writes) {
+    losses.add('v2-store', 'the keys of the v2 store are left out');
+  }
+}
+
+/** A backup goes further than the result only if it is of another history, or may be. */
+function noteNewerBackup(copies: readonly Copy[], revision: number, losses: Losses): void {
+  const newer = copies.filter(isBackup).findLast((copy) => copy.revision > revision);
+  if (newer === undefined) return;
+  const text = `${newer.name} has changes up to revision ${newer.revision}; "etcdkit backup restore" gives that state`;
+  losses.addChanges('later-writes', text, revision);
+}
+
+/** Says from which logs some entries come. */
+function logSources({ log, members }: Remains, from: number, to: number): string[] {
+  const parts =
+    log?.parts.filter((part) => Math.max(from, part.firstIndex) <= Math.min(to, part.lastIndex)) ??
+    [];
+  let first: number | undefined;
+  return parts.flatMap((part, at) => {
+    if (parts[at - 1]?.log !== part.log) first = Math.max(from, part.firstIndex);
+    if (parts[at + 1]?.log === part.log) return [];
+    const range = rangeText('entry', 'entries', first ?? from, Math.min(to, part.lastIndex));
+    return `${range} of the log${members.length > 1 ? ` in ${part.log.files.directory}` : ''}`;
+  });
+}

@@ -1,0 +1,47 @@
+import { type KeyText, keyText } from '../../../base/bytes.js';
+import type { Fs } from '../../../base/platform/files/fs.js';
+import { keyOf } from '../../../protocol/proto/hot/key-value.js';
+import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { findBucket, readDatabase } from '../../files/database/database.js';
+import type { MemberEvidence } from './evidence.js';
+import { type KeyGrades, NO_SECOND_COPY } from './key-grades.js';
+import { suspicionOf } from './suspect-values.js';
+
+/**
+ * Grades the keys in a sound database of etcd by what its log has confirmed.
+ * @returns undefined if that is all of them, or if the database is not such a one
+ */
+export async function gradeStoredKeys(
+  fs: Fs,
+  { database }: MemberEvidence,
+): Promise<KeyGrades | undefined> {
+  const last = database?.agreement?.uncheckedRevision ?? 0;
+  if (database === undefined || database.fault !== undefined || last === 0) return undefined;
+  const confirmed = new Set<KeyText>();
+  const suspicions = new Map<KeyText, string | undefined>();
+  await readDatabase(fs, database.path, async (opened) => {
+    const bucket = await findBucket(opened, 'key');
+    for await (const rows of bucket?.rows({ reuses: true, blocks: true }) ?? []) {
+      // A restore that bumps the revision leaves a row with an empty value.
+      for (const [rowKey, row] of rows.filter(([, value]) => value.length > 0)) {
+        const key = keyText(keyOf(row));
+        for (const earlier of [confirmed, suspicions]) earlier.delete(key);
+        if (isTombstoneKey(rowKey)) continue;
+        if (mainRevisionOf(rowKey) > last) confirmed.add(key);
+        else suspicions.set(key, suspicionOf(row));
+      }
+    }
+  });
+  const older = [...suspicions.keys()].sort();
+  const keys = older.filter((key) => suspicions.get(key) === undefined);
+  return {
+    confirmed: confirmed.size,
+    confirmers: ['the log'],
+    unchecked: [{ reason: NO_SECOND_COPY, keys }],
+    doubtful: older.flatMap((key) => {
+      const reason = suspicions.get(key);
+      return reason === undefined ? [] : { key, reason };
+    }),
+    lost: [],
+  };
+}

@@ -1,0 +1,42 @@
+import { keyOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
+import { decodeValue } from '../../decoding/decode-value.js';
+
+/** A disk loses whole sectors. */
+const ZEROED_SECTOR = Buffer.alloc(512);
+const OPENING_BRACE = 0x7b;
+const REGISTRY = '/registry/';
+
+/**
+ * Says why the value in a row looks damaged, as a phrase that follows its key. This is no proof:
+ * a client may have written just these bytes.
+ */
+export function suspicionOf(row: Buffer): string | undefined {
+  const value = valueBytesOf(row);
+  if (hasZeroedSector(value)) return 'has a block of zeros';
+  return isBrokenObject(keyOf(row), value)
+    ? 'is a Kubernetes object that does not decode'
+    : undefined;
+}
+
+/** A value of nothing but zeros was written like that, since damage would not respect its edges. */
+export function hasZeroedSector(value: Buffer): boolean {
+  return value.includes(ZEROED_SECTOR) && value.some((byte) => byte !== 0);
+}
+
+function isBrokenObject(key: Buffer, value: Buffer): boolean {
+  if (value[0] === OPENING_BRACE) {
+    if (isJson(value)) return false;
+    if (key.toString('latin1', 0, REGISTRY.length) === REGISTRY) return true;
+  }
+  return decodeValue(key, value, { showSecrets: true })?.damage !== undefined;
+}
+
+function isJson(value: Buffer): boolean {
+  try {
+    JSON.parse(value.toString('latin1'));
+    return true;
+  } catch (error) {
+    if (error instanceof SyntaxError) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,80 @@
+import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { boundsOf, type RangeBounds } from '../../../base/range-bounds.js';
+import type {
+  DeleteRangeRequest,
+  PutRequest,
+} from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { forEachOperation, type Operation } from './logged-request.js';
+
+/*
+ * What each field of a write request means. All readers of a log ask here, and none looks at the
+ * fields itself.
+ */
+
+/** No request has this type once its message has a further field, so every caller fails to compile. */
+type WithOnly<Request, Fields extends keyof Request> = [keyof Request] extends [Fields]
+  ? Request
+  : never;
+
+export interface Put {
+  readonly kind: 'put';
+  readonly key: Buffer;
+  /** Undefined if the key keeps its value. */
+  readonly value: Buffer | undefined;
+  /** 0 for no lease; undefined if the key keeps its lease. */
+  readonly lease: bigint | undefined;
+  /** Whether the put keeps a part of the key, and so is refused unless that key exists. */
+  readonly needsKey: boolean;
+}
+
+interface Deletion {
+  readonly kind: 'delete';
+  readonly range: RangeBounds;
+}
+
+export type KeyWrite = Put | Deletion;
+
+/** `prevKv` changes only the response, and the permission that the server's code checks for it. */
+export function putOf(
+  request: WithOnly<
+    PutRequest,
+    'key' | 'value' | 'lease' | 'ignoreValue' | 'ignoreLease' | 'prevKv'
+  >,
+): Put {
+  const { key, value, lease, ignoreValue, ignoreLease } = request;
+  return {
+    kind: 'put',
+    key,
+    value: ignoreValue ? undefined : value,
+    lease: ignoreLease ? undefined : lease,
+    needsKey: ignoreValue || ignoreLease,
+  };
+}
+
+/** `prevKv` is as in {@link putOf}. */
+function deletionOf(
+  request: WithOnly<DeleteRangeRequest, 'key' | 'rangeEnd' | 'prevKv'>,
+): Deletion {
+  return { kind: 'delete', range: boundsOf(request) };
+}
+
+/** Returns undefined for a read or a transaction. */
+export function writeOf(operation: Operation | undefined): KeyWrite | undefined {
+  if (operation?.$case === 'requestPut') return putOf(operation.value);
+  return operation?.$case === 'requestDeleteRange' ? deletionOf(operation.value) : undefined;
+}
+
+/** Calls `visit` with every write that an operation may make, in both branches of a transaction. */
+export function forEachWrite(
+  operation: Operation | undefined,
+  visit: (write: KeyWrite) => void,
+): void {
+  forEachOperation(operation, (each) => {
+    const write = writeOf(each);
+    if (write !== undefined) visit(write);
+  });
+}
+
+export function keysOf(write: KeyWrite): RangeBounds {
+  return write.kind === 'put' ? boundsOf({ key: write.key, rangeEnd: EMPTY_BYTES }) : write.range;
+}
