@@ -7,6 +7,7 @@ import { type ConfState, NONE } from '../raft/types.js';
 import { SpaceGuard } from './alarm/space-guard.js';
 import type { AppliedKind, KnownRequest, RequestOf, ResultOf } from './apply/requests.js';
 import { ANONYMOUS, type Caller } from './auth/caller.js';
+import { HistoryLearner } from './history/history-learner.js';
 import { Leadership } from './leadership/leadership.js';
 import { LeadershipTransfer } from './leadership/leadership-transfer.js';
 import { MemberLeases } from './member-leases.js';
@@ -41,6 +42,8 @@ export class LocalMember extends MemberState {
   readonly space: SpaceGuard;
   readonly #storageVersion: StorageVersion;
   readonly #leadership: Leadership;
+  readonly #historyLearner: HistoryLearner;
+  readonly #firstContact: FirstContact;
   readonly #peers: MemberPeers;
   readonly #changes: MembershipChanges;
   readonly #proposals: Proposals;
@@ -68,6 +71,12 @@ export class LocalMember extends MemberState {
       onNewLeader: () => this.#noteNewLeader(),
       onFollowing: () => this.lessor.demote(),
     });
+    this.#historyLearner = new HistoryLearner({
+      ...parts,
+      member: this,
+      onFatal: (error) => this.#fail(error),
+    });
+    this.#firstContact = this.#newFirstContact();
     this.#peers = this.#newPeers(settings);
     this.#proposals = this.#newProposals(settings);
     this.#changes = this.#newChanges(parts.confState);
@@ -293,6 +302,7 @@ export class LocalMember extends MemberState {
     this.lessor.demote();
     await this.#snapshots.settle();
     await this.#recording;
+    await this.#historyLearner.settle();
     try {
       await this.store.close();
     } finally {
@@ -336,6 +346,7 @@ export class LocalMember extends MemberState {
       snapshots: this.#snapshots,
       onLeaderConfirmed: (term) => this.#confirmLeader(term),
       onApplied: () => {
+        this.#historyLearner.onApplied(this.appliedIndex);
         this.#finishCatchingUp();
         this.#campaignIfAlone();
       },
@@ -355,7 +366,8 @@ export class LocalMember extends MemberState {
         readMetrics: metrics,
         onSoftState: (state) => this.#leadership.note(state, node.raft.core.term),
         onResigning: () => this.leases.handOver(),
-        onLostEntries: (evidence) => this.#noteLostEntries(evidence),
+        onLostEntries: (evidence, leader) =>
+          this.#noteLostEntries(evidence, this.#firstContact.urlsOf(leader)),
         onFatal: (error) => this.#fail(error),
       },
       snapshotIndex,
@@ -363,12 +375,12 @@ export class LocalMember extends MemberState {
   }
 
   /** Stops the member, whose next start recovers the log. */
-  #noteLostEntries(evidence: Error): void {
+  #noteLostEntries(evidence: Error, witness: readonly string[]): void {
     if (this.#hasLostEntries || this.#stopError !== undefined) return;
     this.#hasLostEntries = true;
     this.#parts.node.abstain();
     const fail = (error: unknown): void => this.#fail(error);
-    this.#recording = this.#parts.recordLoss(evidence).then(fail, fail);
+    this.#recording = this.#parts.recordLoss(evidence, witness).then(fail, fail);
   }
 
   #newProposals(settings: MemberSettings): Proposals {
@@ -409,20 +421,27 @@ export class LocalMember extends MemberState {
       changes: this.#changes,
       storageVersion: this.#storageVersion,
       needsLog: () => this.#peers.needsLog,
-      onReplaced: () => this.#peers.reset(),
+      onReplaced: () => {
+        this.#historyLearner.onReplaced();
+        this.#peers.reset();
+      },
       onFatal: (error) => this.#fail(error),
+    });
+  }
+
+  #newFirstContact(): FirstContact {
+    return new FirstContact({
+      ...this.#parts,
+      isNew: () => this.isNew && !this.isCatchingUp,
+      activeSince: (peer) => this.transport.activeSince(peer),
+      deliver: (message) => this.#loop.receive(message),
+      onLostLog: (evidence, witness) => this.#noteLostEntries(new Error(evidence), witness),
     });
   }
 
   #newPeers(settings: MemberSettings): MemberPeers {
     const { cluster, clock, logger, backend, createTransport, snapshotFiles, metrics } =
       this.#parts;
-    const firstContact = new FirstContact({
-      ...this.#parts,
-      isNew: () => this.isNew && !this.isCatchingUp,
-      deliver: (message) => this.#loop.receive(message),
-      onLostLog: (evidence) => this.#noteLostEntries(new Error(evidence)),
-    });
     return new MemberPeers({
       ...settings,
       cluster,
@@ -434,7 +453,7 @@ export class LocalMember extends MemberState {
       saveSnapshotCopy: snapshotFiles.saveCopy,
       applied: () => this.#snapshots.appliedPoint(),
       whenWhole: (look) => this.#loop.whenWhole(look),
-      intercept: (message) => this.leases.receive(message) || firstContact.holds(message),
+      intercept: (message) => this.leases.receive(message) || this.#firstContact.holds(message),
       onRemoved: () => this.#fail(new MemberRemovedError()),
       lateHeartbeats: metrics?.lateHeartbeats,
     });

@@ -8,6 +8,8 @@ import type { WalWriter } from '../storage/wal/writer.js';
 import type { ReplicatedState } from './apply/applier.js';
 import type { ConsistentIndex } from './apply/consistent-index.js';
 import type { AppliedKind } from './apply/requests.js';
+import type { History } from './history/history.js';
+import type { StoredHistory } from './history/history-file.js';
 import type { PeerSettings } from './member-peers.js';
 import type { PeerCalls } from './ports/peer-calls.js';
 import type { CreatePeerTransport } from './ports/peer-transport.js';
@@ -93,8 +95,12 @@ export interface MemberParts extends ReplicatedState {
   /**
    * Records a peer's evidence that the log has lost entries, for the next start. Returns the
    * error with which the member stops.
+   * @param witness the peer URLs of that peer
    */
-  readonly recordLoss: (evidence: Error) => Promise<Error>;
+  readonly recordLoss: (evidence: Error, witness: readonly string[]) => Promise<Error>;
+  readonly history: History;
+  /** Resolves when the id of the history is durable. */
+  readonly saveHistory: (history: StoredHistory) => Promise<void>;
   /** Called once if the member fails and must stop. */
   readonly onFatal: (error: unknown) => void;
 }

@@ -5,7 +5,9 @@ import type { RaftStatus } from '../raft/status.js';
 import type { Backend } from '../storage/backend/backend.js';
 import type { MvccStore } from '../storage/mvcc/store.js';
 import type { ReplicatedState } from './apply/applier.js';
+import type { History } from './history/history.js';
 import type { MemberParts } from './member-parts.js';
+import type { Member } from './membership/member.js';
 import type { PeerCalls } from './ports/peer-calls.js';
 
 /** The part of the local member's state that services read. */
@@ -57,6 +59,18 @@ export class MemberState {
 
   get calls(): PeerCalls {
     return this.#parts.calls;
+  }
+
+  get history(): History {
+    return this.#parts.history;
+  }
+
+  /** Returns the other members, without those whose data belongs to another history. */
+  peersOfHistory(): Member[] {
+    const { cluster, history } = this;
+    return cluster
+      .members()
+      .filter(({ id }) => id !== cluster.localMemberId && !history.refuses(id));
   }
 
   /** Returns Raft's status. Only the leader's status includes the progress of other members. */

@@ -76,6 +76,11 @@ export interface RaftConfig {
    * that has lost entries. Default 0.
    */
   readonly abstainUntilTerm?: number;
+  /**
+   * Whether a member that abstains still votes, and only does not campaign. That is safe for one of
+   * two voters, because the other has every committed entry.
+   */
+  readonly keepsVote?: boolean;
 }
 
 export type ResolvedRaftConfig = Required<RaftConfig>;
@@ -99,6 +104,7 @@ export function resolveConfig(config: RaftConfig): ResolvedRaftConfig {
     disableConfChangeValidation: false,
     stepDownOnRemoval: false,
     abstainUntilTerm: 0,
+    keepsVote: false,
     ...config,
     maxCommittedSizePerReady: config.maxCommittedSizePerReady ?? config.maxSizePerMessage,
   };

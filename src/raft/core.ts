@@ -74,6 +74,8 @@ export class RaftCore {
 
   /** See {@link RaftConfig.abstainUntilTerm}. */
   abstainUntilTerm: number;
+  /** See {@link RaftConfig.keepsVote}. */
+  keepsVote: boolean;
   /** Whether the member's disk hangs, so that it must not lead. */
   isStalled = false;
 
@@ -82,6 +84,7 @@ export class RaftCore {
     this.config = config;
     this.logger = config.logger;
     this.abstainUntilTerm = config.abstainUntilTerm;
+    this.keepsVote = config.keepsVote;
     this.log = new RaftLog(config.storage, config.logger, config.maxCommittedSizePerReady);
     this.tracker = new ProgressTracker(config.maxInflightMessages, config.maxInflightBytes);
   }

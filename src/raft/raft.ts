@@ -96,7 +96,7 @@ export class Raft {
   step(message: Message): void {
     const { core } = this;
     const isBallot = message.type === MessageType.Vote || message.type === MessageType.PreVote;
-    if (isBallot && core.abstains) return;
+    if (isBallot && core.abstains && !core.keepsVote) return;
     if (message.term > core.term) {
       if (ignoresVoteRequest(core, message)) return;
       this.#adoptHigherTerm(message);

@@ -241,6 +241,7 @@ export class RawNode {
   /** Stops voting and campaigning for good. */
   abstain(): void {
     this.#core.abstainUntilTerm = Number.POSITIVE_INFINITY;
+    this.#core.keepsVote = false;
   }
 
   /** Makes a follower forget its leader, so that it can immediately vote for another member. */

@@ -69,6 +69,9 @@ const REPORT_MILLIS = 30_000;
 /** Time in which this member must answer at its own peer URL, in ms. */
 const PROBE_MILLIS = 3000;
 
+const LOST_MAJORITY_REMEDY =
+  'If a majority of the members has lost its data for good, stop all members, and follow the advice of "etcdkit pick-survivor" for the data directories that are left';
+
 const BYTES_PER_MEGABYTE = 1024 * 1024;
 
 export interface StartServerOptions {
@@ -531,7 +534,7 @@ async function defragmentIfWorthwhile(
 
 interface StartReportOptions {
   readonly config: Pick<ServerConfig, 'advertisePeerUrls'>;
-  readonly member: Pick<LocalMember, 'leaderId' | 'appliedIndex' | 'cluster'>;
+  readonly member: Pick<LocalMember, 'leaderId' | 'appliedIndex' | 'cluster' | 'history'>;
   readonly calls: Pick<PeerCalls, 'members'>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -548,6 +551,7 @@ async function reportWaiting(options: StartReportOptions, start: Promise<void>):
       'local-member-id': formatId(member.cluster.localMemberId),
       'applied-index': member.appliedIndex,
       reason,
+      ...remedyOf(member),
     });
     timer = clock.setTimer(REPORT_MILLIS, report);
   };
@@ -558,6 +562,17 @@ async function reportWaiting(options: StartReportOptions, start: Promise<void>):
     isWaiting = false;
     timer.cancel();
   }
+}
+
+/** Names the command that ends a wait for a leader, in case that the wait does not end by itself. */
+function remedyOf({ leaderId, cluster, history }: StartReportOptions['member']) {
+  if (leaderId !== 0n) return {};
+  const refused = cluster.members().filter(({ id }) => history.refuses(id));
+  if (refused.length === 0) return { remedy: LOST_MAJORITY_REMEDY };
+  return {
+    'members-of-another-history': refused.map(({ id, name }) => name || formatId(id)),
+    remedy: history.remedy,
+  };
 }
 
 async function reasonToWait({ config, member, calls }: StartReportOptions): Promise<string> {

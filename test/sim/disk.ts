@@ -234,6 +234,20 @@ export class SimulatedDisk {
     this.#fs = new SimulatedFs({ pace: (operation) => this.#pace(operation) });
   }
 
+  /** Replaces all files of a member that is down with those that a tool writes. */
+  async rewrite(write: (fs: SimulatedFs, database: MemoryDisk) => Promise<void>): Promise<void> {
+    this.#process = undefined;
+    this.empty();
+    this.#backend = new MemoryDisk();
+    await write(this.#fs, this.#backend);
+  }
+
+  /** Changes files of a member that is down. */
+  edit(change: (fs: SimulatedFs) => Promise<unknown>): Promise<unknown> {
+    this.#process = undefined;
+    return change(this.#fs);
+  }
+
   get isDamaged(): boolean {
     return this.#isDamaged;
   }

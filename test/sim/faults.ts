@@ -73,7 +73,7 @@ export class Faults {
     if (profile.faults.length === 0) return;
     while (scheduler.now < until) {
       await scheduler.sleep(random.float() * profile.faultMillis);
-      if (scheduler.now >= until) return;
+      if (scheduler.now >= until || this.#isOver) return;
       this.#cause(this.#pick(profile.faults));
     }
   }

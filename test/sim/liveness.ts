@@ -2,6 +2,7 @@ import { seededRandom } from '../support/seeded-random.js';
 import { LONG_TTL_SECONDS } from './client.js';
 import { GOOD_DISK } from './disk.js';
 import { isSound } from './faults.js';
+import { afflict } from './lasting-faults.js';
 import type { SimulatedMember } from './member.js';
 import { type Fault, type Profile, pick, some } from './profile.js';
 import { running, type Scene } from './scene.js';
@@ -15,7 +16,7 @@ const TTL_SECONDS = 5;
  * The time that each step may take with the default timeouts, as `src/member/DESIGN.md` states it:
  * so many ms, and the time of so many syncs. Pauses of all disks do not count.
  */
-const BOUNDS = {
+export const BOUNDS = {
   'there is a leader': { millis: 15_000, syncs: 40 },
   'writes succeed': { millis: 10_000, syncs: 20 },
   'watches arrive': { millis: 500, syncs: 10 },
@@ -44,19 +45,6 @@ const FAULTS: readonly Fault[] = [
   'damage',
   'log-damage',
 ];
-
-/** What a member outside the majority suffers for ever, besides the faults that it has. */
-const LASTING_FAULTS = [
-  'none',
-  'off',
-  'off',
-  'frozen',
-  'deaf',
-  'mute',
-  'one link',
-  'hung disk',
-  'hung database',
-] as const;
 
 /** How the disks of the majority behave. */
 const DISKS = ['fast', 'fast', 'slow', 'pausing'] as const;
@@ -171,25 +159,9 @@ class LivenessRun {
     }
     for (const member of members) if (member.mayEnd) member.crash('keep');
     faults.heal(this.#majority);
-    for (const member of members) if (!this.#majority.includes(member)) this.#afflict(member);
-  }
-
-  #afflict(member: SimulatedMember): void {
-    const { network, trace } = this.#scene.parts;
-    const fault = pick(network.random, LASTING_FAULTS);
-    trace(`for ever: ${member.name} ${fault}`);
-    member.start();
-    if (fault === 'off') this.#scene.switchOff('tear', member);
-    if (fault === 'hung disk') member.disk.hang = 'all';
-    if (fault === 'hung database') member.disk.hang = 'database';
-    if (fault === 'frozen') {
-      member.process?.pause(Number.MAX_SAFE_INTEGER);
-      this.#ends.push(() => member.crash('keep'));
-    }
-    for (const [at, { id }] of this.#majority.entries()) {
-      const isCut = fault === 'one link' && at > 0;
-      if (isCut || fault === 'deaf') network.cut(id, member.id);
-      if (isCut || fault === 'mute') network.cut(member.id, id);
+    for (const member of members) {
+      if (this.#majority.includes(member)) continue;
+      this.#ends.push(afflict(member, this.#majority, this.#scene.parts));
     }
   }
 

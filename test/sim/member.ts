@@ -15,13 +15,15 @@ import { publish } from '../../src/member/publish.js';
 import { LostEntriesError } from '../../src/member/repair/lost-entries-error.js';
 import { VersionMonitor } from '../../src/member/version-monitor.js';
 import type { RpcMethod } from '../../src/protocol/grpc/transport.js';
+import type { ServerConfig } from '../../src/server/config/server-config.js';
 import type { Follower } from '../../src/server/follow/follower.js';
 import { Callers } from '../../src/server/services/callers.js';
 import { kvService } from '../../src/server/services/kv-service.js';
 import { leaseService } from '../../src/server/services/lease-service.js';
 import { ReadObserver } from '../../src/server/services/reads/read-observer.js';
 import { watchService } from '../../src/server/services/watch-service.js';
-import { damageIn } from '../../src/storage/backend/backend.js';
+import { damageIn, type RowBatch } from '../../src/storage/backend/backend.js';
+import { restoreRows } from '../../src/testing/restore-snapshot.js';
 import { seededRandom } from '../support/seeded-random.js';
 import type { CrashMode } from '../support/simulated-file.js';
 import { type DiskImage, SimulatedDisk } from './disk.js';
@@ -342,8 +344,31 @@ export class SimulatedMember {
   empty(): void {
     this.crash('keep');
     this.#isLogDamaged = true;
+    this.#hasJoined = false;
     this.disk.empty();
     this.#context.trace(`the disks of ${this.name} are emptied`);
+  }
+
+  /** Restores a snapshot with these rows into the directory of a member that is switched off. */
+  async restore(rows: readonly RowBatch[]): Promise<void> {
+    const { name, token, peerUrls } = this.#initialCluster();
+    const config = {
+      name,
+      dataDir: DIRECTORIES.data,
+      initialClusterToken: token,
+      initialCluster: new Map([...peerUrls].map(([each, [text]]) => [each, [{ text }]])),
+    } as unknown as ServerConfig;
+    this.#isLogDamaged = false;
+    this.#wasLogDamaged = false;
+    await this.disk.rewrite(async (fs, database) => {
+      await fs.makeDirectory(DIRECTORIES.wal, { recursive: true });
+      await restoreRows(() => rows, config, fs, database);
+      await (await fs.open(`${DIRECTORIES.snap}/db.lmdb`, { create: true, write: true })).close();
+      for (const path of [DIRECTORIES.snap, DIRECTORIES.member, DIRECTORIES.data, '/']) {
+        await fs.syncDirectory(path);
+      }
+    });
+    this.#context.trace(`${name} is restored`);
   }
 
   /** Limits the free disk space until the process ends. */
@@ -414,11 +439,16 @@ export class SimulatedMember {
     return this.#isLogDamaged && error instanceof LostEntriesError;
   }
 
+  #isKnownAsEmptied(error: unknown): boolean {
+    return this.#isLogDamaged && /has already been bootstrapped/.test(String(error));
+  }
+
   #endOpening(process: SimulatedProcess, error: unknown): void {
     if (this.#process !== process) return;
     this.#context.trace(`${process.name} does not start: ${String(error)}`);
     if (error instanceof Error && error.name === 'MemberRemovedError') this.#isRemoved = true;
-    else if (!this.#mayFail && !this.#isJoining) this.#refuse('does not start', process, error);
+    else if (!this.#mayFail && !this.#isJoining && !this.#isKnownAsEmptied(error))
+      this.#refuse('does not start', process, error);
     this.#end(process, this.#modeAfterFailure());
   }
 

@@ -1,6 +1,8 @@
 import type { Random } from '../../src/base/platform/random/random.js';
 import type {
   CreatePeerTransport,
+  HistoryCheck,
+  PeerIdentity,
   PeerReceiver,
   PeerTransport,
   SnapshotDatabase,
@@ -61,6 +63,10 @@ export class SimulatedNetwork {
   readonly scheduler: Scheduler;
   readonly random: Random;
   ignoresStateRequests = false;
+  /** The members that send no history id and look at none, like etcd. */
+  readonly withoutHistory = new Set<bigint>();
+  /** Cuts further links, for as long as it returns true. */
+  isBlocked: (from: bigint, to: bigint) => boolean = () => false;
   onSent: MessageObserver = () => {};
   onArrived: MessageObserver = () => {};
   readonly #endpoints = new Map<bigint, Endpoint>();
@@ -73,7 +79,7 @@ export class SimulatedNetwork {
 
   /** Returns the function that creates the peer transport of a process. */
   transportOf(process: SimulatedProcess): CreatePeerTransport {
-    return ({ memberId }, receiver) => new SimulatedTransport(this, memberId, process, receiver);
+    return (identity, receiver) => new SimulatedTransport(this, identity, process, receiver);
   }
 
   /** Cuts the link from one member to another, in this direction only. */
@@ -90,12 +96,17 @@ export class SimulatedNetwork {
   }
 
   isCut(from: bigint, to: bigint): boolean {
-    return this.#cut.has(linkName(from, to));
+    return this.#cut.has(linkName(from, to)) || this.isBlocked(from, to);
   }
 
   /** Only for {@link SimulatedTransport}. */
   connect(endpoint: Endpoint): void {
     this.#endpoints.set(endpoint.id, endpoint);
+  }
+
+  /** Only for {@link SimulatedTransport}. */
+  endpointOf(id: bigint): Endpoint | undefined {
+    return this.#endpoints.get(id);
   }
 
   /** Only for {@link SimulatedTransport}. Returns the endpoint if a message can reach it now. */
@@ -126,16 +137,20 @@ class SimulatedTransport implements PeerTransport {
   readonly #process: SimulatedProcess;
   readonly #receiver: PeerReceiver;
   readonly #peers = new Map<bigint, { readonly since: number }>();
+  readonly #history: HistoryCheck | undefined;
+  /** The peers that have passed the comparison of histories, which is made once for a connection. */
+  readonly #connections = new Map<bigint, { readonly to: Endpoint; readonly since: number }>();
   #isStarted = false;
 
   constructor(
     network: SimulatedNetwork,
-    id: bigint,
+    { memberId: id, history }: PeerIdentity,
     process: SimulatedProcess,
     receiver: PeerReceiver,
   ) {
     this.#network = network;
     this.#id = id;
+    this.#history = network.withoutHistory.has(id) ? undefined : history;
     this.#process = process;
     this.#receiver = receiver;
   }
@@ -148,11 +163,35 @@ class SimulatedTransport implements PeerTransport {
       receiver: this.#receiver,
       transport: this,
     });
+    for (const id of this.#peers.keys()) this.#connect(id);
+  }
+
+  /** Compares the histories with a peer, unless that was done for both of the present processes. */
+  #connect(id: bigint): void {
+    const network = this.#network;
+    const [peer, self] = [network.reachable(this.#id, id), network.reachable(id, this.#id)];
+    if (peer === undefined || this.#connections.get(id)?.to === peer) return;
+    const isAdmitted = peer.transport.#admits(this);
+    // Without the way back, the peer has got a posted message, and its answer is lost.
+    if (self === undefined || !this.#admits(peer.transport) || !isAdmitted) return;
+    this.#connections.set(id, { to: peer, since: this.#process.monotonicMillis() });
+    const since = peer.process.monotonicMillis();
+    peer.transport.#connections.set(this.#id, { to: self, since });
+  }
+
+  #admits(peer: SimulatedTransport): boolean {
+    return this.#history?.admits(peer.#id, peer.#history?.text) ?? true;
+  }
+
+  #refuses(id: bigint): boolean {
+    return this.#history?.refuses(id) === true;
   }
 
   send(messages: readonly Message[]): void {
     for (const message of messages) {
       if (!this.#peers.has(message.to)) continue;
+      this.#connect(message.to);
+      if (this.#refuses(message.to)) continue;
       this.#network.onSent(this.#id, message);
       this.#post(copyOf(message));
     }
@@ -182,13 +221,15 @@ class SimulatedTransport implements PeerTransport {
     }
     network.scheduler.schedule(network.delay(), target.process, () => {
       const now = network.reachable(this.#id, message.to);
-      if (now === target) target.transport.deliver(message);
+      if (now === target) target.transport.deliver(message, this);
     });
   }
 
   /** Delivers a message. If the sender was removed, drops the message and notifies the sender. */
-  deliver(message: Message): void {
-    if (!this.#isStarted) return;
+  deliver(message: Message, sender: SimulatedTransport): void {
+    if (!this.#isStarted || this.#refuses(message.from)) return;
+    // The message of a process that has ended says nothing about the history of its successor.
+    if (sender.#process.isDead && sender.#history?.text !== sender.#latestText()) return;
     if (this.#receiver.isRemoved(message.from)) {
       this.#network.reachable(this.#id, message.from)?.transport.tellRemoved(this.#id);
       return;
@@ -198,6 +239,11 @@ class SimulatedTransport implements PeerTransport {
     this.#network.onArrived(this.#id, message);
     if (this.#network.ignoresStateRequests && stateMessageKind(message) === 'request') return;
     this.#receiver.receive(message);
+  }
+
+  #latestText(): string | undefined {
+    const latest = this.#network.endpointOf(this.#id)?.transport ?? this;
+    return latest.#history?.text;
   }
 
   /** Called when a peer refuses a message because this member was removed. */
@@ -244,7 +290,7 @@ class SimulatedTransport implements PeerTransport {
       database.close();
     }
     const isLost = network.random.float() < network.conditions.lossRate;
-    if (target === undefined || isLost) return false;
+    if (target === undefined || isLost || this.#refuses(message.to)) return false;
     if (network.reachable(this.#id, message.to) !== target) return false;
     return new Promise((resolve) => {
       // The sender gets the response unless one of the two processes has ended.
@@ -253,7 +299,7 @@ class SimulatedTransport implements PeerTransport {
       };
       this.#process.setTimer(SNAPSHOT_ANSWER_MILLIS, () => resolve(false));
       network.scheduler.schedule(network.delay(), target.process, () => {
-        target.transport.takeSnapshot(message, blocks).then(
+        target.transport.takeSnapshot(message, blocks, this).then(
           () => answer(true),
           () => answer(false),
         );
@@ -262,7 +308,12 @@ class SimulatedTransport implements PeerTransport {
   }
 
   /** Stores the database and then delivers the message, like the HTTP handler of a peer. */
-  async takeSnapshot(message: Message, blocks: readonly Buffer[]): Promise<void> {
+  async takeSnapshot(
+    message: Message,
+    blocks: readonly Buffer[],
+    sender: SimulatedTransport,
+  ): Promise<void> {
+    if (!this.#admits(sender) || this.#refuses(message.from)) throw new Error('another history');
     if (this.#receiver.isRemoved(message.from)) throw new Error('the sender was removed');
     const process = this.#process;
     async function* arriving(): AsyncGenerator<Buffer> {
@@ -273,7 +324,7 @@ class SimulatedTransport implements PeerTransport {
     }
     this.#network.onArrived(this.#id, message);
     await this.#receiver.saveSnapshotDatabase(message.snapshot?.index ?? 0, arriving());
-    this.deliver(message);
+    this.deliver(message, sender);
   }
 
   addPeer(id: bigint): void {
@@ -298,7 +349,9 @@ class SimulatedTransport implements PeerTransport {
   activeSince(id: bigint): number | undefined {
     const isActive =
       this.#network.reachable(this.#id, id) !== undefined && !this.#network.isCut(id, this.#id);
-    return isActive ? this.#peers.get(id)?.since : undefined;
+    const since = this.#peers.get(id)?.since;
+    if (!isActive || since === undefined) return undefined;
+    return Math.max(since, this.#connections.get(id)?.since ?? 0);
   }
 
   async stop(): Promise<void> {

@@ -227,6 +227,12 @@ describe('an election', () => {
   it('succeeds although each sync takes longer than its timeout', () =>
     onCluster(async (scene, [leader, ...others]) => {
       slowDown(others, 2000);
+      // Equal timeouts would split the vote, which takes another round.
+      for (const [at, { life }] of others.entries()) {
+        Object.assign(life?.opened.node.raft.core ?? {}, {
+          randomizedElectionTimeout: 12 + 5 * at,
+        });
+      }
       scene.switchOff('keep', leader);
       const start = scene.now;
       await nextLeader(scene, leader);

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { execa } from 'execa';
 import { binaryPath } from './binary.js';
 
-/** The release from which clusters are upgraded. */
+/** The oldest release from which clusters are upgraded. A clone that has it has the later ones. */
 export const EARLIER_COMMIT = 'ff49025a';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -14,10 +14,10 @@ export function hasEarlierCommit(): boolean {
   return spawnSync('git', ['cat-file', '-e', EARLIER_COMMIT], { cwd: ROOT }).status === 0;
 }
 
-/** Builds that release in a directory, with today's packages. Returns the script of its server. */
-export async function buildEarlierServer(directory: string): Promise<string> {
+/** Builds a release in a directory, with today's packages. Returns the script of its server. */
+export async function buildEarlierServer(directory: string, commit: string): Promise<string> {
   const archive = join(directory, 'source.tar');
-  await execa('git', ['archive', '-o', archive, EARLIER_COMMIT, ':!test'], { cwd: ROOT });
+  await execa('git', ['archive', '-o', archive, commit, ':!test'], { cwd: ROOT });
   await execa('tar', ['-xf', archive], { cwd: directory });
   await symlink(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
   await execa(process.execPath, ['scripts/build.js', '--no-types'], { cwd: directory });

@@ -4,7 +4,7 @@ import { MetricRegistry } from '../../src/base/metrics/registry.js';
 import type { Clock } from '../../src/base/platform/time/clock.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { ETCD_VERSION } from '../../src/base/version.js';
-import type { PeerReceiver } from '../../src/member/ports/peer-transport.js';
+import type { HistoryCheck, PeerReceiver } from '../../src/member/ports/peer-transport.js';
 import { parseMemberUrl } from '../../src/protocol/net/urls.js';
 import type { ListenerTls } from '../../src/protocol/tls/server/tls-acceptor.js';
 import type { TlsConfig } from '../../src/protocol/tls/server/tls-config.js';
@@ -99,6 +99,7 @@ export class RecordingLogger implements Logger {
 export interface PeerMemberOptions {
   readonly id: bigint;
   readonly clusterId?: bigint;
+  readonly history?: HistoryCheck;
   readonly serverVersion?: string;
   readonly clock?: Clock;
   readonly readTimeoutMillis?: number;
@@ -159,7 +160,7 @@ export async function startPeerMember(options: PeerMemberOptions): Promise<PeerM
       readTimeoutMillis: options.readTimeoutMillis ?? 5000,
       writeTimeoutMillis: options.writeTimeoutMillis ?? 5000,
     },
-    { memberId: options.id, clusterId: options.clusterId ?? 0xc1n },
+    { memberId: options.id, clusterId: options.clusterId ?? 0xc1n, history: options.history },
     receiver,
   );
   multiplexer.start();

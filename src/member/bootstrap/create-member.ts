@@ -6,12 +6,18 @@ import { BackendDamageError } from '../../storage/backend/backend.js';
 import type { WalWriter } from '../../storage/wal/writer.js';
 import { Quota } from '../alarm/quota.js';
 import { Authorizer } from '../auth/authorizer.js';
+import { writeHistory } from '../history/history-file.js';
 import { LocalMember } from '../local-member.js';
 import { raftLogger } from '../raft-loop/raft-logger.js';
-import { finishRecovery, recordLoss } from '../repair/recovery-record.js';
+import {
+  finishRecovery,
+  isOneOfTwo,
+  type Rejoining,
+  recordLoss,
+} from '../repair/recovery-record.js';
 import { WatchHub } from '../watch/watch-hub.js';
 import type { LogSource } from './log-source.js';
-import type { OpenMemberOptions } from './open-member-options.js';
+import type { OpeningOptions, OpenMemberOptions } from './open-member-options.js';
 import { otherUrls } from './remote-members.js';
 import type { RestoredState } from './restore-state.js';
 import { snapshotFiles } from './snapshot-files.js';
@@ -42,7 +48,7 @@ export interface CreatedMember {
  * stops.
  */
 export function createMember(
-  options: OpenMemberOptions,
+  options: OpeningOptions,
   source: LogSource,
   state: RestoredState,
   log: OpenedLog,
@@ -50,7 +56,7 @@ export function createMember(
   const { fs, clock, logger, settings, metrics, directories } = options;
   const { backend, store, lessor, auth } = state;
   const { memberId } = source.identity;
-  const node = createNode(options, memberId, log.storage, source.rejoining?.term);
+  const node = createNode(options, memberId, log.storage, source.rejoining);
   source.bootstrap(node);
   const watches = new WatchHub({
     history: store,
@@ -83,7 +89,9 @@ export function createMember(
       term: source.rejoining.term,
       finish: () => finishRecovery(options),
     },
-    recordLoss: (evidence) => recordLoss(options, evidence),
+    recordLoss: (evidence, witness) => recordLoss(options, evidence, witness),
+    history: options.history,
+    saveHistory: (history) => writeHistory(options, history),
     onFatal: options.onFatal,
     metrics: metrics?.member,
   });
@@ -118,7 +126,7 @@ export function createNode(
   options: OpenMemberOptions,
   id: bigint,
   storage: MemoryStorage,
-  abstainUntilTerm = 0,
+  rejoining?: Rejoining,
 ): RawNode {
   const { random, logger, settings } = options;
   return new RawNode({
@@ -133,6 +141,7 @@ export function createNode(
     maxSizePerMessage: MAX_MESSAGE_BYTES,
     maxInflightMessages: MAX_INFLIGHT_MESSAGES,
     checkQuorum: true,
-    abstainUntilTerm,
+    abstainUntilTerm: rejoining?.term ?? 0,
+    keepsVote: rejoining !== undefined && isOneOfTwo(rejoining.peers),
   });
 }

@@ -9,6 +9,7 @@ import type { SnapshotDatabaseMetrics } from '../../storage/snap/snapshot-databa
 import type { SnapshotterMetrics } from '../../storage/snap/snapshotter.js';
 import type { WalMetrics } from '../../storage/wal/writer.js';
 import type { AuthStoreOptions } from '../auth/auth-store.js';
+import type { History } from '../history/history.js';
 import type { LeaseSettings } from '../lease/lease-expiry.js';
 import type { LessorMetrics } from '../lease/lessor.js';
 import type { MemberMetrics, MemberSettings } from '../member-parts.js';
@@ -72,6 +73,11 @@ export interface OpenMemberOptions {
   readonly onRepair?: ((part: 'database' | 'log') => void) | undefined;
   /** Aborting this signal ends a repair. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** The options of an opening that has begun. Its transports compare {@link history} with peers. */
+export interface OpeningOptions extends OpenMemberOptions {
+  readonly history: History;
 }
 
 /** How long a request may take, in ms: 5 s plus two election timeouts. */

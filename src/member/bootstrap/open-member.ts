@@ -1,6 +1,8 @@
 import { CleanupStack } from '../../base/cleanup-stack.js';
 import { type Backend, damageIn } from '../../storage/backend/backend.js';
 import type { WalStart } from '../../storage/wal/reader.js';
+import { History } from '../history/history.js';
+import { readHistory } from '../history/history-file.js';
 import { LostEntriesError } from '../repair/lost-entries-error.js';
 import type { Rejoining } from '../repair/recovery-record.js';
 import { type CreatedMember, createMember, type OpenedLog } from './create-member.js';
@@ -14,8 +16,9 @@ import {
   warnOfDiscovery,
   warnOfOtherFiles,
 } from './log-source.js';
+import { identifyHistory } from './open-history.js';
 import { logExists, readLog } from './open-log.js';
-import type { OpenMemberOptions } from './open-member-options.js';
+import type { OpeningOptions, OpenMemberOptions } from './open-member-options.js';
 import { continueRecovery, recoverLog } from './recover-log.js';
 import { recoverSnapshot } from './recover-snapshot.js';
 import { readDatabase } from './remains.js';
@@ -41,10 +44,11 @@ const MAX_RECOVERIES = 2;
  * @throws DataDirectoryError, DiscoveryError, VersionError, WalError, BackendOpenError, BboltError,
  *   or an Error with etcd's text
  */
-export async function openMember(options: OpenMemberOptions): Promise<OpenedMember> {
-  const { fs, directories } = options;
+export async function openMember(given: OpenMemberOptions): Promise<OpenedMember> {
+  const { fs, directories } = given;
   await makeDirectories(fs, directories);
   await removeLeftovers(fs, directories.snap);
+  const options = await withHistory(given);
   for (let recoveries = 0; ; recoveries++) {
     try {
       return await openIntact(options);
@@ -55,15 +59,26 @@ export async function openMember(options: OpenMemberOptions): Promise<OpenedMemb
   }
 }
 
+/** A repair too must take nothing from the members of another history. */
+async function withHistory(options: OpenMemberOptions): Promise<OpeningOptions> {
+  const history = new History(await readHistory(options), options.logger);
+  return {
+    ...options,
+    history,
+    createTransport: (identity, receiver) =>
+      options.createTransport({ ...identity, history }, receiver),
+  };
+}
+
 /** @throws LostEntriesError */
-async function openIntact(options: OpenMemberOptions): Promise<OpenedMember> {
+async function openIntact(options: OpeningOptions): Promise<OpenedMember> {
   const rejoining = await continueRecovery(options);
   const isRestart = await logExists(logOptions(options));
   const opened = isRestart ? await openRepaired(options, rejoining) : await openNew(options);
   return { ...opened, isRestart };
 }
 
-async function openNew(options: OpenMemberOptions): Promise<CreatedMember> {
+async function openNew(options: OpeningOptions): Promise<CreatedMember> {
   await refuseDatabaseWithoutLog(options);
   await requireUnusedDatabase(options);
   await makeDurableDirectory(options.fs, options.directories.wal);
@@ -79,7 +94,7 @@ async function requireUnusedDatabase(options: OpenMemberOptions): Promise<void> 
 
 /** Ends with an error if the database is damaged again and again, because repairs are limited. */
 async function openRepaired(
-  options: OpenMemberOptions,
+  options: OpeningOptions,
   rejoining: Rejoining | undefined,
 ): Promise<CreatedMember> {
   for (;;) {
@@ -93,7 +108,7 @@ async function openRepaired(
 }
 
 async function openExisting(
-  options: OpenMemberOptions,
+  options: OpeningOptions,
   rejoining: Rejoining | undefined,
 ): Promise<CreatedMember> {
   const log = await readLog(logOptions(options));
@@ -103,7 +118,7 @@ async function openExisting(
   let opened: CreatedMember | undefined;
   try {
     opened = await openFrom(options, await existingLog(options, log, rejoining));
-    await settleTakeOver(options, log);
+    await settleTakeOver(options, log, isTakenOver);
     return opened;
   } catch (error) {
     // Ignore errors from `stop`, so that the original error is reported.
@@ -115,7 +130,7 @@ async function openExisting(
   }
 }
 
-async function openFrom(options: OpenMemberOptions, source: LogSource): Promise<CreatedMember> {
+async function openFrom(options: OpeningOptions, source: LogSource): Promise<CreatedMember> {
   const cleanups = new CleanupStack();
   // Damage that is found before the member exists fails the opening, so that it can be repaired.
   let damage: unknown;
@@ -127,6 +142,7 @@ async function openFrom(options: OpenMemberOptions, source: LogSource): Promise<
   try {
     const backend = await openBackend({ ...options, onFatal }, source.start, cleanups);
     const state = await restoreState({ ...options, onFatal }, source, backend, cleanups);
+    await identifyHistory(options, source, state);
     const log = await openLog(options, source, state, cleanups);
     if (damage !== undefined) throw damage;
     isOpen = true;

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import { shellWord } from '../../base/shell-word.js';
+import { BOOTSTRAP_TERM } from '../../raft/bootstrap.js';
 import { NONE } from '../../raft/types.js';
 import type { WalIdentity } from '../../storage/wal/record-types.js';
 import { MemberRemovedError } from '../member-removed-error.js';
@@ -13,12 +14,13 @@ import {
   type RecoveryRecord,
   type Rejoining,
   readRecoveryRecord,
+  removeRecoveryRecord,
   writeRecoveryRecord,
 } from '../repair/recovery-record.js';
 import { TermPoll } from '../repair/term-poll.js';
 import { DataDirectoryError, makeDurableDirectory } from './directories.js';
 import { logOptions } from './log-source.js';
-import { createLog, readLog } from './open-log.js';
+import { createLog, logExists, readLog } from './open-log.js';
 import type { OpenMemberOptions } from './open-member-options.js';
 import { type Remains, readRemains } from './remains.js';
 
@@ -28,7 +30,8 @@ import { type Remains, readRemains } from './remains.js';
  * vote until it has an entry of that term, because only then does it have again every entry that
  * was committed with its help.
  *
- * Nothing is changed until a majority of the other voters has answered.
+ * Nothing is changed until a majority of the other voters has answered. The recovery is called off if
+ * the member that reported the loss has started anew by then.
  * @throws DataDirectoryError if there is no other voter
  */
 export async function recoverLog(
@@ -54,10 +57,16 @@ export async function recoverLog(
     ...settings,
     knownUrls,
     identity: remains.identity,
+    witness: cause.witness,
     identify: (list) => identify(options, remains, list),
     lastResort: `stop all members, and follow the advice of "etcdkit pick-survivor" for the data directories that are left. If only this one is left, ${salvage}`,
     removedError: () => new MemberRemovedError(),
   }).run();
+  if (rejoining === undefined) {
+    await removeRecoveryRecord(options);
+    logger.warn('the member that reported the loss has started anew, so the log is not recovered');
+    return;
+  }
   const keptIn = keptDirectoryName(clock.wallMillis());
   await writeRecoveryRecord(fs, directories.member, {
     ...rejoining,
@@ -75,7 +84,16 @@ export async function continueRecovery(options: OpenMemberOptions): Promise<Rejo
   const { fs, directories } = options;
   const record = await readRecoveryRecord(fs, directories.member);
   if (record === undefined) return undefined;
-  if (record.step === 'noticed') throw new LostEntriesError(record.evidence);
+  if (record.step === 'noticed') {
+    const { evidence, witness } = record;
+    if (witness !== undefined || !(await hasNewLog(options))) {
+      throw new LostEntriesError(evidence, { witness: witness ?? [] });
+    }
+    // Earlier releases also took restored members for emptied ones. The first contact with the
+    // peers shows again what this member is.
+    await removeRecoveryRecord(options);
+    return undefined;
+  }
   await replaceLog(options, record);
   const log = await readLog(logOptions(options));
   if (log.term < record.term) {
@@ -92,6 +110,13 @@ export async function continueRecovery(options: OpenMemberOptions): Promise<Rejo
   }
   options.onRepair?.('log');
   return record;
+}
+
+/** Whether there is a log, and no leader has written to it. */
+async function hasNewLog(options: OpenMemberOptions): Promise<boolean> {
+  if (!(await logExists(logOptions(options)))) return false;
+  const log = await readLog(logOptions(options));
+  return (log.termAt(log.lastIndex) ?? 0) <= BOOTSTRAP_TERM;
 }
 
 /** Carries out the steps of a recovery that change files, from the step in the record on. */

@@ -3,10 +3,10 @@ import type { Logger } from '../../base/logger.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { Backend } from '../../storage/backend/backend.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
-import { databaseRows } from '../../storage/bbolt/database-rows.js';
 import { snapshotDatabaseName } from '../../storage/snap/snapshot-file.js';
 import type { WalStart } from '../../storage/wal/reader.js';
 import { ConsistentIndex } from '../apply/consistent-index.js';
+import { snapshotRows } from '../follow/imported-rows.js';
 import type { MemberDirectories } from './directories.js';
 
 export interface RecoverSnapshotOptions {
@@ -41,7 +41,7 @@ export async function recoverSnapshot(
     await copies.replaceWith(path, adopt);
   } else {
     const file = await BboltFile.open(fs, path);
-    await backend.replaceWith(databaseRows(file), adopt).finally(() => file.close());
+    await backend.replaceWith(snapshotRows(file, index), adopt).finally(() => file.close());
   }
   await backend.commit();
   logger.info('recovered from the database of a snapshot', { path, 'snapshot-index': index });

@@ -86,7 +86,7 @@ export async function repairDatabase(
       await database.install(snapshot);
     }
   } catch (error) {
-    throw error instanceof LogTooShortError ? await recordLoss(options, error) : error;
+    throw error instanceof LogTooShortError ? await recordLoss(options, error, []) : error;
   } finally {
     await cleanups.unwind();
   }

@@ -75,7 +75,7 @@ export function snapshotFiles(
     async install(snapshot) {
       const state =
         (await received?.take(snapshot.index)) ??
-        stateInBbolt(parts, await snapshotter.databasePath(snapshot.index));
+        stateInBbolt(parts, await snapshotter.databasePath(snapshot.index), snapshot.index);
       await replaceState(parts, state, snapshot);
       parts.consistentIndex.setConfState(encodeConfState(snapshot.confState));
       // Commit before removing the file. A database from another release may record an applied

@@ -2,10 +2,12 @@ import { join } from 'node:path';
 import type { Logger } from '../../base/logger.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { Clock } from '../../base/platform/time/clock.js';
+import { BOOTSTRAP_TERM } from '../../raft/bootstrap.js';
 import { EMPTY_CONF_STATE, type Entry } from '../../raft/types.js';
 import type { Bucket, Row, RowBatch } from '../../storage/backend/backend.js';
 import { LmdbFile } from '../../storage/backend/lmdb-file.js';
 import { databaseRows, type ReadProgress } from '../../storage/bbolt/database-rows.js';
+import { isWrittenByBbolt } from '../../storage/bbolt/image.js';
 import { SnapError } from '../../storage/snap/snap-error.js';
 import { type RaftSnapshot, snapshotDatabaseName } from '../../storage/snap/snapshot-file.js';
 import { Snapshotter } from '../../storage/snap/snapshotter.js';
@@ -30,6 +32,9 @@ export const OWN_DATABASE = 'db.lmdb';
  */
 export const IMPORTED_DATABASE = 'imported-db';
 
+/** Name of our own database after restored files were copied over the rest of its directory. */
+const REPLACED_DATABASE = 'db-before-restore.lmdb';
+
 /** Time between two log lines about the progress of an import, in ms. */
 const PROGRESS_MILLIS = 10_000;
 
@@ -53,6 +58,7 @@ export interface TakeOverOptions {
  * @throws DataDirectoryError, VersionError, BboltError, WalError, SnapError
  */
 export async function takeOver(options: TakeOverOptions, log: ExistingLog): Promise<boolean> {
+  await setAsideStateBeforeRestore(options, log);
   const database = await findDatabase(options, log.start.index);
   if (database === undefined) return false;
   try {
@@ -69,16 +75,22 @@ export async function takeOver(options: TakeOverOptions, log: ExistingLog): Prom
  * Completes an import that was made during this start or an earlier one: renames etcd's database,
  * so that no tool uses it as the current state. If the database comes from `snapshot restore` and
  * no member has used it yet, it is removed instead, because the snapshot contains the same data.
+ * @param isImported whether this start has imported it. If not, etcd may also have left the file
+ *   when it was started on this directory later.
  */
-export async function settleTakeOver(options: TakeOverOptions, log: ExistingLog): Promise<void> {
+export async function settleTakeOver(
+  options: TakeOverOptions,
+  log: ExistingLog,
+  isImported: boolean,
+): Promise<void> {
   const { fs, logger, directories } = options;
   const path = join(directories.snap, FOREIGN_DATABASE);
   if ((await fs.stat(path)) === undefined || !(await hasOwnDatabase(options))) return;
-  if (log.start.index > 0 && log.lastIndex === log.start.index) {
+  if (isImported && isUnusedRestore(log)) {
     await fs.remove(path);
     logger.info('removed the restored database, which was imported', { path });
   } else {
-    const kept = join(directories.snap, IMPORTED_DATABASE);
+    const kept = await freePath(options, IMPORTED_DATABASE);
     await fs.rename(path, kept);
     logger.warn(
       'the imported database was renamed and is no longer updated; delete it when you do not need it. To go back to the other etcd, export the data directory',
@@ -86,6 +98,44 @@ export async function settleTakeOver(options: TakeOverOptions, log: ExistingLog)
     );
   }
   await fs.syncDirectory(directories.snap);
+}
+
+/**
+ * A script that knows only etcd's files replaces `db` and the log with restored ones, and leaves our
+ * own database. That would pass for proof that the log has lost entries, and the recovery would undo
+ * the restore.
+ */
+async function setAsideStateBeforeRestore(options: TakeOverOptions, log: ExistingLog) {
+  const { fs, logger, directories } = options;
+  const restoredPath = join(directories.snap, FOREIGN_DATABASE);
+  if (!isUnusedRestore(log) || (await fs.stat(restoredPath)) === undefined) return;
+  if (!(await hasOwnDatabase(options)) || (await ownIndex(options)) <= log.lastIndex) return;
+  const restored = await ForeignDatabase.open(fs, restoredPath);
+  await restored.close();
+  if (restored.consistentIndex !== log.start.index) return;
+  const [from, to] = [
+    join(directories.snap, OWN_DATABASE),
+    await freePath(options, REPLACED_DATABASE),
+  ];
+  await fs.rename(from, to);
+  await fs.syncDirectory(directories.snap);
+  logger.warn('renamed the database from before the restore; delete it when you do not need it', {
+    from,
+    to,
+  });
+}
+
+/** Returns the path of a file in the snap directory: NAME, or NAME.2 and so on if that is taken. */
+async function freePath({ fs, directories }: TakeOverOptions, name: string): Promise<string> {
+  const first = join(directories.snap, name);
+  let path = first;
+  for (let number = 2; (await fs.stat(path)) !== undefined; number++) path = `${first}.${number}`;
+  return path;
+}
+
+/** Whether a log is as `snapshot restore` writes it. A leader's snapshot has a later term. */
+function isUnusedRestore({ start, lastIndex }: ExistingLog): boolean {
+  return start.index > 0 && start.term === BOOTSTRAP_TERM && lastIndex === start.index;
 }
 
 /**
@@ -150,7 +200,8 @@ async function findDatabase(
 ): Promise<ForeignDatabase | undefined> {
   const { fs, directories } = options;
   const path = join(directories.snap, FOREIGN_DATABASE);
-  if (await hasOwnDatabase(options)) {
+  const hasOwn = await hasOwnDatabase(options);
+  if (hasOwn) {
     const isLeftBehind =
       (await fs.stat(path)) !== undefined && (await ownIndex(options)) < snapshotIndex;
     if (!isLeftBehind) return undefined;
@@ -164,7 +215,8 @@ async function findDatabase(
   }
   const received = join(directories.snap, snapshotDatabaseName(snapshotIndex));
   if ((await fs.stat(received)) !== undefined) return ForeignDatabase.open(fs, received);
-  if (index === undefined) return undefined;
+  // If neither database will do, our own can still be repaired.
+  if (index === undefined || hasOwn) return undefined;
   throw new DataDirectoryError(
     `database file (${path} index ${index}) does not match with snapshot (index ${snapshotIndex})`,
   );
@@ -174,18 +226,19 @@ async function findDatabase(
 type ReplacedRows = ReadonlyMap<Bucket, readonly Row[]>;
 
 /**
- * Returns corrected rows for the membership. A database from 3.6 or later needs no correction. For
- * older databases the rows are derived from the `.snap` file and the log.
+ * Returns corrected rows for the membership, derived from the `.snap` file and the log. A database
+ * from 3.6 or later needs no correction, unless etcd 3.4 has restored it for other members.
  */
 async function membershipOf(
   options: TakeOverOptions,
   log: ExistingLog,
   database: ForeignDatabase,
 ): Promise<ReplacedRows> {
-  if (database.versions.storage !== undefined) return new Map();
+  const isRecent = database.versions.storage !== undefined;
+  if (isRecent && !isUnusedRestore(log)) return new Map();
   const past = await pastOf(options, log);
   if (past === undefined) {
-    await requireOwnMembers(options, database);
+    if (!isRecent) await requireOwnMembers(options, database);
     return new Map();
   }
   const { store, entries } = past;
@@ -194,16 +247,23 @@ async function membershipOf(
   }
   const upTo = database.consistentIndex;
   const { members, removed, clusterVersion } = loggedMembership(log.identity, store, entries, upTo);
+  // The start must see whether the restore has kept client URLs (`open-history.ts`).
+  const keepsMembers = isUnusedRestore(log) && haveSameKeys(members, await database.memberRows());
+  if (isRecent && keepsMembers) return new Map();
   const cluster = database.clusterRows.filter(([key]) => key.toString() !== 'clusterVersion');
   if (clusterVersion !== undefined) {
     cluster.push([Buffer.from('clusterVersion'), Buffer.from(clusterVersion)]);
   }
   cluster.sort(([a], [b]) => a.compare(b));
-  return new Map<Bucket, readonly Row[]>([
+  const replaced = new Map<Bucket, readonly Row[]>([
     ['cluster', cluster],
-    ['members', members],
     ['members_removed', removed],
   ]);
+  return keepsMembers ? replaced : replaced.set('members', members);
+}
+
+function haveSameKeys(one: readonly Row[], other: readonly Row[]): boolean {
+  return one.length === other.length && one.every(([key], at) => other[at]?.[0].equals(key));
 }
 
 interface Past {
@@ -312,8 +372,8 @@ async function importDatabase(
       if (bucket === 'cluster' || !replaced.has(bucket)) checkRow(file.path, bucket, element);
     },
   });
-  // The database in a leader's snapshot is the state of this cluster, even if that follows another.
-  const isOfEtcd = file.path === join(directories.snap, FOREIGN_DATABASE);
+  // The snapshot of an etcdkit leader is the state of this cluster, even if that follows another.
+  const isOfEtcd = file.path === join(directories.snap, FOREIGN_DATABASE) || isWrittenByBbolt(file);
   const kept = isOfEtcd ? withoutFollowing(rows, consistentIndex) : rows;
   await createLmdbDatabase(fs, path, withReplaced(kept, replaced));
   logger.info('imported the database of another etcd', {

@@ -23,7 +23,14 @@ const UNKNOWN_MEMBER = 0n;
 
 export type CheckedMember = Pick<
   LocalMember,
-  'cluster' | 'store' | 'calls' | 'alarms' | 'requestTimeoutMillis' | 'linearizableRead' | 'propose'
+  | 'cluster'
+  | 'store'
+  | 'calls'
+  | 'alarms'
+  | 'requestTimeoutMillis'
+  | 'linearizableRead'
+  | 'propose'
+  | 'peersOfHistory'
 >;
 
 /** The answer of a member, or the error of the request. */
@@ -199,8 +206,9 @@ export class CorruptionChecker {
   }
 
   #askAll(revision: number): Promise<AskedPeer[]> {
-    const { cluster, calls, requestTimeoutMillis } = this.#member;
-    const others = cluster.members().filter(({ id }) => id !== cluster.localMemberId);
+    const { calls, requestTimeoutMillis } = this.#member;
+    // A member from before a restore serves nobody, so it is no reason to stop all writes.
+    const others = this.#member.peersOfHistory();
     return Promise.all(
       others.map(async ({ id, peerUrls }): Promise<AskedPeer> => {
         try {

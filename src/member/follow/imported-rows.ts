@@ -1,6 +1,19 @@
 import { FollowState, FollowState_Phase } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import type { RowBatch } from '../../storage/backend/backend.js';
+import type { BboltFile } from '../../storage/bbolt/bbolt-file.js';
+import { databaseRows } from '../../storage/bbolt/database-rows.js';
+import { isWrittenByBbolt } from '../../storage/bbolt/image.js';
 import { FOLLOW_STATE_KEY, isFollowRow } from '../../storage/follow-rows.js';
+
+/**
+ * Returns the rows of the database in a leader's snapshot. etcd sends its own file, whereas etcdkit
+ * sends a new image.
+ * @param index of the snapshot
+ */
+export function snapshotRows(file: BboltFile, index: number): AsyncIterable<RowBatch> {
+  const rows = databaseRows(file);
+  return isWrittenByBbolt(file) ? withoutFollowing(rows, index) : rows;
+}
 
 /**
  * Passes on the rows of etcd's database, without those that would make the member follow a source.

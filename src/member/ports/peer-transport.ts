@@ -77,10 +77,24 @@ export interface PeerReceiver {
   reportRemoved(): void;
 }
 
+/** Keeps the members of different histories apart; see `History`. */
+export interface HistoryCheck {
+  /** The id of this member's history. The transport sends it with each request and stream. */
+  readonly text: string;
+  /**
+   * Takes note of the id that a peer has sent, if any. If this returns false, the transport refuses
+   * the request before it looks whether the peer was removed.
+   */
+  admits(peer: bigint, text: string | undefined): boolean;
+  /** Whether messages to and from a peer must be dropped. This can change while a stream is open. */
+  refuses(peer: bigint): boolean;
+}
+
 /** The ids that this member sends to its peers. */
 export interface PeerIdentity {
   readonly memberId: bigint;
   readonly clusterId: bigint;
+  readonly history?: HistoryCheck | undefined;
 }
 
 export type CreatePeerTransport = (identity: PeerIdentity, receiver: PeerReceiver) => PeerTransport;

@@ -58,7 +58,7 @@ export interface RaftLoopOptions extends RaftLoopSettings {
   /** Called just before this member gives up the leadership because its disk hangs. */
   readonly onResigning?: (() => void) | undefined;
   /** Called if the leader shows that the log has lost entries. The member must then stop. */
-  readonly onLostEntries: (error: Error) => void;
+  readonly onLostEntries: (error: Error, leader: bigint) => void;
   /**
    * Called once if the disk fails, or if the log and the state disagree. The member must then stop.
    */
@@ -382,7 +382,7 @@ export class RaftLoop {
     try {
       this.#options.node.step(message);
     } catch (error) {
-      if (error instanceof LogTooShortError) this.#options.onLostEntries(error);
+      if (error instanceof LogTooShortError) this.#options.onLostEntries(error, message.from);
       // The message came from a removed member, or nobody can accept the proposal. Treat the
       // message as lost.
       else if (!(error instanceof RaftError)) throw error;

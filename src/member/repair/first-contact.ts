@@ -1,7 +1,10 @@
 import { errorMessage } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { BOOTSTRAP_TERM } from '../../raft/bootstrap.js';
+import type { MemoryStorage } from '../../raft/memory-storage.js';
 import { type Message, MessageType } from '../../raft/types.js';
+import type { History } from '../history/history.js';
+import { type HistoryId, isRestore } from '../history/history-id.js';
 import type { Cluster } from '../membership/cluster.js';
 import { formatId, type Member } from '../membership/member.js';
 import type { PeerCalls } from '../ports/peer-calls.js';
@@ -22,28 +25,45 @@ export interface KnownPeers {
 export interface FirstContactOptions {
   readonly cluster: Pick<Cluster, 'id' | 'localMemberId' | 'member'>;
   readonly knownPeers: KnownPeers;
+  readonly history: History;
+  readonly storage: Pick<MemoryStorage, 'lastIndex'>;
   readonly calls: Pick<PeerCalls, 'members'>;
   readonly logger: Logger;
   /** Whether no leader has written to this member's log yet. */
   readonly isNew: () => boolean;
+  /** See `PeerTransport.activeSince`. */
+  readonly activeSince: (peer: bigint) => number | undefined;
   readonly deliver: (message: Message) => void;
-  readonly onLostLog: (evidence: string) => void;
+  /** @param witness the peer URLs of the member that gave the evidence */
+  readonly onLostLog: (evidence: string, witness: readonly string[]) => void;
+}
+
+/** The member list that was read at an address. */
+interface Answer {
+  readonly urls: readonly string[];
+  readonly members: readonly Member[];
 }
 
 /**
- * Tells a new member from one whose data directory was emptied. Both have the same files, but the
- * cluster has the client URLs of a member that has run before. So a member that looks new reads the
- * member list of each peer with a history before it votes for that peer or follows it.
+ * Checks the peers of a member to whose log no leader has written yet. A cluster has the client URLs
+ * of each member that has run in it, so the member reads a peer's member list before it votes for
+ * that peer or follows it. If the list shows that it has run, there are two explanations:
+ *
+ * - A member without data was emptied, and must recover its log.
+ * - A member with data was restored, and the peer was not. It must keep away from that peer.
  */
 export class FirstContact {
   readonly #options: FirstContactOptions;
   /** The messages of the peers whose lists are being fetched. */
   readonly #held = new Map<bigint, Message[]>();
   readonly #cleared = new Set<bigint>();
+  readonly #isRestored: boolean;
   #state: 'checking' | 'passed' | 'lost' = 'checking';
 
   constructor(options: FirstContactOptions) {
     this.#options = options;
+    this.#isRestored = isRestore(options.history.own.id);
+    options.history.onRefused = (peer, id) => this.#noteOtherHistory(peer, id);
   }
 
   /** Returns whether Raft must not get the message now. It may then be delivered later. */
@@ -51,7 +71,12 @@ export class FirstContact {
     if (this.#state === 'checking' && !this.#options.isNew()) this.#state = 'passed';
     if (this.#state !== 'checking') return this.#state === 'lost';
     const { from } = message;
-    if (!showsHistory(message) || this.#cleared.has(from)) return false;
+    if (this.#isRestored && this.#remembersOtherLog(message)) {
+      this.#exclude(from);
+      return true;
+    }
+    // A restored member checks every peer, because it must not lead one from before the restore.
+    if (this.#cleared.has(from) || !(this.#isRestored || hasFollowedLeader(message))) return false;
     const held = this.#held.get(from);
     if (held === undefined) {
       this.#held.set(from, [message]);
@@ -62,34 +87,45 @@ export class FirstContact {
     return true;
   }
 
+  /** Returns the peer URLs of a member; empty if they are unknown. */
+  urlsOf(peer: bigint): readonly string[] {
+    const { cluster, knownPeers } = this.#options;
+    const member = knownPeers.members.find(({ id }) => id === peer) ?? cluster.member(peer);
+    return member?.peerUrls ?? [];
+  }
+
   async #check(from: bigint): Promise<void> {
-    const { cluster, knownPeers, isNew, deliver, onLostLog } = this.#options;
-    const sender = knownPeers.members.find(({ id }) => id === from) ?? cluster.member(from);
-    const addresses = sender ? [sender.peerUrls] : knownPeers.urls.map((url) => [url]);
-    const lists = await Promise.all(addresses.map((urls) => this.#fetchList(urls)));
+    const { cluster, knownPeers, isNew, deliver } = this.#options;
+    const urls = this.urlsOf(from);
+    const addresses = urls.length > 0 ? [urls] : knownPeers.urls.map((url) => [url]);
+    const answers = (await Promise.all(addresses.map((each) => this.#ask(each)))).flat();
     const held = this.#held.get(from) ?? [];
     this.#held.delete(from);
     if (this.#state === 'lost') return;
     // If another peer was quicker, the member may have published its URLs by now.
-    if (isNew() && lists.some((list) => hasCounted(cluster.localMemberId, list))) {
-      this.#state = 'lost';
-      onLostLog(
+    const witness = isNew() ? answers.find((each) => this.#showsRun(from, each)) : undefined;
+    if (witness !== undefined && this.#isRestored) {
+      this.#exclude(from);
+    } else if (witness !== undefined) {
+      this.#lose(
         `the cluster knows that member ${formatId(cluster.localMemberId)} has run before, but its log is that of a new member`,
+        witness.urls,
       );
-      return;
+    } else if (answers.some(({ members }) => members.length > 0 || this.#isRestored)) {
+      this.#cleared.add(from);
+      for (const message of held) deliver(message);
+    } else if (!this.#isRestored || urls.length === 0) {
+      // A leader has all committed entries, and its address may be known only from them.
+      for (const message of held) if (!isBallot(message)) deliver(message);
     }
-    const isAnswered = lists.some((list) => list.length > 0);
-    if (isAnswered) this.#cleared.add(from);
-    // A leader has all committed entries, and its address may be known only from them.
-    for (const message of held) if (isAnswered || !isBallot(message)) deliver(message);
   }
 
-  /** Returns no members if no member of this cluster answers. */
-  async #fetchList(urls: readonly string[]): Promise<readonly Member[]> {
+  /** Returns no answer if no member of this cluster gives one. */
+  async #ask(urls: readonly string[]): Promise<Answer[]> {
     const { cluster, calls, logger } = this.#options;
     try {
       const { clusterId, members } = await calls.members(urls, LIST_TIMEOUT_MILLIS);
-      return clusterId === cluster.id ? members : [];
+      return clusterId === cluster.id ? [{ urls, members }] : [];
     } catch (error) {
       logger.warn('cannot ask whether this member has run before, so it does not vote yet', {
         address: urls.join(),
@@ -98,6 +134,45 @@ export class FirstContact {
       return [];
     }
   }
+
+  #showsRun(peer: bigint, { members }: Answer): boolean {
+    const { cluster, history } = this.#options;
+    // An etcdkit member that knows of the restore has removed those URLs.
+    if (history.own.keptClientUrls && !isRestore(history.idOf(peer) ?? {})) return false;
+    return members.some(
+      ({ id, clientUrls }) => id === cluster.localMemberId && clientUrls.length > 0,
+    );
+  }
+
+  /** A heartbeat commits only entries that its receiver has acknowledged. */
+  #remembersOtherLog({ type, commit }: Message): boolean {
+    return type === MessageType.Heartbeat && commit > this.#options.storage.lastIndex();
+  }
+
+  /** The verdict ends with the connection, because the peer may have been restored meanwhile. */
+  #exclude(peer: bigint): void {
+    const { history, activeSince } = this.#options;
+    const since = activeSince(peer);
+    history.exclude(peer, () => activeSince(peer) === since);
+  }
+
+  /**
+   * An empty member has written the first entries of a new cluster, and they equal those of a
+   * restored one. It would never get the restored data unless it starts again without them.
+   */
+  #noteOtherHistory(peer: bigint, id: HistoryId): void {
+    if (this.#state !== 'checking' || this.#isRestored || !this.#options.isNew()) return;
+    if (!isRestore(id) || id.firstRequest === undefined) return;
+    this.#lose(
+      'the cluster was restored from a snapshot, but the log of this member is that of a new cluster',
+      this.urlsOf(peer),
+    );
+  }
+
+  #lose(evidence: string, witness: readonly string[]): void {
+    this.#state = 'lost';
+    this.#options.onLostLog(evidence, witness);
+  }
 }
 
 function isBallot({ type }: Message): boolean {
@@ -105,19 +180,8 @@ function isBallot({ type }: Message): boolean {
 }
 
 /** Whether the sender is a leader, or a candidate that has followed one. */
-function showsHistory(message: Message): boolean {
+function hasFollowedLeader(message: Message): boolean {
   const { type, logTerm } = message;
   if (isBallot(message)) return logTerm > BOOTSTRAP_TERM;
   return type === MessageType.App || type === MessageType.Heartbeat || type === MessageType.Snap;
-}
-
-/**
- * Whether a member may have helped to commit entries that another voter lacks. Of two voters, each
- * has all committed entries.
- */
-function hasCounted(id: bigint, list: readonly Member[]): boolean {
-  const own = list.find((member) => member.id === id);
-  if (own === undefined || own.clientUrls.length === 0) return false;
-  // The list may not show yet that this member was promoted.
-  return list.filter((member) => member === own || !member.isLearner).length > 2;
 }

@@ -18,11 +18,24 @@ export interface Rejoining {
   readonly peers: readonly Member[];
 }
 
+/**
+ * Whether a member with these peers is one of at most two voters. Every commit then needs the other
+ * voter, which therefore has all committed entries.
+ */
+export function isOneOfTwo(peers: readonly Member[]): boolean {
+  return peers.filter(({ isLearner }) => !isLearner).length === 1;
+}
+
 const STEPS = ['setting-aside', 'creating-log', 'catching-up'] as const;
 
 /** The progress of a recovery, so that it continues after a crash. */
 export type RecoveryRecord =
-  | { readonly step: 'noticed'; readonly evidence: string }
+  | {
+      readonly step: 'noticed';
+      readonly evidence: string;
+      /** See {@link LostEntriesError.witness}. Earlier releases did not record it. */
+      readonly witness: readonly string[] | undefined;
+    }
   | (Rejoining & {
       readonly step: (typeof STEPS)[number];
       /** Name of the directory that gets the old files. */
@@ -40,7 +53,7 @@ export async function readRecoveryRecord(
   try {
     return decodeRecord(text);
   } catch (error) {
-    return { step: 'noticed', evidence: `${path} is damaged (${String(error)})` };
+    return { step: 'noticed', evidence: `${path} is damaged (${String(error)})`, witness: [] };
   }
 }
 
@@ -76,24 +89,32 @@ interface RecordPlace {
 export async function recordLoss(
   { fs, directories }: RecordPlace,
   cause: Error,
+  witness: readonly string[],
 ): Promise<LostEntriesError> {
   const evidence =
     cause instanceof LogTooShortError
       ? `the leader has committed entries that this member acknowledged but lacks: ${cause.message}`
       : cause.message;
-  await writeRecoveryRecord(fs, directories.member, { step: 'noticed', evidence });
-  return new LostEntriesError(evidence, { cause });
+  await writeRecoveryRecord(fs, directories.member, { step: 'noticed', evidence, witness });
+  return new LostEntriesError(evidence, { cause, witness });
 }
 
-export async function finishRecovery({ fs, logger, directories }: RecordPlace): Promise<void> {
+export async function finishRecovery(place: RecordPlace): Promise<void> {
+  await removeRecoveryRecord(place);
+  place.logger.warn('recovered the log');
+}
+
+export async function removeRecoveryRecord({ fs, directories }: RecordPlace): Promise<void> {
   await fs.remove(join(directories.member, RECOVERY_RECORD));
   await fs.syncDirectory(directories.member);
-  logger.warn('recovered the log');
 }
 
 function decodeRecord(text: string): RecoveryRecord {
-  const { step, evidence, member_id, cluster_id, term, peers, kept_in } = JSON.parse(text);
-  if (step === 'noticed') return { step, evidence: String(evidence) };
+  const { step, evidence, witness, member_id, cluster_id, term, peers, kept_in } = JSON.parse(text);
+  if (step === 'noticed') {
+    const urls = Array.isArray(witness) ? witness.map(String) : undefined;
+    return { step, evidence: String(evidence), witness: urls };
+  }
   if (!STEPS.includes(step) || !Number.isSafeInteger(term) || !/^[\w-]+$/.test(kept_in ?? '')) {
     throw new Error('unexpected fields');
   }

@@ -1,13 +1,16 @@
 import type { Logger } from '../../base/logger.js';
 import type { Clock } from '../../base/platform/time/clock.js';
+import { shellWord } from '../../base/shell-word.js';
 import { type Message, MessageType, NONE, newMessage } from '../../raft/types.js';
 import type { WalIdentity } from '../../storage/wal/record-types.js';
 import { formatId, type Member } from '../membership/member.js';
 import type { PeerCalls, PeerMembers } from '../ports/peer-calls.js';
 import type { CreatePeerTransport, PeerReceiver, PeerTransport } from '../ports/peer-transport.js';
-import type { Rejoining } from './recovery-record.js';
+import { isOneOfTwo, type Rejoining } from './recovery-record.js';
 import { LAST_VOTER_REMEDY } from './state-fetch.js';
 
+/** The term of the poll's pre-vote requests. No candidate asks for such an early one. */
+const POLL_TERM = 1;
 /** Rounds for which the poll waits for voters that a majority does not need. */
 const PATIENT_ROUNDS = 3;
 /**
@@ -28,6 +31,8 @@ export interface TermPollParts {
   readonly identify: (list: PeerMembers) => WalIdentity | undefined;
   /** The identity, if the data directory still has it. */
   readonly identity: WalIdentity | undefined;
+  /** See `LostEntriesError.witness`. */
+  readonly witness: readonly string[] | undefined;
   /** What the operator can do if the other members are lost for good. */
   readonly lastResort: string;
   readonly calls: Pick<PeerCalls, 'members'>;
@@ -54,6 +59,8 @@ export class TermPoll implements PeerReceiver {
   readonly #lists = new Map<string, readonly Member[]>();
   readonly #asking = new Set<string>();
   readonly #terms = new Map<bigint, number>();
+  /** The members that poll too, because they have lost their own logs. */
+  readonly #recovering = new Set<bigint>();
   #identity: WalIdentity | undefined;
   #transport: PeerTransport | undefined;
   #leader = { id: NONE, term: 0 };
@@ -61,7 +68,7 @@ export class TermPoll implements PeerReceiver {
   #roundsWithMajority = 0;
   /** The result, and the ticks for which it still waits for a leader of its term. */
   #decided: { readonly result: Rejoining; ticks: number } | undefined;
-  #resolve: (result: Rejoining) => void = () => {};
+  #resolve: (result: Rejoining | undefined) => void = () => {};
   #reject: (error: unknown) => void = () => {};
   #isOver = false;
 
@@ -69,10 +76,13 @@ export class TermPoll implements PeerReceiver {
     this.#parts = parts;
   }
 
-  /** Waits until a majority of the voters, without this member, has answered. */
-  async run(): Promise<Rejoining> {
+  /**
+   * Waits until a majority of the voters, without this member, has answered. Returns undefined if the
+   * witness of the loss has started anew, as when all members are reset one after the other.
+   */
+  async run(): Promise<Rejoining | undefined> {
     const { clock, heartbeatMillis, electionTicks, signal } = this.#parts;
-    const result = new Promise<Rejoining>((resolve, reject) => {
+    const result = new Promise<Rejoining | undefined>((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
     });
@@ -96,6 +106,7 @@ export class TermPoll implements PeerReceiver {
   }
 
   receive({ type, from, term }: Message): boolean {
+    if (type === MessageType.PreVote && term === POLL_TERM) this.#recovering.add(from);
     if (type === MessageType.Heartbeat && term >= this.#leader.term) {
       this.#leader = { id: from, term };
     }
@@ -142,7 +153,7 @@ export class TermPoll implements PeerReceiver {
     const silent = this.#peers().filter(({ id }) => !this.#terms.has(id));
     const from = identity.memberId;
     this.#transport?.send(
-      silent.map(({ id }) => ({ ...newMessage(MessageType.PreVote, id), from, term: 1 })),
+      silent.map(({ id }) => ({ ...newMessage(MessageType.PreVote, id), from, term: POLL_TERM })),
     );
     if (!this.#hasMajority()) return;
     const isComplete = silent.every(({ isLearner }) => isLearner);
@@ -175,10 +186,19 @@ export class TermPoll implements PeerReceiver {
     const lists = [...this.#lists.values()].map((list) => list.filter((each) => !each.isLearner));
     return (
       lists.length > 0 &&
-      lists.every(
-        (voters) => 2 * voters.filter(({ id }) => this.#terms.has(id)).length > voters.length,
-      )
+      lists.every((voters) => {
+        const answering = voters.filter(({ id }) => this.#terms.has(id)).length;
+        return 2 * answering > voters.length || (answering === 1 && this.#trustsOtherOfTwo());
+      })
     );
+  }
+
+  /**
+   * The other of two voters is enough if it has reported the loss, because that shows that it still
+   * has its own log. Otherwise this member's damaged files may be all that is left.
+   */
+  #trustsOtherOfTwo(): boolean {
+    return this.#parts.witness !== undefined && isOneOfTwo(this.#peers());
   }
 
   #peers(): Member[] {
@@ -188,10 +208,10 @@ export class TermPoll implements PeerReceiver {
   }
 
   #askForLists(): void {
-    const { knownUrls, calls } = this.#parts;
-    for (const urls of [...knownUrls, ...this.#peers().map(({ peerUrls }) => peerUrls)]) {
+    const { knownUrls, witness = [], calls } = this.#parts;
+    for (const urls of [...knownUrls, witness, ...this.#peers().map(({ peerUrls }) => peerUrls)]) {
       const address = urls.join();
-      if (this.#asking.has(address)) continue;
+      if (urls.length === 0 || this.#asking.has(address)) continue;
       this.#asking.add(address);
       calls
         .members(urls, LIST_TIMEOUT_MILLIS)
@@ -207,7 +227,12 @@ export class TermPoll implements PeerReceiver {
 
   #takeList(address: string, list: PeerMembers): void {
     if (this.#isOver) return;
-    const { identify, createTransport } = this.#parts;
+    const { identify, createTransport, witness } = this.#parts;
+    const nobodyHasRun = list.members.every(({ clientUrls }) => clientUrls.length === 0);
+    if (address === witness?.join() && nobodyHasRun && this.#decided === undefined) {
+      this.#resolve(undefined);
+      return;
+    }
     const listed = identify(list);
     const identity = this.#identity ?? listed ?? this.#parts.identity;
     if (identity?.clusterId !== list.clusterId) return;
@@ -222,26 +247,55 @@ export class TermPoll implements PeerReceiver {
       this.#transport.addPeer(id, peerUrls);
       if (listed === undefined) {
         const probe = newMessage(MessageType.PreVote, id);
-        this.#transport.send([{ ...probe, from: identity.memberId, term: 1 }]);
+        this.#transport.send([{ ...probe, from: identity.memberId, term: POLL_TERM }]);
       }
     }
     if (isFirst) this.#transport.start();
   }
 
   #logWait(): void {
-    const { logger, knownUrls, lastResort } = this.#parts;
+    const { logger, knownUrls } = this.#parts;
     const voters = this.#peers().filter(({ isLearner }) => !isLearner);
     const silent = voters.filter(({ id }) => !this.#terms.has(id));
-    const isPair = voters.length === 1 && silent.length === 0;
     logger.warn('the recovery of the log is waiting for a majority of the other members', {
-      reason: isPair
-        ? 'the only other voter cannot be elected without this member, which must not vote'
-        : 'too few members of this cluster answer',
-      silent:
-        voters.length === 0 ? knownUrls.flat() : silent.map(({ id, name }) => name || formatId(id)),
-      remedy: isPair
-        ? LAST_VOTER_REMEDY
-        : `Start the other members. If they are lost for good: ${lastResort}`,
+      silent: voters.length === 0 ? knownUrls.flat() : silent.map(nameOf),
+      ...this.#explainWait(voters, silent),
     });
   }
+
+  #explainWait(voters: readonly Member[], silent: readonly Member[]) {
+    if (voters.length === 1 && silent.length === 0) {
+      return {
+        reason: 'the only other voter cannot be elected without this member, which must not vote',
+        remedy: LAST_VOTER_REMEDY,
+      };
+    }
+    const lastResort = this.#lastResort(voters.filter((voter) => !silent.includes(voter)));
+    const recovering = silent.filter(({ id }) => this.#recovering.has(id));
+    const absent = silent.filter((voter) => !recovering.includes(voter));
+    const mayGetMajority = 2 * (voters.length - recovering.length) > voters.length + 1;
+    if (recovering.length > 0 && !mayGetMajority) {
+      return {
+        reason: `the log is also lost on ${recovering.map(nameOf).join(', ')}, so no majority is left that has the data`,
+        remedy: `Waiting does not help. To go on, ${lastResort}`,
+      };
+    }
+    const names = absent.length === 0 ? 'the other members' : absent.map(nameOf).join(', ');
+    return {
+      reason: 'too few members of this cluster answer',
+      remedy: `Start ${names}. If they are lost for good: ${lastResort}`,
+    };
+  }
+
+  /** There is nothing to choose if one member is left, and it knows more than this one. */
+  #lastResort([survivor, ...others]: readonly Member[]): string {
+    const { witness, lastResort } = this.#parts;
+    if (survivor === undefined || others.length > 0 || witness === undefined) return lastResort;
+    const endpoint = shellWord(survivor.clientUrls[0] ?? 'ENDPOINT');
+    return `stop ${nameOf(survivor)} and start it once with --force-new-cluster, which loses the writes that it has missed. Then empty the data directory of each other member, and start it with --join ${endpoint}`;
+  }
+}
+
+function nameOf({ id, name }: Member): string {
+  return name || formatId(id);
 }

@@ -2,10 +2,10 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import type { Backend, RowBatch } from '../../storage/backend/backend.js';
 import { BboltFile } from '../../storage/bbolt/bbolt-file.js';
-import { databaseRows } from '../../storage/bbolt/database-rows.js';
 import type { StateRestorer } from '../../storage/mvcc/restore.js';
 import type { MvccStore } from '../../storage/mvcc/store.js';
 import type { ConsistentIndex } from '../apply/consistent-index.js';
+import { snapshotRows } from '../follow/imported-rows.js';
 
 /** Replicated state that is loaded from the backend. */
 interface Restorable {
@@ -64,16 +64,17 @@ export async function replaceState(
   });
 }
 
-/** Returns the state in a database file of etcd's format. */
+/** Returns the state in the database of the snapshot at `index`, which has etcd's format. */
 export function stateInBbolt(
   { fs, clock, backend, store }: ReplaceStateParts,
   path: string,
+  index: number,
 ): NewState {
   const restorer = store.newRestorer();
   const replace = async (adopt: () => void): Promise<void> => {
     const file = await BboltFile.open(fs, path);
     try {
-      await backend.replaceWith(indexed(databaseRows(file), restorer, clock), adopt);
+      await backend.replaceWith(indexed(snapshotRows(file, index), restorer, clock), adopt);
     } finally {
       await file.close();
     }

@@ -115,10 +115,10 @@ export class TimeKeeper implements BackgroundJob {
 
   /** Returns whether all peers have a record and have answered. */
   async #askPeers(): Promise<boolean> {
-    const { cluster, store } = this.#member;
+    const { store } = this.#member;
     const after = Math.max(store.compactRevision, Math.min(this.#vague - 1, store.currentRevision));
     this.#vague = Number.POSITIVE_INFINITY;
-    const peers = cluster.members().filter(({ id }) => id !== cluster.localMemberId);
+    const peers = this.#member.peersOfHistory();
     const answers = await Promise.allSettled(
       peers.map(({ peerUrls }) => this.#ask(peerUrls, after)),
     );

@@ -4,7 +4,7 @@ import { DropLog } from './drop-log.js';
 import type { PeerContext } from './peer-context.js';
 
 /** Why a message was not passed to Raft. */
-export type Refusal = 'removed' | 'mismatch' | 'local' | 'overloaded';
+export type Refusal = 'other-history' | 'removed' | 'mismatch' | 'local' | 'overloaded';
 
 /**
  * Checks the sender, the recipient and the type of messages from peers, and passes the accepted
@@ -56,6 +56,8 @@ export class Delivery {
    */
   refusal({ type, from, to }: Message): Refusal | undefined {
     const { logger, receiver, identity, localId } = this.#context;
+    // This was logged when it became known.
+    if (identity.history?.refuses(from) === true) return 'other-history';
     if (receiver.isRemoved(from)) {
       logger.warn('rejected Raft message from removed member', {
         'local-member-id': localId,

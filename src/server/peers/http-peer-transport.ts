@@ -68,6 +68,7 @@ export class HttpPeerTransport implements PeerTransport {
   send(messages: readonly Message[]): void {
     if (this.#state === 'stopped') return;
     for (const message of messages) {
+      if (this.#refuses(message.to)) continue;
       const peer = this.#peers.get(message.to);
       if (peer === undefined) {
         this.#sendToStranger(message);
@@ -82,7 +83,7 @@ export class HttpPeerTransport implements PeerTransport {
 
   sendSnapshot(message: Message, database: SnapshotDatabase): void {
     const peer = this.#peers.get(message.to);
-    if (peer !== undefined && this.#state !== 'stopped') {
+    if (peer !== undefined && this.#state !== 'stopped' && !this.#refuses(message.to)) {
       peer.sendSnapshot(message, database);
       return;
     }
@@ -172,6 +173,10 @@ export class HttpPeerTransport implements PeerTransport {
       this.#peers.clear();
     }
     return this.#endpoints.stop();
+  }
+
+  #refuses(id: bigint): boolean {
+    return this.#context.identity.history?.refuses(id) === true;
   }
 
   #sendToStranger(message: Message): void {

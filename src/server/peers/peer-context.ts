@@ -1,4 +1,4 @@
-import type { OutgoingHttpHeaders } from 'node:http';
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Logger } from '../../base/logger.js';
 import { memoryLimit } from '../../base/platform/process/memory-limit.js';
 import type { Clock } from '../../base/platform/time/clock.js';
@@ -9,6 +9,7 @@ import type { Message } from '../../raft/types.js';
 import type { PeerAgents } from './peer-agent.js';
 import { IncompatiblePeerError, REFUSALS } from './peer-errors.js';
 import type { peerMetrics } from './peer-metrics.js';
+import { HISTORY_HEADER } from './peer-paths.js';
 import { MIN_CLUSTER_VERSION } from './peer-version.js';
 
 type PeerMetrics = ReturnType<typeof peerMetrics>;
@@ -55,6 +56,13 @@ export function createContext(
 ): PeerContext {
   const localId = formatId(identity.memberId);
   const clusterId = formatId(identity.clusterId);
+  const headers = {
+    'X-Server-From': localId,
+    'X-Server-Version': options.serverVersion,
+    'X-Min-Cluster-Version': MIN_CLUSTER_VERSION,
+    'X-Etcd-Cluster-ID': clusterId,
+    'X-PeerURLs': options.advertisedPeerUrls.join(','),
+  };
   return {
     ...options,
     maxQueuedBytes: queueLimits(memoryLimit()).peerBytes,
@@ -62,14 +70,22 @@ export function createContext(
     receiver,
     localId,
     clusterId,
-    headers: {
-      'X-Server-From': localId,
-      'X-Server-Version': options.serverVersion,
-      'X-Min-Cluster-Version': MIN_CLUSTER_VERSION,
-      'X-Etcd-Cluster-ID': clusterId,
-      'X-PeerURLs': options.advertisedPeerUrls.join(','),
+    // A member learns parts of the id while it runs.
+    get headers() {
+      const { history } = identity;
+      return history === undefined ? headers : { ...headers, [HISTORY_HEADER]: history.text };
     },
   };
+}
+
+/** Takes note of the history in a peer's request or response, and returns whether it is ours. */
+export function admitsHistory(
+  { identity }: PeerContext,
+  peer: bigint,
+  { headers }: IncomingMessage,
+): boolean {
+  const text = headers[HISTORY_HEADER.toLowerCase()];
+  return identity.history?.admits(peer, typeof text === 'string' ? text : undefined) ?? true;
 }
 
 /**

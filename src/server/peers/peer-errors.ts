@@ -4,6 +4,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 export const REFUSALS = {
   incompatibleVersion: 'incompatible version',
   clusterIdMismatch: 'cluster ID mismatch',
+  otherHistory: 'the data belongs to another history of the cluster',
 } as const;
 
 /** Thrown if a peer reports that this member was removed from the cluster. The member must stop. */

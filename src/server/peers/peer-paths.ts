@@ -15,6 +15,9 @@ export const PEER_PATHS = {
 /** Header with the cluster id of a request or response, in hexadecimal without padding. */
 export const CLUSTER_ID_HEADER = 'X-Etcd-Cluster-ID';
 
+/** Header with the id of the sender's history. etcd ignores it. */
+export const HISTORY_HEADER = 'X-Etcdkit-History';
+
 /** Error texts in response bodies. Members identify an error by its text. */
 export const PEER_TEXTS = {
   leaseTimeout: 'waiting for node to catch up its applied index has timed out',

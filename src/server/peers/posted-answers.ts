@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { reply, replyError } from '../../protocol/net/responses.js';
 import type { Refusal } from './delivery.js';
+import { REFUSALS } from './peer-errors.js';
 
 /** Responds to a posted message. The response tells the sender whether it was delivered. */
 export function answerPosted(response: ServerResponse, refusal: Refusal | undefined): void {
@@ -18,6 +19,9 @@ export function answerPosted(response: ServerResponse, refusal: Refusal | undefi
       // Do not use status 403: the sender would conclude that it was removed from the cluster, and
       // stop.
       replyError(response, 412, 'to field mismatch');
+      return;
+    case 'other-history':
+      replyError(response, 412, REFUSALS.otherHistory);
       return;
     case 'local':
     case 'overloaded':

@@ -15,9 +15,9 @@ import { bodyChunks } from './body-chunks.js';
 import type { Delivery } from './delivery.js';
 import { decodeMessage } from './message-codec.js';
 import type { Peer } from './peer.js';
-import type { PeerContext } from './peer-context.js';
+import { admitsHistory, type PeerContext } from './peer-context.js';
 import { REFUSALS } from './peer-errors.js';
-import { SNAPSHOT_PATHS } from './peer-paths.js';
+import { HISTORY_HEADER, SNAPSHOT_PATHS } from './peer-paths.js';
 import { areCompatible, MIN_CLUSTER_VERSION, parseVersion } from './peer-version.js';
 import { answerPosted } from './posted-answers.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
@@ -106,7 +106,7 @@ export class RaftEndpoints {
   }
 
   #stream(request: IncomingMessage, response: ServerResponse, path: string): void {
-    const { serverVersion, clusterId } = this.#context;
+    const { serverVersion, clusterId, identity } = this.#context;
     if (!allowOnlyGet(request.method, response)) return;
     // etcd assumes version 2.0 for a response without this header.
     response.setHeader('X-Server-Version', serverVersion);
@@ -127,6 +127,8 @@ export class RaftEndpoints {
       replyError(response, 404, 'invalid from');
       return;
     }
+    if (identity.history !== undefined) response.setHeader(HISTORY_HEADER, identity.history.text);
+    if (!this.#admitHistory(from, request, response)) return;
     const peer = this.#peerFor(from, request, response);
     if (peer === undefined) return;
     response.writeHead(200);
@@ -183,8 +185,17 @@ export class RaftEndpoints {
       return false;
     }
     const from = parseId(headerOf(request, 'x-server-from'));
-    if (from !== undefined) this.#addRemote(from, request);
+    if (from === undefined) return true;
+    if (!this.#admitHistory(from, request, response)) return false;
+    this.#addRemote(from, request);
     return true;
+  }
+
+  /** If the peer belongs to another history, sends the response and returns false. */
+  #admitHistory(from: bigint, request: IncomingMessage, response: ServerResponse): boolean {
+    if (admitsHistory(this.#context, from, request)) return true;
+    replyError(response, 412, REFUSALS.otherHistory);
+    return false;
   }
 
   #addRemote(from: bigint, request: IncomingMessage): void {

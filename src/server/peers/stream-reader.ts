@@ -7,8 +7,9 @@ import { DecodeError } from '../../protocol/proto/decode-error.js';
 import { ByteQueue } from './byte-queue.js';
 import type { Delivery } from './delivery.js';
 import { FrameError } from './frame-error.js';
-import { logRefusal, type PeerContext } from './peer-context.js';
-import { preconditionError, RefusedAsRemovedError } from './peer-errors.js';
+import { admitsHistory, logRefusal, type PeerContext } from './peer-context.js';
+import { preconditionError, REFUSALS, RefusedAsRemovedError } from './peer-errors.js';
+import { HISTORY_HEADER } from './peer-paths.js';
 import type { PeerStatus } from './peer-status.js';
 import { compareVersions, parseVersion, servesStreams } from './peer-version.js';
 import { readText } from './read-text.js';
@@ -119,6 +120,12 @@ export class StreamReader {
     if (remote === undefined || local === undefined) throw new Error('malformed server version');
     if (compareVersions(remote, local) < 0 && !servesStreams(remote)) {
       throw new UnsupportedStreamError('unsupported stream type');
+    }
+    // Other refusals come before the peer has looked at the history, and say nothing about its own.
+    const tellsHistory =
+      response.statusCode === 200 || header(response, HISTORY_HEADER) !== undefined;
+    if (tellsHistory && !admitsHistory(this.#context, this.#options.id, response)) {
+      throw new Error(REFUSALS.otherHistory);
     }
     switch (response.statusCode) {
       case 200:
@@ -237,6 +244,6 @@ export class StreamReader {
 }
 
 function header(response: IncomingMessage, name: string): string | undefined {
-  const value = response.headers[name];
+  const value = response.headers[name.toLowerCase()];
   return typeof value === 'string' ? value : undefined;
 }

@@ -59,6 +59,11 @@ const STEP_ROWS = 256;
 const STEP_BYTES = 64 * 1024;
 /** Number of the last transaction. bbolt stores a transaction with an even number in page 0. */
 const NEWER_TRANSACTION = 2n;
+
+/** Whether bbolt has committed more transactions to a file than an image has. */
+export function isWrittenByBbolt(file: { readonly transaction: bigint }): boolean {
+  return file.transaction > NEWER_TRANSACTION;
+}
 const FREELIST_PAGE = 2;
 
 /**

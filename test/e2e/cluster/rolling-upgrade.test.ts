@@ -1,4 +1,8 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { Lock } from '../../../src/client/concurrency/lock.js';
+import { Session } from '../../../src/client/concurrency/session.js';
 import { binaryPath } from '../../support/binary.js';
 import { ClusterProcesses } from '../../support/cluster-processes.js';
 import { finishLoad, testLoad, untilWritten } from '../../support/cluster-test.js';
@@ -10,12 +14,13 @@ import {
 import { tempDir } from '../../support/temp-dir.js';
 
 const KEY = Buffer.from('leased');
+const LOCK_TTL_SECONDS = 15;
 
-it.skipIf(!hasEarlierCommit())(
-  `a cluster is upgraded from ${EARLIER_COMMIT} member by member under writes, and one goes back`,
+it.skipIf(!hasEarlierCommit()).each([EARLIER_COMMIT, 'c77abb3e'])(
+  'a cluster is upgraded from %s member by member under writes and a lock, and one goes back',
   { timeout: 240_000 },
-  async () => {
-    const earlier = await buildEarlierServer(await tempDir());
+  async (commit) => {
+    const earlier = await buildEarlierServer(await tempDir(), commit);
     // A member that was down needs a snapshot.
     const flags = ['--snapshot-count=50', '--snapshot-catchup-entries=10'];
     const cluster = await ClusterProcesses.plan(await tempDir(), { kinds: 'ooo', flags });
@@ -27,6 +32,13 @@ it.skipIf(!hasEarlierCommit())(
     const client = cluster.client();
     const { ID } = await client.lease.grant({ TTL: 3600 });
     await client.kv.put({ key: KEY, lease: ID });
+    const lockOf = async () => new Lock(await Session.open(client, LOCK_TTL_SECONDS), 'lock');
+    const [holder, waiter] = [await lockOf(), await lockOf()];
+    await holder.acquire();
+    let isHandedOver = false;
+    const waiting = waiter.acquire().then(() => {
+      isHandedOver = true;
+    });
     const load = testLoad(cluster, 1);
 
     for (const [step, member] of [...members, ...members.slice(0, 1)].entries()) {
@@ -39,10 +51,15 @@ it.skipIf(!hasEarlierCommit())(
       await untilWritten(cluster, load, 20);
     }
 
+    expect([holder.session.state, isHandedOver]).toEqual(['alive', false]);
+    await holder.release();
+    await waiting;
     await finishLoad(cluster, load);
     for (const member of members) {
       expect((await member.client.kv.range({ key: KEY })).kvs[0]?.lease).toBe(ID);
-      expect(member.log).not.toMatch(/lost entries|is damaged/);
+      expect(member.log).not.toMatch(/lost entries|is damaged|another history/);
+      // The upgraded cluster will notice its next restore.
+      expect(await readFile(join(member.dataDir, 'member/snap/history'), 'utf8')).toMatch(/^new\//);
     }
   },
 );

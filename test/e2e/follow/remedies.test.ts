@@ -1,11 +1,12 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   AlarmRequest_AlarmAction,
   AlarmType,
 } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { type ClusterMember, ClusterProcesses } from '../../support/cluster-processes.js';
 import { ALL_RELEASES, describeReleases } from '../../support/describe-releases.js';
 import { REAL_ENVIRONMENT } from '../../support/real-programs.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -93,5 +94,26 @@ describeReleases('a snapshot of a standby that etcd has restored', ALL_RELEASES,
     await promisify(execFile)(release.filesProgram, argv, { env: REAL_ENVIRONMENT });
     const { client } = await startOurs([], { storage: { directory } });
     expect((await client.put('/k', '2')).header?.revision).toBe(3);
+  });
+
+  it('can be joined while etcd serves it', async () => {
+    const source = await startSource();
+    await source.client.put('/k', '1');
+    const standby = await startFollower(source.endpoint);
+    const parent = await tempDir();
+    const snapshot = join(parent, 'standby.db');
+    await command(standby.endpoint, 'snapshot save', snapshot);
+    const cluster = await ClusterProcesses.plan(parent, { kinds: 'ro', release });
+    onTestFinished(() => cluster.stop());
+    const [real, ours] = cluster.members as [ClusterMember, ClusterMember];
+    const alone = `--initial-cluster=${real.name}=${real.peerUrl}`;
+    const own = [`--name=${real.name}`, `--initial-advertise-peer-urls=${real.peerUrl}`, alone];
+    const argv = ['snapshot', 'restore', snapshot, `--data-dir=${real.dataDir}`, ...own];
+    await promisify(execFile)(release.filesProgram, argv, { env: REAL_ENVIRONMENT });
+    real.start([alone]);
+    await real.untilServing();
+    ours.start([`--join=${real.endpoint}`]);
+    await ours.until('has joined', () => ours.log.includes('joined the cluster'));
+    expect((await ours.client.put('/k', '2')).header?.revision).toBe(3);
   });
 });

@@ -148,6 +148,20 @@ describe('a data directory of a killed etcd', () => {
     expect(log.of('importing the database of another etcd')).toEqual([]);
   });
 
+  it('keeps the imported database if etcd has left another one since', async () => {
+    const directory = await killedDirectory('v3.5.30');
+    const snap = join(directory, 'member/snap');
+    const original = await fileHash(join(snap, 'db'));
+    const first = await serve(directory);
+    const before = await contents(first);
+    await first.stop();
+    await writeFile(join(snap, 'db'), 'what a failed start of etcd has left');
+    const left = await fileHash(join(snap, 'db'));
+    expect(await contents(await serve(directory))).toEqual(before);
+    expect(await fileHash(join(snap, 'imported-db'))).toBe(original);
+    expect(await fileHash(join(snap, 'imported-db.2'))).toBe(left);
+  });
+
   it('is served with the database of a received snapshot that was not installed yet', async () => {
     const directory = await killedDirectory('v3.5.30');
     const snap = join(directory, 'member/snap');

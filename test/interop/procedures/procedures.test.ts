@@ -1,0 +1,31 @@
+import { describe, it } from 'vitest';
+import { hasRealEtcd, realRelease } from '../../support/real-programs.js';
+import { PROCEDURES, type Procedure, type Three } from './procedures.js';
+import { Site } from './site.js';
+
+/**
+ * Clusters have one letter for each member: `r` for a real etcd, `o` for etcdkit. The whole table is
+ * `rrr,ooo,orr`, which takes minutes. By default a procedure runs on the mixed cluster.
+ */
+const CHOSEN = process.env.ETCDKIT_PROCEDURE_CLUSTERS?.split(',');
+
+function clustersOf({ failsOnEtcd, defaultClusters = ['orr'] }: Procedure): readonly string[] {
+  if (failsOnEtcd === undefined) return CHOSEN ?? defaultClusters;
+  return CHOSEN?.filter((kinds) => !kinds.includes('r')) ?? ['ooo'];
+}
+
+describe.skipIf(!hasRealEtcd)('all members serve the right data after', () => {
+  for (const procedure of PROCEDURES) {
+    const { title, needs = [], run } = procedure;
+    const lacksTool = needs.some((minor) => realRelease(minor) === undefined);
+    for (const kinds of clustersOf(procedure)) {
+      it.skipIf(lacksTool)(`${title} (${kinds})`, { timeout: 180_000 }, async () => {
+        const site = await Site.plan(kinds);
+        const keys = await run(site, [...site.cluster.members] as unknown as Three);
+        await site.expectKeys(site.cluster.members, keys);
+        for (const member of site.cluster.members) await site.put(member, 'last');
+        await site.cluster.requireEqualHashes();
+      });
+    }
+  }
+});

@@ -1,0 +1,173 @@
+import { describe, expect, it } from 'vitest';
+import { silentLogger } from '../../../src/base/logger.js';
+import { replaceFile } from '../../../src/base/platform/files/whole-file.js';
+import { CorruptionChecker } from '../../../src/member/corruption/corruption-checker.js';
+import { RECOVERY_RECORD } from '../../../src/member/repair/recovery-record.js';
+import { DIRECTORIES } from '../member.js';
+import type { Profile } from '../profile.js';
+import type { Three } from '../scenario.js';
+import { running } from '../scene.js';
+import { Generation } from './generation.js';
+import { type SavedSnapshot, Site } from './site.js';
+
+/*
+ * Single orders of events that random procedures leave out or rarely reach. The site checks each
+ * answer, and fails if a restored member replaces its log.
+ */
+
+const WHILE_MILLIS = 6000;
+const RECORD = `${DIRECTORIES.member}/${RECOVERY_RECORD}`;
+
+type Script = (site: Site, members: Three, saved: SavedSnapshot) => Promise<void>;
+
+/** Runs a script on a cluster that has had writes since a snapshot was saved. */
+function onUsedCluster(script: Script, changes: Partial<Profile> = {}): Promise<void> {
+  const quiet = { members: 3, faults: [], preVote: true, snapshotCount: 10_000, ...changes };
+  const site = new Site(1, quiet);
+  site.faults.heal([]);
+  return site.run(async () => {
+    site.start(...site.members);
+    await site.settle();
+    const saved = site.save(site.members[0] as Three[0]);
+    await site.settle();
+    await script(site, site.members as Three, saved);
+  });
+}
+
+/** Restores one member after the other, and leaves the last one running with its old data a while. */
+async function restoreHostByHost(site: Site, [a, b, c]: Three, saved: SavedSnapshot) {
+  const old = site.generationOf(a);
+  const next = new Generation('the restore', saved.keys);
+  for (const member of [a, b, c]) {
+    await site.restore(member, saved, next);
+    site.network.withoutHistory.delete(member.id);
+    old.isOver = member !== a;
+    site.start(member);
+    await site.scheduler.sleep(WHILE_MILLIS);
+    if (member === a) {
+      expect(a.isServing).toBe(false);
+      await site.serve([b, c]);
+    } else {
+      await site.serve([a, b]);
+      expect(await site.read(c)).toBe(member === c);
+    }
+  }
+  await site.settle();
+}
+
+describe('a restore host by host is not undone', () => {
+  it.each([true, false])('by members that send no id (pre-votes: %s)', (preVote) =>
+    onUsedCluster(
+      async (site, members, saved) => {
+        site.stop(...members);
+        for (const { id } of members) site.network.withoutHistory.add(id);
+        site.start(...members);
+        await site.settle();
+        await restoreHostByHost(site, members, saved);
+      },
+      { preVote },
+    ),
+  );
+
+  it('by members that were restored from the same snapshot earlier', () =>
+    onUsedCluster(async (site, members, saved) => {
+      await restoreHostByHost(site, members, saved);
+      await restoreHostByHost(site, members, saved);
+    }));
+});
+
+describe('a restored member', () => {
+  it('joins members that were restored with it and send no id', () =>
+    onUsedCluster(async (site, [a, b, c], saved) => {
+      const next = new Generation('the restore', saved.keys);
+      for (const member of [a, b, c]) await site.restore(member, saved, next);
+      for (const { id } of [a, b]) site.network.withoutHistory.add(id);
+      site.start(a, b);
+      await site.serve([a, b]);
+      site.start(c);
+      await site.settle();
+    }));
+
+  it('keeps away from one that was restored from another snapshot', () =>
+    onUsedCluster(async (site, [a, b, c], saved) => {
+      const later = site.save(a);
+      const next = new Generation('the restore', saved.keys);
+      await site.restore(a, saved, next);
+      await site.restore(b, later, new Generation('the mistake', later.keys));
+      await site.restore(c, saved, next);
+      site.start(a, b);
+      await site.scheduler.sleep(WHILE_MILLIS);
+      expect([a.isServing, b.isServing]).toEqual([false, false]);
+      site.start(c);
+      await site.serve([a, c]);
+      expect(b.isServing).toBe(false);
+    }));
+
+  it('starts although an earlier release has taken it for an emptied one', () =>
+    onUsedCluster(async (site, members, saved) => {
+      const next = new Generation('the restore', saved.keys);
+      const record = JSON.stringify({ step: 'noticed', evidence: 'it has run before' });
+      for (const member of members) {
+        await site.restore(member, saved, next);
+        await member.disk.edit((fs) => replaceFile(fs, RECORD, record));
+      }
+      site.start(...members);
+      await site.settle();
+    }));
+
+  it('raises no alarm for the hash of a member from before', () =>
+    onUsedCluster(async (site, [a, b, c], saved) => {
+      const next = new Generation('the restore', saved.keys);
+      for (const member of [a, b]) await site.restore(member, saved, next);
+      site.start(a, b);
+      await site.serve([a, b]);
+      const leader = [a, b].map(running).find(({ isLeader }) => isLeader) ?? running(a);
+      expect(running(c).store.currentRevision).toBeGreaterThan(leader.store.currentRevision);
+      await new CorruptionChecker(leader, silentLogger).periodicCheck();
+      await site.serve([a, b]);
+    }));
+});
+
+describe('emptied members that have met a member from before', () => {
+  const meet = async (site: Site, [a, b, c]: Three): Promise<Generation> => {
+    const next = new Generation('the reset', []);
+    site.stop(a, b, c);
+    for (const member of [a, b]) site.empty(member, 'existing', next);
+    site.start(c);
+    for (const member of [a, b]) {
+      site.start(member);
+      await site.scheduler.sleep(WHILE_MILLIS);
+      expect(await member.disk.fs.stat(RECORD)).toBeDefined();
+    }
+    return next;
+  };
+
+  it('wait while that member is down, even after a restart', () =>
+    onUsedCluster(async (site, [a, b, c]) => {
+      await meet(site, [a, b, c]);
+      site.stop(a, b, c);
+      for (const member of [a, b]) site.setState(member, 'new');
+      site.start(a, b);
+      await site.scheduler.sleep(3 * WHILE_MILLIS);
+      expect([a.isServing, b.isServing]).toEqual([false, false]);
+    }));
+
+  it('go on when that member is emptied too', () =>
+    onUsedCluster(async (site, [a, b, c]) => {
+      const next = await meet(site, [a, b, c]);
+      site.empty(c, 'new', next);
+      site.start(c);
+      await site.settle();
+    }));
+});
+
+it('the emptied follower of two catches up with a leader that remembers it', () =>
+  onUsedCluster(
+    async (site, [a, b]) => {
+      const follower = running(a).isLeader ? b : a;
+      site.empty(follower, 'existing', site.generationOf(a));
+      site.start(follower);
+      await site.settle();
+    },
+    { members: 2 },
+  ));
