@@ -108,9 +108,12 @@ it.skipIf(!hasRealEtcd)('the store of a follower serves as a backup', OPTIONS, a
   const salvage = async (from: string) =>
     json(Salvage, from, '--backup', store, '--to', join(await tempDir(), 'new'));
   expect(await salvage(etcd.dataDir)).toMatchObject({ verdict: 'proved', revision: 4, keys: 3 });
-  expect((await salvage(copy)).losses).toContainEqual({
-    id: 'later-writes',
-    text: expect.stringContaining('all changes up to revision 3'),
+  expect(await salvage(copy)).toMatchObject({
+    revision: 3,
+    keys: 2,
+    losses: expect.arrayContaining([
+      { id: 'later-writes', text: expect.stringContaining('changes that the log lacks') },
+    ]),
   });
   await rm(join(copy, 'member', 'wal'), { recursive: true });
   expect(await salvage(copy)).toMatchObject({ verdict: 'incomplete', revision: 3, keys: 2 });

@@ -11,10 +11,10 @@ import {
 } from '../../replay/state/replayed-file.js';
 import { applyCutEntries, type CutEntries } from './broken-copies.js';
 import { InexactReplay } from './inexact-replay.js';
-import { hasItsEnd, meetsEveryMajority } from './log-end.js';
-import { type Losses, rangeText } from './losses.js';
 import { NamedRevisions } from './named-revisions.js';
-import type { Remains } from './remains.js';
+import { hasItsEnd, meetsEveryMajority } from './shared/log-end.js';
+import { type Losses, rangeText } from './shared/losses.js';
+import type { Remains } from './shared/remains.js';
 import type { StartingState } from './starting-state.js';
 
 /** Compacted rows are left to the first start if the entries add less than this share of rows. */

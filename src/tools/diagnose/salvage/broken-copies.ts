@@ -13,7 +13,7 @@ import { startOfLog } from '../../replay/examination/start-of-log.js';
 import { loggedRequestOf, operationOf } from '../../replay/outcomes/logged-request.js';
 import { forEachWrite, keysOf } from '../../replay/outcomes/writes.js';
 import type { InexactReplay } from './inexact-replay.js';
-import type { Losses } from './losses.js';
+import type { Losses } from './shared/losses.js';
 
 /** Entries that a start has cut off a log at some damage, although they had been committed. */
 export interface CutEntries {

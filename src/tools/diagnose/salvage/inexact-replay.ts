@@ -17,7 +17,7 @@ import {
 import { type Outcome, UNKNOWN } from '../../replay/outcomes/outcome.js';
 import { forEachWrite, keysOf, writeOf } from '../../replay/outcomes/writes.js';
 import type { Replay } from '../../replay/state/replay.js';
-import type { Losses } from './losses.js';
+import type { Losses } from './shared/losses.js';
 
 /** No key has this revision. */
 const NO_REVISION = -1;

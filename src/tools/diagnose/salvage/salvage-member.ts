@@ -31,8 +31,8 @@ import { lastIndexOf } from '../../replay/examination/judge-evidence.js';
 import { type MemberPlace, memberFiles } from '../../replay/examination/member-files.js';
 import { LogContents } from '../../replay/state/log-contents.js';
 import type { GivenBackup } from './copies/backup-copies.js';
-import type { Loss } from './losses.js';
 import { type SalvagedState, salvageState } from './salvaged-state.js';
+import type { Loss } from './shared/losses.js';
 
 /** A restore takes a directory for empty although it has one with this ending. */
 const SCRATCH_SUFFIX = '.salvage.restore.tmp';

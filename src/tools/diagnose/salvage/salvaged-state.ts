@@ -11,11 +11,11 @@ import { backupCopies, type GivenBackup, isBackup } from './copies/backup-copies
 import { type Copy, indexOf } from './copies/copy.js';
 import { memberCopies } from './copies/member-copies.js';
 import { gradeKeys } from './grade-keys.js';
-import { noteLaterWrites } from './log-end.js';
-import { type Losses, rangeText } from './losses.js';
 import type { Confirmers } from './reconcile/merge-buckets.js';
 import { reconcile } from './reconcile/reconcile.js';
-import type { Remains } from './remains.js';
+import { noteLaterWrites } from './shared/log-end.js';
+import { type Losses, rangeText } from './shared/losses.js';
+import type { Remains } from './shared/remains.js';
 import { emptyState, type StartingState, startingState } from './starting-state.js';
 
 /** A database with the newest state that the remains support, and what is known about it. */

@@ -7,12 +7,12 @@ import { isBackup, isUnplacedBackup } from './copies/backup-copies.js';
 import { type Copy, indexOf, type RowSource } from './copies/copy.js';
 import { compactionMarksOf } from './copies/damaged-copy.js';
 import { isReplayed } from './copies/replayed-copy.js';
-import { Losses, rangeText } from './losses.js';
 import type { Confirmers } from './reconcile/merge-buckets.js';
 import { RowFindings } from './reconcile/merge-rows.js';
 import type { Reconciled } from './reconcile/reconcile.js';
-import type { Remains } from './remains.js';
-import { includes } from './revision-ranges.js';
+import { Losses, rangeText } from './shared/losses.js';
+import type { Remains } from './shared/remains.js';
+import { includes } from './shared/revision-ranges.js';
 
 /** The state from which the log goes on, and what is known to be wrong with it. */
 export interface StartingState {

@@ -1,5 +1,6 @@
 import { keyOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import { decodeValue } from '../../decoding/decode-value.js';
+import { isWellFormedObject } from './object-structure.js';
 
 /** A disk loses whole sectors. */
 const ZEROED_SECTOR = Buffer.alloc(512);
@@ -24,6 +25,7 @@ export function hasZeroedSector(value: Buffer): boolean {
 }
 
 function isBrokenObject(key: Buffer, value: Buffer): boolean {
+  if (isWellFormedObject(value)) return false;
   if (value[0] === OPENING_BRACE) {
     if (isJson(value)) return false;
     if (key.toString('latin1', 0, REGISTRY.length) === REGISTRY) return true;

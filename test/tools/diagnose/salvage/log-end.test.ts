@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
-import { endDoubtOf, meetsEveryMajority } from '../../../../src/tools/diagnose/salvage/log-end.js';
+import {
+  endDoubtOf,
+  meetsEveryMajority,
+} from '../../../../src/tools/diagnose/salvage/shared/log-end.js';
 
 const run = (name: string, isVerified = true) => ({ file: { name }, offset: 80, isVerified });
 const at = (file: string, offset: number) => ({

@@ -1,10 +1,10 @@
 import type { Row } from '../../../../storage/backend/backend.js';
 import { mainRevisionOf } from '../../../../storage/mvcc/revision-key.js';
-import { findBucket, openDatabase, readDatabase } from '../../../files/database/database.js';
+import { findBucket, openDatabase } from '../../../files/database/database.js';
 import { openKeyspace } from '../../../files/database/keyspace.js';
 import type { ExaminedDatabase } from '../../../replay/examination/examine-database.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
-import { complementOf, type RevisionRanges } from '../revision-ranges.js';
+import { complementOf, type RevisionRanges } from '../shared/revision-ranges.js';
 
 /** Anything that has rows of the bucket `key`. */
 export interface RowSource {
@@ -64,7 +64,10 @@ export async function wholeCopy(
   source: Pick<Copy, 'name' | 'witness' | 'origin'>,
 ): Promise<Copy> {
   const { fault, agreement, verdict } = examined;
-  const { currentRevision, compactRevision } = await readDatabase(view.fs, view.path, openKeyspace);
+  const database = await openDatabase(view.fs, view.path);
+  const { currentRevision, compactRevision } = await openKeyspace(database).finally(() =>
+    database.close(),
+  );
   const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
   const hasChecksums = examined.position?.kind === 'lmdb';
   const unchecked = fault === undefined ? agreement?.uncheckedRevision : undefined;

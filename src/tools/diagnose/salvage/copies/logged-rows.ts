@@ -16,7 +16,7 @@ import {
 import type { Write } from '../../../replay/outcomes/courses.js';
 import type { LogOutcomes } from '../../../replay/outcomes/log-outcomes.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
-import { includes, type RevisionRanges, unionOf } from '../revision-ranges.js';
+import { includes, type RevisionRanges, unionOf } from '../shared/revision-ranges.js';
 import { type RowSource, wholeRows } from './copy.js';
 
 /** The rows are made in memory. Revisions beyond these limits stay lost. */

@@ -16,9 +16,9 @@ import {
 import { atLeastAt, type OpenMember } from '../../../replay/examination/examine-member.js';
 import { receivedIndexOf } from '../../../replay/examination/member-files.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
-import { endDoubtOf } from '../log-end.js';
-import type { Remains } from '../remains.js';
-import { complementOf } from '../revision-ranges.js';
+import { endDoubtOf } from '../shared/log-end.js';
+import type { Remains } from '../shared/remains.js';
+import { complementOf } from '../shared/revision-ranges.js';
 import { type Copy, indexOf, positionOf, type RowSource, wholeCopy } from './copy.js';
 import { damagedCopy } from './damaged-copy.js';
 import { commitViews } from './file-views.js';

@@ -2,8 +2,8 @@ import { lastSoundIndex, termAt } from '../../../logs/log-coverage.js';
 import type { EntryLog } from '../../../logs/merged-log.js';
 import { LogContents } from '../../../replay/state/log-contents.js';
 import { writeReplayed } from '../../../replay/state/replayed-file.js';
-import type { Remains } from '../remains.js';
-import { complementOf } from '../revision-ranges.js';
+import type { Remains } from '../shared/remains.js';
+import { complementOf } from '../shared/revision-ranges.js';
 import { type Copy, indexOf, wholeRows } from './copy.js';
 
 /** The state that the server's code makes from an earlier copy and the entries after it. */

@@ -1,6 +1,7 @@
+import type { Row } from '../../../../storage/backend/backend.js';
 import { BACKUP, type RowSource } from '../copies/copy.js';
 
-/** One version of a row, and what speaks for it. */
+/** What speaks for one version of a row. */
 export interface Evidence {
   /** Whether the log or a checksum proves it. */
   readonly isProved: boolean;
@@ -9,6 +10,13 @@ export interface Evidence {
   /** The number of members that have it. A backup counts as one more. */
   readonly witnesses: number;
   readonly hasHash: boolean;
+}
+
+/** One of the differing copies of a row. */
+export interface Version {
+  readonly row: Row;
+  readonly holders: readonly RowSource[];
+  readonly evidence: Evidence;
 }
 
 /**

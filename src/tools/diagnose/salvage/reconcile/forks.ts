@@ -1,7 +1,7 @@
 import { isTombstoneKey } from '../../../../storage/mvcc/revision-key.js';
 import type { Copy, RowSource } from '../copies/copy.js';
 import { isReplayed } from '../copies/replayed-copy.js';
-import type { Version } from './merge-rows.js';
+import type { Version } from './evidence.js';
 
 /** How two copies have compared so far. */
 interface Pair {

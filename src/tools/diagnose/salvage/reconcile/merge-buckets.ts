@@ -10,8 +10,8 @@ import { loggedRequestOf } from '../../../replay/outcomes/logged-request.js';
 import { isOpaque } from '../../../replay/outcomes/outcome-pass.js';
 import { isBackup } from '../copies/backup-copies.js';
 import { type Copy, indexOf } from '../copies/copy.js';
-import type { Losses } from '../losses.js';
-import type { Remains } from '../remains.js';
+import type { Losses } from '../shared/losses.js';
+import type { Remains } from '../shared/remains.js';
 import { compareEvidence, confirmerOf, evidenceOf, isConfirmed } from './evidence.js';
 
 /** Buckets that make sense only together, and what their loss is called. */

@@ -3,9 +3,9 @@ import { MAX_FINAL_DELETIONS } from '../../../replay/examination/sound-pages.js'
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 import { isBackup } from '../copies/backup-copies.js';
 import { type Copy, indexOf, type RowSource, rowsOnly } from '../copies/copy.js';
-import { Losses } from '../losses.js';
-import type { Remains } from '../remains.js';
-import { complementOf, type RevisionRanges } from '../revision-ranges.js';
+import { Losses } from '../shared/losses.js';
+import type { Remains } from '../shared/remains.js';
+import { complementOf, type RevisionRanges } from '../shared/revision-ranges.js';
 import { confirmerOf } from './evidence.js';
 import { Disagreements } from './forks.js';
 import { type Confirmers, mergeBuckets } from './merge-buckets.js';

@@ -10,23 +10,10 @@ import {
 } from '../../../../storage/mvcc/revision-key.js';
 import { suspicionOf } from '../../../replay/examination/suspect-values.js';
 import type { RowSource } from '../copies/copy.js';
-import { includes } from '../revision-ranges.js';
-import {
-  compareEvidence,
-  confirmerOf,
-  type Evidence,
-  evidenceOf,
-  isConfirmed,
-} from './evidence.js';
+import { includes } from '../shared/revision-ranges.js';
+import { compareEvidence, confirmerOf, evidenceOf, isConfirmed, type Version } from './evidence.js';
 import type { Disagreements } from './forks.js';
 import { RowCursor } from './row-cursor.js';
-
-/** One of the differing copies of a row. */
-export interface Version {
-  readonly row: Row;
-  readonly holders: readonly RowSource[];
-  readonly evidence: Evidence;
-}
 
 /** Why a key may be wrong, as long as the row at `revision` is its last. */
 export interface RowDoubt {

@@ -12,8 +12,8 @@ import { loggedRows } from '../copies/logged-rows.js';
 import type { Gathered } from '../copies/member-copies.js';
 import { replayedCopy } from '../copies/replayed-copy.js';
 import { zeroedValuesIn } from '../copies/zeroed-values.js';
-import type { Remains } from '../remains.js';
-import { unionOf } from '../revision-ranges.js';
+import type { Remains } from '../shared/remains.js';
+import { unionOf } from '../shared/revision-ranges.js';
 import type { Fork } from './forks.js';
 import { type Merged, mergeCopies } from './merge-copies.js';
 import type { RowDoubt } from './merge-rows.js';
@@ -32,6 +32,8 @@ export interface Reconciled {
   readonly estimatedKeys: readonly KeyText[];
 }
 
+type Placed = Pick<Reconciled, 'index' | 'comparison'>;
+
 interface Dispute {
   readonly text: string;
   readonly revision: number;
@@ -45,23 +47,17 @@ interface Dispute {
  */
 export async function reconcile(remains: Remains, gathered: Gathered): Promise<Reconciled> {
   const { merged: first, copies, fragments, disputes } = await mergeOneHistory(remains, gathered);
-  const placed = await compareWithLog(remains, first, copies);
-  const { sources, estimatedKeys } = await furtherSources(
-    remains,
-    first,
-    copies,
-    placed.comparison,
-  );
-  if (sources.length === 0) return { merged: first, copies, disputes, estimatedKeys, ...placed };
-  const merged = await mergeCopies(remains, copies, [...fragments, ...sources]);
-  await discard(remains, first);
-  return {
-    merged,
-    copies,
-    disputes,
-    estimatedKeys,
-    ...(await compareWithLog(remains, merged, copies)),
-  };
+  // A comparison holds every key of the log, so the first one is let go before the second is made.
+  let placed: Placed | undefined = await compareWithLog(remains, first, copies);
+  const further = await furtherSources(remains, first, copies, placed.comparison);
+  let merged = first;
+  if (further.sources.length > 0) {
+    placed = undefined;
+    merged = await mergeCopies(remains, copies, [...fragments, ...further.sources]);
+    await discard(remains, first);
+  }
+  placed ??= await compareWithLog(remains, merged, copies);
+  return { merged, copies, disputes, estimatedKeys: further.estimatedKeys, ...placed };
 }
 
 /** Merges until no copy is left that is of another history. Each round sets one aside. */
@@ -111,7 +107,7 @@ async function compareWithLog(
   { log }: Remains,
   { view, newest, gaps, losses }: Merged,
   copies: readonly Copy[],
-): Promise<Pick<Reconciled, 'index' | 'comparison'>> {
+): Promise<Placed> {
   const { position, condition } = newest;
   if (condition === 'sound' && position !== undefined)
     return { index: position.index, comparison: undefined };

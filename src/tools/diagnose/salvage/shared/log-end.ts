@@ -1,9 +1,9 @@
-import { SEGMENT_BYTES } from '../../../storage/wal/writer.js';
-import { endOf } from '../../logs/log-coverage.js';
-import type { LogOutline } from '../../logs/log-outline.js';
-import type { Examination, OpenMember } from '../../replay/examination/examine-member.js';
-import { isOfDatabase } from '../../replay/examination/finding.js';
-import { isBlank } from '../../replay/examination/judge-evidence.js';
+import { SEGMENT_BYTES } from '../../../../storage/wal/writer.js';
+import { endOf } from '../../../logs/log-coverage.js';
+import type { LogOutline } from '../../../logs/log-outline.js';
+import type { Examination, OpenMember } from '../../../replay/examination/examine-member.js';
+import { isOfDatabase } from '../../../replay/examination/finding.js';
+import { isBlank } from '../../../replay/examination/judge-evidence.js';
 import type { Losses } from './losses.js';
 import type { Remains } from './remains.js';
 

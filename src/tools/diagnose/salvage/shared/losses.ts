@@ -1,4 +1,4 @@
-import type { KeyText } from '../../../base/bytes.js';
+import type { KeyText } from '../../../../base/bytes.js';
 
 /** Something that a salvaged state lacks, or may lack. */
 export interface Loss {

@@ -1,4 +1,4 @@
-import type { Bounds } from '../../replay/outcomes/outcome.js';
+import type { Bounds } from '../../../replay/outcomes/outcome.js';
 
 /** Sorted ranges of revisions that neither overlap nor touch. */
 export type RevisionRanges = readonly Bounds[];
