@@ -1,23 +1,26 @@
-import { execFile } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { Client } from '../src/client/client.js';
 import { readInventory } from '../src/tools/backup/inventory.js';
 import { openStore } from '../src/tools/backup/open-store.js';
-import type { ServerKind } from './options.js';
+import { measureFortnight } from './fortnight-bench.js';
 import type { BenchParts } from './parts.js';
+import {
+  figure,
+  MAX_MEGABYTES,
+  requireAnswer,
+  restoreByHand,
+  saveTemplate,
+  startOn,
+  writeRecentChanges,
+} from './past-steps.js';
 import { addEarlierDays, CHANGES_PER_OBJECT, SimulatedCluster } from './past-store.js';
-import { type Figure, medianOf, plainFigure, type Target } from './results.js';
+import { type Figure, medianOf } from './results.js';
 import type { ServerProcess } from './server-process.js';
 import { runTool, type ToolRun } from './tool-process.js';
 import { firstView } from './ui-first-view.js';
 
 const SHOWN_MILLIS = 600_000;
-/** The changes since the last compaction, which the page shows first. */
-const RECENT_CHANGES = 2000;
 const MORE_DAYS = 10;
-const MAX_MEGABYTES = 300;
 const MAX_GROWTH = 1.5;
 
 /**
@@ -26,14 +29,16 @@ const MAX_GROWTH = 1.5;
  */
 export async function pastFigures(parts: BenchParts): Promise<Figure[]> {
   const figures: Figure[] = [];
-  await parts.attempt('past', async () => {
-    const server = await parts.create('etcd', 'past');
-    const root = join(parts.directory, 'past-files');
-    mkdirSync(root);
-    figures.push(...(await measure(parts, server, root)));
-    await parts.end(server);
-    rmSync(root, { recursive: true });
-  });
+  for (const [name, work] of Object.entries({ past: measure, fortnight: measureFortnight })) {
+    await parts.attempt(name, async () => {
+      const server = await parts.create('etcd', name);
+      const root = join(parts.directory, `${name}-files`);
+      mkdirSync(root);
+      figures.push(...(await work(parts, server, root)));
+      await parts.end(server);
+      rmSync(root, { recursive: true });
+    });
+  }
   return figures;
 }
 
@@ -45,31 +50,20 @@ async function measure(parts: BenchParts, server: ServerProcess, root: string): 
     join(root, 'state.db'),
     join(root, 'backups'),
   ];
-  await server.start();
-  await runTool(parts.tool('etcd', 'etcdctl'), [
-    `--endpoints=${endpoint}`,
-    'snapshot',
-    'save',
-    template,
-  ]);
-  const client = new Client({ endpoints: endpoint });
-  const { header } = await client.kv.range({ key: '/' }).finally(() => client.close());
-  await server.stop();
+  const clusterId = await saveTemplate(parts, server, template);
   const store = await openStore(backups);
   await store.prepare();
   const cluster = new SimulatedCluster(changes / 10, changes, template);
-  await cluster.follow(store, (header?.clusterId ?? 0n).toString(16));
+  await cluster.follow(store, clusterId);
   const [chain] = (await readInventory(store)).chains;
   if (chain === undefined) throw new Error('no backup was stored');
 
-  const byHand: number[] = [];
-  while (byHand.length < runs) {
-    await parts.pause();
-    const packed = store.locate(chain.manifest.file.name);
-    const { seconds } = await runTool({ command: 'zstd', args: ['-d'] }, [packed, '-o', snapshot]);
-    byHand.push(seconds + (await startOn(parts, server, snapshot)));
-    await server.stop();
-  }
+  const byHand = await restoreByHand(
+    parts,
+    server,
+    store.locate(chain.manifest.file.name),
+    snapshot,
+  );
   await cluster.save(snapshot);
   await startOn(parts, server, snapshot);
   await writeRecentChanges(endpoint);
@@ -132,48 +126,4 @@ async function measure(parts: BenchParts, server: ServerProcess, root: string): 
       figure(`  with ${MORE_DAYS} times the days`, 'times', { ceiling: MAX_GROWTH }, growth),
     ];
   });
-}
-
-async function writeRecentChanges(endpoint: string): Promise<void> {
-  const client = new Client({ endpoints: endpoint });
-  const puts = Array.from({ length: RECENT_CHANGES }, (_, at) =>
-    client.put(`/recent/${at % 100}`, String(at).padEnd(2000)),
-  );
-  await Promise.all(puts).finally(() => client.close());
-}
-
-/** Restores and removes a snapshot, starts the server on it, and returns the seconds for both. */
-async function startOn(
-  parts: BenchParts,
-  server: ServerProcess,
-  snapshot: string,
-): Promise<number> {
-  const directory = join(server.directory, 'data');
-  rmSync(directory, { recursive: true });
-  const { seconds } = await runTool(parts.tool('etcd', 'etcdutl'), [
-    ...['snapshot', 'restore', snapshot, `--data-dir=${directory}`, '--name=bench'],
-    `--initial-cluster=bench=${server.peerUrl}`,
-    `--initial-advertise-peer-urls=${server.peerUrl}`,
-  ]);
-  rmSync(snapshot);
-  return seconds + (await server.start());
-}
-
-/** A command that leaves the backups out would be fast, too. */
-async function requireAnswer(command: string, args: readonly string[]): Promise<void> {
-  const { stdout, stderr } = await promisify(execFile)(command, args, { maxBuffer: 2 ** 28 });
-  if (!stdout.includes('data.release: ') || stderr.includes('left out'))
-    throw new Error(`${args.join(' ')} shows no change:\n${stderr}`);
-}
-
-function figure(
-  title: string,
-  unit: string,
-  target: Target,
-  ours: number[],
-  etcd?: number[],
-): Figure {
-  const samples = new Map<ServerKind, number[]>([['ours', ours]]);
-  if (etcd !== undefined) samples.set('etcd', etcd);
-  return plainFigure({ workload: 'past', title, unit, target }, samples);
 }

@@ -2,21 +2,24 @@ import { createHash } from 'node:crypto';
 import { createReadStream, linkSync, rmSync, statSync } from 'node:fs';
 import { nodeFs } from '../src/base/platform/files/node-fs.js';
 import { KeyValue } from '../src/protocol/proto/gen/mvccpb/kv.js';
+import { encodeTombstone } from '../src/protocol/proto/hot/key-value.js';
 import type { Row } from '../src/storage/backend/backend.js';
 import { type StreamedBucket, streamBboltFile } from '../src/storage/bbolt/stream-file.js';
 import { encodeRevisionKey } from '../src/storage/mvcc/revision-key.js';
 import { appendHash } from '../src/storage/snap/snapshot-checksum.js';
 import { writeManifest } from '../src/tools/backup/catalog.js';
-import { compressed } from '../src/tools/backup/compression.js';
+import type { EncryptionKeys } from '../src/tools/backup/encryption-keys.js';
 import { readInventory } from '../src/tools/backup/inventory.js';
 import { backupName, type Manifest, snapshotFile } from '../src/tools/backup/manifest.js';
 import { OpenSegment } from '../src/tools/backup/segments/open-segment.js';
 import { type Position, segmentFile } from '../src/tools/backup/segments/segment.js';
 import { SegmentWriter } from '../src/tools/backup/segments/segment-writer.js';
+import { packed } from '../src/tools/backup/snapshot-stream.js';
 import type { BackupStore } from '../src/tools/backup/store.js';
 import { openDatabase } from '../src/tools/files/database/database.js';
 
-const STORED_MILLIS = 2 * 86_400_000;
+const DAY_MILLIS = 86_400_000;
+const STORED_MILLIS = 2 * DAY_MILLIS;
 /** Leaves room for the revisions of earlier days. */
 const FIRST_REVISION = 1e9;
 const NAMESPACES = 20;
@@ -35,16 +38,36 @@ interface SimulatedKey {
   version: number;
 }
 
-/** Two days of a Kubernetes cluster up to now, with ConfigMaps of 2 kB that change at random. */
+interface Life {
+  readonly days: number;
+  readonly changesPerObject: number;
+  /** For which the backups are encrypted. */
+  readonly keys?: EncryptionKeys | undefined;
+  /** After this share of the changes, {@link DELETED_KEY} is deleted. Default: it does not exist. */
+  readonly deletesAt?: number | undefined;
+}
+
+const DELETED_PATH = 'configmaps/team-0/deleted';
+export const DELETED_KEY = `/registry/${DELETED_PATH}`;
+
+/** Some days of a Kubernetes cluster up to now, with ConfigMaps of 2 kB that change at random. */
 export class SimulatedCluster {
   revision: number = FIRST_REVISION;
   readonly #changes: number;
-  readonly #startMillis = Date.now() - STORED_MILLIS;
+  readonly #life: Life;
+  readonly #startMillis: number;
+  /** The key that is still to be deleted. */
+  #doomed: SimulatedKey | undefined;
   readonly #keys: SimulatedKey[];
   readonly #template: string;
 
   /** @param template a snapshot of an empty etcd */
-  constructor(objects: number, changes: number, template: string) {
+  constructor(
+    objects: number,
+    changes: number,
+    template: string,
+    life: Life = { days: STORED_MILLIS / DAY_MILLIS, changesPerObject: CHANGES_PER_OBJECT },
+  ) {
     const paths = [
       ...Array.from({ length: NODES }, (_, at) => `leases/kube-node-lease/node-${at}`),
       ...Array.from({ length: NAMESPACES }, (_, at) => `namespaces/team-${at}`),
@@ -57,15 +80,25 @@ export class SimulatedCluster {
       version: 1,
     }));
     this.#changes = changes;
+    this.#life = life;
+    this.#startMillis = Date.now() - life.days * DAY_MILLIS;
+    const createRevision = paths.length + 2;
+    if (life.deletesAt !== undefined)
+      this.#doomed = {
+        path: DELETED_PATH,
+        createRevision,
+        modRevision: createRevision,
+        version: 1,
+      };
     this.#template = template;
   }
 
   millisOf(revision: number): number {
     const part = Math.max(0, revision - FIRST_REVISION) / this.#changes;
-    return this.#startMillis + Math.floor(part * STORED_MILLIS);
+    return this.#startMillis + Math.floor(part * this.#life.days * DAY_MILLIS);
   }
 
-  /** Stores all changes as a follower does, with a new backup whenever they outgrow the last. */
+  /** Stores all changes as a follower does, with a new backup whenever they outgrow the last or a day ends. */
   async follow(store: BackupStore, clusterId: string): Promise<void> {
     const last = FIRST_REVISION + this.#changes;
     const onUntidy = (error: Error): never => {
@@ -73,9 +106,17 @@ export class SimulatedCluster {
     };
     while (this.revision < last) {
       const manifest = await this.#backUp(store, clusterId);
-      const writer = new SegmentWriter({ store, manifest, keys: undefined, onUntidy });
+      const writer = new SegmentWriter({
+        store,
+        manifest,
+        keys: this.#life.keys,
+        onUntidy,
+        onUnindexed: onUntidy,
+      });
       let end: Position = { revision: this.revision, hash: undefined };
-      for (let bytes = 0; bytes <= manifest.file.bytes && this.revision < last; ) {
+      const dayEnd = this.millisOf(this.revision) + DAY_MILLIS;
+      const goesOn = () => this.revision < last && this.millisOf(this.revision) < dayEnd;
+      for (let bytes = 0; bytes <= manifest.file.bytes && goesOn(); ) {
         const open = new OpenSegment(end, this.millisOf(this.revision));
         const due = open.untilMillis + FILE_MILLIS;
         while (open.untilMillis < due && this.revision < last) {
@@ -92,6 +133,7 @@ export class SimulatedCluster {
         bytes += (await writer.publish(open, end.hash)).bytes - (await writer.tidy());
         end = open.end;
       }
+      await writer.finish();
     }
   }
 
@@ -117,7 +159,9 @@ export class SimulatedCluster {
   }
 
   async *#rows(): AsyncGenerator<Row[]> {
-    const keys = this.#keys.toSorted((a, b) => a.modRevision - b.modRevision);
+    const keys = this.#keys
+      .concat(this.#doomed ?? [])
+      .sort((a, b) => a.modRevision - b.modRevision);
     for (let at = 0; at < keys.length; at += BATCH_ROWS)
       yield keys.slice(at, at + BATCH_ROWS).map((key) => this.#rowOf(key));
   }
@@ -127,10 +171,15 @@ export class SimulatedCluster {
     return this.#keyOf(revision).path.split('/')[1] ?? '';
   }
 
+  /** Returns the key that a revision changes. */
+  keyOf(revision: number): string {
+    return `/registry/${this.#keyOf(revision).path}`;
+  }
+
   #keyOf(revision: number): SimulatedKey {
     const others = NODES + NAMESPACES;
     const at =
-      revision % CHANGES_PER_OBJECT === 0
+      revision % this.#life.changesPerObject === 0
         ? others + (noise(`${revision}`, 4).readUInt32LE() % (this.#keys.length - others))
         : revision % NODES;
     return this.#keys[at] as SimulatedKey;
@@ -138,6 +187,11 @@ export class SimulatedCluster {
 
   #change(): Row {
     const revision = ++this.revision;
+    const isDue = revision - FIRST_REVISION > (this.#life.deletesAt ?? 1) * this.#changes;
+    if (this.#doomed !== undefined && isDue) {
+      this.#doomed = undefined;
+      return [encodeRevisionKey(revision, 0, true), encodeTombstone(Buffer.from(DELETED_KEY))];
+    }
     const key = this.#keyOf(revision);
     key.modRevision = revision;
     key.version++;
@@ -172,9 +226,10 @@ export class SimulatedCluster {
     const path = `${this.#template}.next`;
     await this.save(path);
     const place = placeOf(this.revision, this.millisOf(this.revision));
-    const name = snapshotFile(place.name, false, 'zstd');
+    const { keys } = this.#life;
+    const name = snapshotFile(place.name, keys !== undefined, 'zstd');
     const [file, hash] = [await store.create(name), createHash('sha256')];
-    for await (const chunk of compressed(createReadStream(path), 'zstd')) {
+    for await (const chunk of packed(createReadStream(path), keys, 'zstd')) {
       hash.update(chunk);
       await file.write(chunk);
     }
@@ -190,7 +245,12 @@ export class SimulatedCluster {
       raftTerm: 2,
       keys: this.#keys.length,
       snapshotBytes: statSync(path).size,
-      file: { name, bytes, sha256: hash.digest('hex'), encodings: ['zstd'] },
+      file: {
+        name,
+        bytes,
+        sha256: hash.digest('hex'),
+        encodings: keys ? ['zstd', 'age'] : ['zstd'],
+      },
       verification: {},
     };
     await writeManifest(store, manifest);

@@ -18,6 +18,8 @@ export interface SlowBucket {
   readonly location: string;
   /** Number of requests so far. A listing counts once, however many pages it has. */
   requests: number;
+  /** The names of the objects that were fetched, once for each time. */
+  readonly fetched: string[];
 }
 
 /** Serves a directory on loopback as a bucket that answers each request late, while `work` runs. */
@@ -39,11 +41,13 @@ export async function withSlowBucket<T>(
     const size = statSync(path, { throwIfNoEntry: false })?.size;
     if (size === undefined) return response.writeHead(404).end();
     if (request.method !== 'GET') return response.end();
+    bucket.fetched.push(basename(path));
     return createReadStream(path).pipe(response.writeHead(200, { 'content-length': size }));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
-  const bucket = { location: `s3://bench?endpoint=http://127.0.0.1:${port}`, requests: 0 };
+  const location = `s3://bench?endpoint=http://127.0.0.1:${port}`;
+  const bucket: SlowBucket = { location, requests: 0, fetched: [] };
   return work(bucket).finally(() => server.close().closeAllConnections());
 }
 

@@ -6,19 +6,25 @@ import { peakOf, type ToolRun } from './tool-process.js';
 /** The requests of a browser for the first view. Those of one step are sent together. */
 const STEPS = [[''], ['page.js', 'page.css'], ['api/overview'], ['api/activity', 'api/changes']];
 
-/** Measures from the start of `etcdkit ui` until it has answered all that the first view needs. */
+/**
+ * Measures from the start of `etcdkit ui` until it has answered all that the first view needs.
+ * @param query chooses the period of the view
+ */
 export async function firstView(
   program: ServerProgram,
   flags: readonly string[],
+  { query = '', environment = {} }: { query?: string; environment?: NodeJS.ProcessEnv } = {},
 ): Promise<ToolRun> {
   const started = performance.now();
-  const child = spawn(program.command, [...program.args, 'ui', ...flags]);
+  const child = spawn(program.command, [...program.args, 'ui', ...flags], {
+    env: { ...process.env, ...environment },
+  });
   const ended = once(child, 'exit');
   try {
     const [url] = await Promise.race([once(child.stdout, 'data'), ended]);
     if (!Buffer.isBuffer(url)) throw new Error(`ui has ended: ${child.stderr.read()}`);
     const get = async (path: string): Promise<void> => {
-      const response = await fetch(`${url}`.trim() + path);
+      const response = await fetch(`${url}`.trim() + path + (path.startsWith('api/') ? query : ''));
       const body = await response.text();
       if (!response.ok) throw new Error(`ui: ${path}: ${body}`);
     };

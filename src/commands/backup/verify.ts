@@ -28,6 +28,7 @@ const FLAGS = {
     '',
     `fail if the newest state is older than this, such as 5m (default with --window: ${DEFAULT_MAX_AGE})`,
   ),
+  reindex: boolFlag('write the missing and damaged indexes of the stored changes that are checked'),
   ...METRICS_FLAG,
   ...SOURCE_FLAGS,
 };
@@ -75,6 +76,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
       checkBackups(path, {
         ...settings,
         all: flags.all,
+        reindexes: flags.reindex,
         state,
         drillIn: flags.drill ? drillInProcess : undefined,
         demand,

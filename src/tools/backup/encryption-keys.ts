@@ -166,6 +166,12 @@ async function readIdentities(
   return identities;
 }
 
+/** Returns the public key of one of {@link DecryptionKeys.identities}. */
+export async function recipientOf(identity: string): Promise<string> {
+  if (SSH_IDENTITY.test(identity)) return (await import('./ssh-key.js')).sshPublicKey(identity);
+  return (await import('age-encryption')).identityToRecipient(identity);
+}
+
 async function checkRecipients(recipients: readonly string[]): Promise<void> {
   const { Encrypter } = await import('age-encryption');
   for (const recipient of recipients) {

@@ -13,6 +13,7 @@ import {
   parseSegment,
   type Segment,
 } from './segments/segment.js';
+import { extractFile, indexedFile, indexFile } from './segments/segment-index.js';
 import { KEY_SUFFIX } from './segments/segment-keys.js';
 import { SegmentReader } from './segments/segment-store.js';
 import {
@@ -112,7 +113,11 @@ async function carryOut(
     const own = files.filter((file) => file.name.startsWith(`${name}.`));
     const changes = own.flatMap((file) => parseSegment(file) ?? []);
     const others = own.filter(
-      (file) => parseMark(file.name) || checkedFile(file.name) || file.name.endsWith(KEY_SUFFIX),
+      (file) =>
+        parseMark(file.name) ||
+        checkedFile(file.name) ||
+        indexedFile(file.name) ||
+        file.name.endsWith(KEY_SUFFIX),
     );
     // From the end, and keys and marks last, so that an interruption leaves a shorter chain.
     changes.sort((a, b) => b.firstRevision - a.firstRevision);
@@ -208,6 +213,7 @@ async function removeReplaced(
   { isDryRun, signal, onWarning }: PruneOptions,
 ): Promise<Pick<PruneSummary, 'replacedFiles' | 'lockedFiles' | 'uncheckedFiles'>> {
   const checksums = new Map(files.map(({ name }) => [checkedFile(name), name]));
+  const names = new Set(files.map(({ name }) => name));
   const needless: Segment[] = [];
   let [lockedFiles, uncheckedFiles] = [0, 0];
   for (const chain of chains) {
@@ -226,6 +232,8 @@ async function removeReplaced(
   await mapInParallel(isDryRun ? [] : needless, PARALLEL_REQUESTS, async ({ file }) => {
     signal?.throwIfAborted();
     try {
+      for (const beside of [indexFile({ file }), extractFile({ file })])
+        if (names.has(beside)) await store.remove(beside);
       await store.remove(file);
       const checksum = checksums.get(file);
       if (checksum !== undefined) await store.remove(checksum);

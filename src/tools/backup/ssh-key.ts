@@ -92,6 +92,11 @@ export function sshIdentity(text: string): Identity {
   };
 }
 
+/** Returns the line of the `.pub` file for the result of {@link unlockedSshKey}. */
+export function sshPublicKey(text: string): string {
+  return sshpk.parsePrivateKey(text, 'pem').toPublic().toString('ssh');
+}
+
 const INVALID = 'it is no valid SSH key';
 const WRONG_PASSPHRASE = 'the passphrase of the SSH key is wrong';
 

@@ -102,9 +102,13 @@ export class ObjectHistory {
       if (object) this.#matches.see(object);
       return !!object;
     };
+    // A definition that is still to be read may select further keys.
+    const keyFilter = hasDefinitions
+      ? undefined
+      : (key: Buffer) => selector.matches(key) || key.toString().startsWith(namespaces);
     for await (const changes of keyHistory(
       source,
-      { ...request, range, from, to: last },
+      { ...request, range, from, to: last, keyFilter },
       revisions,
       isWanted,
     )) {

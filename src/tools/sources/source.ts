@@ -118,6 +118,14 @@ export interface ChangesRequest {
    * asks for the gaps afterwards.
    */
   readonly acceptsLoss?: boolean | undefined;
+  /**
+   * Says which keys of the range the caller looks at, so that stored changes without them need not be
+   * fetched. Changes of other keys may be yielded all the same. It is asked at any time, so its answer
+   * for a key must not change.
+   */
+  readonly keyFilter?: ((key: Buffer) => boolean) | undefined;
+  /** Gets the size of each part of the stored changes that has been dealt with. */
+  readonly onStoredBytes?: ((bytes: number) => void) | undefined;
 }
 
 /** A put or a deletion. */

@@ -81,7 +81,8 @@ async function lastRun(search: Search): Promise<RevisionRun | undefined> {
     return undefined;
   };
   for await (const span of newestFirst(source)) {
-    const request = { range, ...span, needsPrevious: true };
+    const keyFilter = (key: Buffer): boolean => routineOfKey(key) === undefined;
+    const request = { range, ...span, needsPrevious: true, keyFilter };
     const history = keyHistory(source, request, await source.revisions(), isCandidate);
     let last: SourceChange | undefined;
     for await (const changes of history) last = (await lastOf(changes)) ?? last;

@@ -177,11 +177,11 @@ class Search {
     this.#isNarrow = selection
       ? selection.kinds.length + selection.names.length > 0
       : this.#chosen.range.key.length > (registry?.length ?? 0);
-    const isSelected = ({ keyValue: { key } }: SourceChange): boolean =>
+    const isSelected = (key: Buffer): boolean =>
       isWithin(keyText(key), bounds) && selector?.matches(key) !== false;
     // Only objects need their earlier values. All other changes are settled here.
     const needsValues = (change: SourceChange): boolean => {
-      if (!isSelected(change)) return false;
+      if (!isSelected(change.keyValue.key)) return false;
       const { key, modRevision } = change.keyValue;
       const text = key.toString();
       const isChosen = this.#runOf(modRevision) !== undefined;
@@ -194,7 +194,7 @@ class Search {
     const range = selector ? prefixRange(Buffer.from(selector.prefix)) : this.#chosen.range;
     const read = async (span: RevisionSpan): Promise<void> => {
       if (span.from > span.to) return;
-      const request = { range, ...span, needsPrevious: true };
+      const request = { range, ...span, needsPrevious: true, keyFilter: isSelected };
       for await (const changes of keyHistory(source, request, revisions, needsValues)) {
         signal?.throwIfAborted();
         for (const change of changes) await this.#seeObject(change);

@@ -8,6 +8,7 @@ import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { openStore } from '../../../src/tools/backup/open-store.js';
 import { history, openSource } from '../../../src/tools.js';
 import { seededRandom } from '../../support/seeded-random.js';
+import { damageIndexes, indexAll, removeIndexes } from '../../tools/sources/indexes.js';
 import type { BackedUp } from '../sources/support.js';
 import { output, undoOf } from '../time/support.js';
 import { Knowledge, type ModelChange, type Reach, type State } from './model.js';
@@ -398,6 +399,8 @@ async function checkWrites(life: Life, run: Run): Promise<void> {
 /** Returns how many times the context has turned into states. */
 async function checkLife(life: Life, run: Run, stores: readonly string[]): Promise<number> {
   const { endpoints } = life.cluster;
+  const backups = stores.filter((store) => life.pieces.has(store));
+  for (const store of backups) await indexAll(store);
   for (const isLive of [false, true]) {
     const { names, model } = life.choose(isLive);
     if (isLive) names.unshift(endpoints.replace('--endpoints=', ''));
@@ -408,12 +411,15 @@ async function checkLife(life: Life, run: Run, stores: readonly string[]): Promi
     if (!isLive) await checkTimes(life, (line) => run(`${line} ${fromWords(names)}`), model);
     if (life.pauses.length > 0) await checkPage(life, names, model);
   }
-  const backups = stores.filter((store) => life.pieces.has(store));
   const directory = [...life.pieces.keys()].findLast((name) => name.endsWith('.etcd')) ?? '';
   const flags = stores.map((store) => `--backups=${store}`).join(' ');
   await output(run(`context set prod ${endpoints} ${flags} --data-dir=${directory}`));
   const model = life.knowledge([...backups, directory], true);
-  await checkReads(life, run, '--context=prod', model);
+  const damage = (store: string) => damageIndexes(store, seededRandom(life.revision));
+  for (const prepare of [removeIndexes, indexAll, damage]) {
+    for (const store of backups) await prepare(store);
+    await checkReads(life, run, '--context=prod', model);
+  }
   const found = await checkTimes(life, (line) => run(`${line} --context=prod`), model);
   // The member has recorded the times of all that it has not compacted.
   const recorded = life.pauses.slice(1).filter(({ revision }) => revision > life.compacted);

@@ -87,14 +87,15 @@ describe.each(['copy', 'restore', 'revert'] as const)('a plan to %s', (name) => 
   it('is incomplete if its source lacks keys', async () => {
     const { one, source, plans, apply } = await scene();
     await one.change('a/k=1');
-    Object.assign(source, { missing: ['a part of the log'] });
+    source.shortfalls = () => [{ kind: 'missing-in-log', text: 'a part of the log' }];
     expect(await apply(plans[name]())).toMatchObject({ written: 1, isComplete: false });
   });
 
   it('writes nothing from a damaged file', async () => {
     const { one, other, source, plans, apply } = await scene();
     await one.change('a/k=1');
-    Object.assign(source, { kind: 'file', damage: [{ file: 'db', reason: 'cut' }] });
+    Object.assign(source, { kind: 'database' });
+    source.shortfalls = () => [{ kind: 'damaged-file', text: 'db is damaged: cut' }];
     await expect(apply(plans[name]())).rejects.toThrow('damaged');
     expect(await other.contents()).toEqual([]);
   });

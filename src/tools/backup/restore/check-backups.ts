@@ -21,6 +21,7 @@ import { isLatest, type RecoveryTarget } from '../recovery-target.js';
 import { chainsWithin } from '../recovery-window.js';
 import { type Chain, furthestOf } from '../segments/chain.js';
 import { SegmentDamage } from '../segments/continuation.js';
+import { IndexCheck, type IndexCheckOptions } from '../segments/index-check.js';
 import { rebuildDatabase } from '../segments/rebuild-database.js';
 import { planRecovery, planWith } from '../segments/recovery-plan.js';
 import { SegmentRefusal } from '../segments/segment-store.js';
@@ -33,7 +34,7 @@ import { v2Warning } from '../v2-keys.js';
 import { recordVerification, verifyBackup } from '../verify-backup.js';
 import { requireLatest, storedChains, type UnpackSettings } from './recovered-snapshot.js';
 
-export interface CheckOptions extends UnpackSettings {
+export interface CheckOptions extends UnpackSettings, IndexCheckOptions {
   /** Whether all backups of a store are checked. */
   readonly all?: boolean | undefined;
   /** Otherwise the backup with this state is checked. Default: the latest. */
@@ -246,8 +247,13 @@ async function* checkTarget(
   const { name, file, store, inventory } = target;
   const started = nodeClock.monotonicMillis();
   const chain = inventory?.chains.find(({ manifest }) => manifest === target.manifest);
+  const indexes = chain && new IndexCheck(store, chain.manifest, inventory?.files ?? [], options);
   const changes =
-    chain && (await verifyChanges(store, chain.manifest, options.keys, chain).catch(asProblem));
+    chain &&
+    (await verifyChanges(store, chain.manifest, options.keys, chain, indexes?.see).catch(
+      asProblem,
+    ));
+  indexes?.report();
   const sound = changes instanceof Error ? undefined : chain;
   const found = await checkSnapshot(target, sound, options).catch(asProblem);
   const durationMillis = Math.round(nodeClock.monotonicMillis() - started);

@@ -54,6 +54,7 @@ export class Follower {
   #hasFollowed = false;
   #hasStored = false;
   #hasWarnedOfUntidy = false;
+  #hasWarnedOfIndex = false;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
@@ -152,7 +153,14 @@ export class Follower {
       followed,
       queue,
       receiver: new ChangeReceiver({ ...this.#options, ...shared, queue }),
-      writer: new SegmentWriter({ store, manifest, keys, idleFile, onUntidy: this.#onUntidy }),
+      writer: new SegmentWriter({
+        store,
+        manifest,
+        keys,
+        idleFile,
+        onUntidy: this.#onUntidy,
+        onUnindexed: this.#onUnindexed,
+      }),
       stop: new AbortController(),
       isWaitingForStore: false,
     };
@@ -165,6 +173,7 @@ export class Follower {
       this.#keepReceiving(extension).finally(() => queue.end()),
     ]);
     signal.removeEventListener('abort', stop);
+    if (results[0].status === 'fulfilled') await extension.writer.finish();
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
@@ -257,6 +266,13 @@ export class Follower {
     }
     await this.#backups.review(followed);
   }
+
+  readonly #onUnindexed = ({ message }: StoreError): void => {
+    if (this.#hasWarnedOfIndex) return;
+    this.#hasWarnedOfIndex = true;
+    const problem = `Warning: some changes have no index, and are slower to read; backup verify --reindex adds it: ${message}`;
+    this.#options.onEvent({ kind: 'problem', problem });
+  };
 
   readonly #onUntidy = ({ message }: StoreError): void => {
     if (this.#hasWarnedOfUntidy) return;

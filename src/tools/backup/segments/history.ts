@@ -11,7 +11,7 @@ import type { SegmentReader } from './segment-store.js';
  * @throws BackupDamage, which names the segment; BackupKeyError, StoreError
  */
 export async function* readHistory(
-  reader: SegmentReader,
+  reader: Pick<SegmentReader, 'readAll'>,
   { revision }: Pick<Manifest, 'revision'>,
   segments: readonly Segment[],
   last = Number.POSITIVE_INFINITY,

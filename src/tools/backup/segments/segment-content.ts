@@ -98,15 +98,23 @@ export class SegmentBuffer {
   }
 }
 
-/** Yields a whole segment with the encoded records in `parts`. */
+export function recordsSha256(parts: readonly Buffer[]): string {
+  const hash = createHash('sha256');
+  for (const part of parts) hash.update(part);
+  return hash.digest('hex');
+}
+
+/**
+ * Yields a whole segment with the encoded records in `parts`.
+ * @param format for another file that is framed like a segment
+ */
 export function* segmentContent(
   header: SegmentHeader,
   parts: readonly Buffer[],
+  format: number | string = FORMAT,
 ): Generator<Buffer> {
-  const hash = createHash('sha256');
-  for (const part of parts) hash.update(part);
   const bytes = parts.reduce((sum, { length }) => sum + length, 0);
-  const facts = { format: FORMAT, ...header, bytes, sha256: hash.digest('hex') };
+  const facts = { format, ...header, bytes, sha256: recordsSha256(parts) };
   yield Buffer.from(`${JSON.stringify(facts)}\n`);
   yield* parts;
 }
@@ -121,21 +129,28 @@ export interface SegmentContent {
 
 /**
  * Checks and decodes a whole segment.
+ * @param format see {@link segmentContent}
  * @throws BackupDamage
  */
-export function decodeSegment(content: Buffer): SegmentContent {
+export function decodeSegment(
+  content: Buffer,
+  format: number | string = FORMAT,
+): Required<SegmentContent> & { readonly sha256: string } {
   const lineEnd = content.indexOf(LINE_END);
-  const facts = parseHeader(content.toString('utf8', 0, Math.max(0, lineEnd)));
+  const facts = parseHeader(content.toString('utf8', 0, Math.max(0, lineEnd)), format);
   const body = content.subarray(lineEnd + 1);
-  const sha256 = createHash('sha256').update(body).digest('hex');
+  const sha256 = recordsSha256([body]);
   if (facts.bytes !== body.length || facts.sha256 !== sha256) {
     throw new BackupDamage('its content does not have the SHA-256 that it names');
   }
-  return { header: facts, records: () => records(body), body };
+  return { header: facts, records: () => segmentRecords(body), body, sha256 };
 }
 
 /** @throws BackupDamage */
-function parseHeader(line: string): SegmentHeader & { bytes: number; sha256: string } {
+function parseHeader(
+  line: string,
+  format: number | string,
+): SegmentHeader & { bytes: number; sha256: string } {
   let fields: Record<string, unknown>;
   try {
     fields = { ...JSON.parse(line) };
@@ -143,7 +158,7 @@ function parseHeader(line: string): SegmentHeader & { bytes: number; sha256: str
     if (!isError(error)) throw error;
     throw new BackupDamage('its first line cannot be read', { cause: error });
   }
-  if (fields.format !== FORMAT) {
+  if (fields.format !== format) {
     throw new BackupDamage(`it has the format ${fields.format}; a later etcdkit may read it`);
   }
   // Damage to the fields is found when they are compared with the file's name and the rows.
@@ -152,7 +167,7 @@ function parseHeader(line: string): SegmentHeader & { bytes: number; sha256: str
 
 /** Calls `visit` with the place of each row of the bucket `key`. Much faster than `records`. */
 export function visitKeyRows(
-  { body, records }: SegmentContent,
+  { body, records }: Omit<SegmentContent, 'header'>,
   visit: (bytes: Buffer, keyAt: number, valueAt: number, end: number) => void,
 ): void {
   if (body === undefined) {
@@ -172,7 +187,8 @@ export function visitKeyRows(
   }
 }
 
-function* records(body: Buffer): Generator<SegmentRecord> {
+/** Decodes whole records. */
+export function* segmentRecords(body: Buffer): Generator<SegmentRecord> {
   for (let at = 0; at < body.length; ) {
     const keyAt = at + RECORD_HEADER_BYTES;
     const valueAt = keyAt + body.readUInt8(at + 1);

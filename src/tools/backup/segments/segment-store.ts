@@ -104,6 +104,14 @@ export class SegmentReader {
     await this.#decode(segment, this.#fetch(segment));
   }
 
+  /**
+   * Returns the content of another file that is packed and encrypted like a segment.
+   * @throws BackupDamage, BackupKeyError, StoreError, or an error of zlib
+   */
+  async readBeside(segment: Segment, file: string): Promise<Buffer> {
+    return this.#unpack(await readStored(this.#store, file), segment);
+  }
+
   /** Reads segments in order, and fetches the next ones meanwhile. Throws as {@link read}. */
   async *readAll(segments: readonly Segment[]): AsyncGenerator<[Segment, SegmentContent]> {
     const ahead: Promise<Buffer>[] = [];

@@ -3,10 +3,11 @@ import { mapInParallel } from '../chunks.js';
 import type { EncryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
 import { type BackupStore, PARALLEL_REQUESTS, StoreError, writeStored } from '../store.js';
+import { publishIndex } from './index-writer.js';
 import { writeMark } from './marks.js';
 import type { OpenSegment } from './open-segment.js';
 import { checksumFile, isEmptySegment, type Segment } from './segment.js';
-import { segmentContent } from './segment-content.js';
+import { type SegmentHeader, segmentContent } from './segment-content.js';
 import { publishSegment } from './segment-store.js';
 
 /** This many files of one level are merged into one of the next. */
@@ -23,6 +24,8 @@ interface SegmentWriterOptions {
   readonly idleFile?: string | undefined;
   /** Gets failures that leave needless files, but lose nothing. */
   readonly onUntidy: (error: StoreError) => void;
+  /** Gets failures that leave a segment without its index. */
+  readonly onUnindexed?: ((error: StoreError) => void) | undefined;
 }
 
 /** A published segment with its records. */
@@ -90,7 +93,32 @@ export class SegmentWriter {
     // The copy frees the unused rest of the buffer.
     if (bytes <= MERGED_BYTES)
       this.#pieces.push({ ...newest, parts: [Buffer.concat(newest.parts)] });
+    else await this.#index(newest);
+    const final = isFull ? (merged ?? (merging.length === 1 ? merging[0] : undefined)) : undefined;
+    if (final !== undefined) await this.#index(final);
     return merged ? sumOf(merging.map((piece) => piece.segment)) - merged.segment.bytes : 0;
+  }
+
+  /** Call it after the last segment. Writes the indexes of those that were still to be merged. */
+  async finish(): Promise<void> {
+    for (const piece of this.#pieces.splice(0)) if (!(await this.#index(piece))) return;
+  }
+
+  /** Only a segment that is not merged again gets an index. Returns false if the store fails. */
+  async #index({ segment, previousHash, parts }: Piece): Promise<boolean> {
+    const { store, keys, onUnindexed } = this.#options;
+    try {
+      await publishIndex(
+        store,
+        { segment, header: this.#headerOf(segment, previousHash), parts },
+        keys,
+      );
+      return true;
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      onUnindexed?.(error);
+      return false;
+    }
   }
 
   /** A full level is merged, together with the higher ones that this would fill. */
@@ -140,12 +168,23 @@ export class SegmentWriter {
     hash?: Hash,
   ): Promise<Segment> {
     const { store, manifest, keys } = this.#options;
-    const { name: backup, clusterId } = manifest;
-    const { firstRevision, end } = facts;
-    const header = { clusterId, backup, firstRevision, lastRevision: end.revision, previousHash };
     const isEncrypted = keys !== undefined;
-    const content = segmentContent(header, parts);
-    return publishSegment(store, { backup, ...facts, isEncrypted }, content, keys, hash);
+    const content = segmentContent(this.#headerOf(facts, previousHash), parts);
+    return publishSegment(
+      store,
+      { backup: manifest.name, ...facts, isEncrypted },
+      content,
+      keys,
+      hash,
+    );
+  }
+
+  #headerOf(
+    { firstRevision, end }: Pick<Segment, 'firstRevision' | 'end'>,
+    previousHash: number | undefined,
+  ): SegmentHeader {
+    const { name: backup, clusterId } = this.#options.manifest;
+    return { clusterId, backup, firstRevision, lastRevision: end.revision, previousHash };
   }
 }
 

@@ -7,6 +7,8 @@ import type { BackupStore } from '../store.js';
 import { type Chain, chainOf } from './chain.js';
 import { SegmentDamage } from './continuation.js';
 import { readHistory } from './history.js';
+import type { Segment } from './segment.js';
+import type { SegmentContent } from './segment-content.js';
 import { listSegments, SegmentReader } from './segment-store.js';
 
 /** The end of the changes that are stored after a full backup. */
@@ -19,6 +21,7 @@ export interface StoredChanges {
 
 /**
  * Reads and checks all changes after a backup. Returns undefined if there are no segments.
+ * @param onSegment gets each segment that has been read
  * @throws BackupDamage, which names the segment; BackupKeyError, StoreError
  */
 export async function verifyChanges(
@@ -26,11 +29,18 @@ export async function verifyChanges(
   manifest: Manifest,
   keys: DecryptionKeys | undefined,
   listed?: Chain,
+  onSegment?: (segment: Segment, content: SegmentContent) => Promise<void>,
 ): Promise<StoredChanges | undefined> {
   const chain = listed ?? chainOf(manifest, await listSegments(store));
   const { segments, end, cutOff } = chain;
   const reader = new SegmentReader(store, manifest, keys);
-  for await (const _records of readHistory(reader, manifest, segments));
+  async function* readAll(some: readonly Segment[]): ReturnType<SegmentReader['readAll']> {
+    for await (const [segment, content] of reader.readAll(some)) {
+      yield [segment, content];
+      await onSegment?.(segment, content);
+    }
+  }
+  for await (const _records of readHistory({ readAll }, manifest, segments));
   if (cutOff !== undefined) {
     const missing = `${end.revision + 1} to ${cutOff.firstRevision - 1}`;
     throw new BackupDamage(`the segments with the revisions ${missing} are missing`);

@@ -91,7 +91,7 @@ export async function lastVersions(
   span: Omit<ChangesRequest, 'range'>,
 ): Promise<StoredObject[]> {
   const deletions = new Map<string, number>();
-  for await (const changes of past.source.changes({ range, ...span })) {
+  for await (const changes of past.source.changes({ range, ...span, keyFilter: matches })) {
     for (const change of changes) {
       const { isDelete, keyValue, gap } = change;
       // A key that was created in a gap may have had a predecessor.

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { EMPTY_BYTES, type KeyText } from '../../../base/bytes.js';
+import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
@@ -10,6 +10,7 @@ import type { Row } from '../../../storage/backend/backend.js';
 import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { elementsOf, type LeafPlaces } from '../../../storage/bbolt/leaf.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { mapInParallel } from '../../backup/chunks.js';
 import { BackupDamage } from '../../backup/damage.js';
 import { type UnpackSettings, unpackPlan } from '../../backup/restore/recovered-snapshot.js';
 import type { Chain } from '../../backup/segments/chain.js';
@@ -18,14 +19,17 @@ import { planWith } from '../../backup/segments/recovery-plan.js';
 import type { Segment } from '../../backup/segments/segment.js';
 import {
   type SegmentContent,
+  type SegmentRecord,
   type TimeRecord,
   visitKeyRows,
 } from '../../backup/segments/segment-content.js';
+import { indexFile } from '../../backup/segments/segment-index.js';
 import { SegmentReader } from '../../backup/segments/segment-store.js';
 import type { BackupStore } from '../../backup/store.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import { LeaseClocks } from '../../decoding/lease-clocks.js';
 import type { RevisionSpan } from '../source.js';
+import { BlockIndex, type WantedKeys } from './block-index.js';
 import { KeySearch } from './key-search.js';
 import { RowFile } from './row-file.js';
 
@@ -33,28 +37,39 @@ import { RowFile } from './row-file.js';
 const BLOCK = { files: 32, revisions: 2000 };
 /** A key that is in none of this many blocks is also looked for in the full backup. */
 const NEAR_BLOCKS = 2;
+/** Indexes and extracts are small, so those of this many blocks are fetched at the same time. */
+const AHEAD_INDEXES = 32;
 /** For more keys than this, a search is no faster than keeping all rows. */
 const MAX_SEARCHED_KEYS = 50_000;
 
 export interface StoreAccess extends UnpackSettings {
   readonly store: BackupStore;
+  /** The names of the indexes that the store has. Default: none is used. */
+  readonly indexFiles?: ReadonlySet<string> | undefined;
   readonly decoding?: DecodeOptions | undefined;
   /** Creates an empty, private directory, which the caller removes. */
   readonly temporaryDirectory: () => Promise<string>;
 }
 
-/** What is read at once: the full backup, or some files of stored changes. */
-export interface Block extends RevisionSpan {
-  /** Empty for the full backup. */
-  readonly segments: readonly Segment[];
-  /** The file before its first one. */
-  readonly previous?: Segment | undefined;
-  /** The rows of its changes, in order. Each run excludes its end. */
+/** Changes that are added to the file of rows together. */
+export interface Changes {
+  /** Their rows, in order. Each run excludes its end. */
   readonly runs: [start: number, end: number][];
   /** For each receipt of stored changes: its last revision, and both bounds of its time. */
   readonly receipts: number[];
   loading?: Promise<void>;
   isLoaded?: boolean;
+}
+
+/** What is read at once: the full backup, a file of stored changes with an index, or some without. */
+export interface Block extends RevisionSpan, Changes {
+  /** Empty for the full backup. */
+  readonly segments: readonly Segment[];
+  /** The file before its first one. */
+  readonly previous?: Segment | undefined;
+  readonly index?: BlockIndex | undefined;
+  /** The changes of the keys that the index marks as extracted. */
+  readonly extract: Changes;
   searching?: Promise<void>;
   /** Whether its last row of each searched key is known. */
   isSearched?: boolean;
@@ -84,10 +99,14 @@ export class ChainRows {
   constructor(chain: Chain, scope: RangeBounds, access: StoreAccess) {
     this.scope = scope;
     this.file = new RowFile(access.temporaryDirectory);
-    this.blocks = blocksOf(chain);
     this.#chain = chain;
     this.#access = access;
     this.#reader = new SegmentReader(access.store, chain.manifest, access.keys);
+    this.blocks = blocksOf(chain, (segment, previous) =>
+      access.indexFiles?.has(indexFile(segment))
+        ? new BlockIndex(this.#reader, segment, previous)
+        : undefined,
+    );
     this.#clocks = new LeaseClocks(access.decoding);
   }
 
@@ -102,22 +121,53 @@ export class ChainRows {
     return block.loading;
   }
 
-  /** Reads all that the keys of a revision depend on. */
-  async loadUpTo(revision: number): Promise<void> {
+  /** Yields some blocks in order, each with loaded changes that include those of the wanted keys. */
+  async *changesOf(blocks: readonly Block[], wanted: WantedKeys): AsyncGenerator<[Block, Changes]> {
+    const choose = this.#chooser(blocks, () => wanted);
+    for (const [at, block] of blocks.entries()) {
+      const changes = await choose(at);
+      if (changes === block) void this.load(block);
+      const next = blocks[at + 1];
+      if (next !== undefined && (await choose(at + 1)) === next) void this.load(next);
+      if (changes === block) await this.load(block);
+      yield [block, changes];
+    }
+  }
+
+  async readIndexes(blocks: readonly Block[]): Promise<void> {
+    await mapInParallel(blocks, AHEAD_INDEXES, async ({ index }) => index?.read());
+  }
+
+  /** Reads all that some keys depend on at a revision. */
+  async loadUpTo(revision: number, keys: RangeBounds): Promise<void> {
     const [backup, ...later] = this.blocks;
     const unpacking = this.load(backup);
     const unread = later.filter((block) => lacks(block, revision));
-    for (const block of unread)
+    await this.readIndexes(unread);
+    // Only the last row of a key counts, so a block is not read for a key that a later one has.
+    const lastEnds = new Map<KeyText, number>();
+    for (const { index, to } of unread.length > 0 ? later : []) {
+      for (const { key } of index && to <= revision ? index.entriesIn(keys) : [])
+        lastEnds.set(key, to);
+    }
+    const choose = this.#chooser(unread, ({ to }) => ({
+      ...keys,
+      keyFilter: (key) => (lastEnds.get(keyText(key)) ?? 0) <= to,
+    }));
+    for (const [at, block] of unread.entries()) {
+      if ((await choose(at)) !== block) continue;
       await (block.loading ?? (block.to <= revision ? this.#skim(block) : this.load(block)));
+    }
     await unpacking;
   }
 
   /** Returns a key as it was at a revision. Reads backwards until the answer is certain. */
   async keyAt(key: KeyText, revision: number): Promise<KeyValue | undefined> {
     const { file, blocks } = this;
-    for (let tries = 0; ; tries++) {
-      const isSearched = this.#search?.has(key);
-      const unread = blocks.findLast((block) => lacks(block, revision, isSearched));
+    const mayHaveRow = (block: Block): boolean =>
+      lacks(block, revision, this.#search?.has(key)) && !isSettledByIndex(block, key);
+    for (let tries = 0; ; ) {
+      const unread = blocks.findLast(mayHaveRow);
       const { last, next } = file.around(key, revision);
       const found = last === undefined ? undefined : await file.read(last);
       const keyValue = found?.isDelete ? undefined : found?.keyValue;
@@ -127,24 +177,28 @@ export class ChainRows {
       if (later?.createRevision === revision + 1) return undefined;
       const isSameLife = keyValue && later?.createRevision === keyValue.createRevision;
       if (isSameLife && later?.version === keyValue.version + 1) return keyValue;
-      if (unread.to <= revision && file.keys.length < MAX_SEARCHED_KEYS)
-        this.#search ??= new KeySearch([key, ...file.keys]);
-      const search = this.#search?.has(key) ? this.#search : undefined;
-      const read = (block: Block): Promise<void> =>
-        block.loading ??
-        (search && block.to <= revision ? this.#searchIn(block, search) : this.load(block));
       // The second version of a key tells where the first one is.
       const created = later && later.createRevision <= revision ? later.createRevision : 0;
       const origin = blocks.find(({ to }) => created <= to) ?? unread;
-      if (created > 0 && later?.version === 2 && lacks(origin, revision, isSearched)) {
-        await read(origin);
+      const isAtOrigin = created > 0 && later?.version === 2 && mayHaveRow(origin);
+      const block = isAtOrigin ? origin : unread;
+      const consulting = this.#consultIndex(block, key);
+      if (consulting !== undefined) {
+        await consulting;
         continue;
       }
-      if (tries >= NEAR_BLOCKS) {
+      if (unread.to <= revision && file.keys.length < MAX_SEARCHED_KEYS)
+        this.#search ??= new KeySearch([key, ...file.keys]);
+      const search = this.#search?.has(key) ? this.#search : undefined;
+      const read = (each: Block): Promise<void> =>
+        each.loading ??
+        (search && each.to <= revision ? this.#searchIn(each, search) : this.load(each));
+      // Without indexes nothing says where the key is, so a long search reads ahead.
+      if (tries++ >= NEAR_BLOCKS && !isAtOrigin && blocks.every(({ index }) => !index)) {
         if (origin === blocks[0]) void read(origin);
         if (search) void read(blocks[blocks.indexOf(unread) - 1] ?? unread);
       }
-      await read(unread);
+      await read(block);
     }
   }
 
@@ -163,10 +217,75 @@ export class ChainRows {
   async close(): Promise<void> {
     this.#closing.abort();
     await Promise.allSettled(
-      this.blocks.flatMap((each) => [each.loading, each.searching, each.skimming]),
+      this.blocks.flatMap(({ loading, searching, skimming, index, extract }) => [
+        loading,
+        searching,
+        skimming,
+        index?.reading,
+        extract.loading,
+      ]),
     );
     await this.#closeDatabase();
     await this.file.close();
+  }
+
+  /** Returns {@link #smallestPart} of a block by its position, and works on the next ones meanwhile. */
+  #chooser(
+    blocks: readonly Block[],
+    wantedIn: (block: Block) => WantedKeys,
+  ): (at: number) => Promise<Changes> {
+    const choices: Promise<Changes>[] = [];
+    return (at) => {
+      for (const block of blocks.slice(choices.length, at + AHEAD_INDEXES)) {
+        const choice = this.#smallestPart(block, wantedIn(block));
+        // A failure is thrown when its turn comes.
+        choice.catch(() => {});
+        choices.push(choice);
+      }
+      return choices[at] as Promise<Changes>;
+    };
+  }
+
+  /** Returns nothing or the loaded extract if that is enough, and else the block, which may be unread. */
+  async #smallestPart(block: Block, wanted: WantedKeys): Promise<Changes> {
+    const { index, extract } = block;
+    if (index === undefined || block.loading !== undefined) return block;
+    await index.read();
+    const needed = index.neededFor(wanted);
+    if (needed === 'nothing') return noChanges();
+    if (needed === 'extract') await this.#loadExtract(block);
+    return needed === 'extract' && extract.isLoaded ? extract : block;
+  }
+
+  /** Reads the index or the extract of a block for a key. Returns undefined if neither can help. */
+  #consultIndex(block: Block, key: KeyText): Promise<void> | undefined {
+    const { index } = block;
+    if (index === undefined || block.loading !== undefined) return undefined;
+    if (index.isRead) {
+      const needed = index.neededForKey(key);
+      if (needed === 'segment') return undefined;
+      return needed === 'extract' ? this.#loadExtract(block) : Promise.resolve();
+    }
+    // The search goes backwards.
+    const at = this.blocks.indexOf(block);
+    for (const earlier of this.blocks.slice(Math.max(0, at - AHEAD_INDEXES), at))
+      void earlier.index?.read();
+    return index.read();
+  }
+
+  /** The extract stays unloaded if it is lost. */
+  #loadExtract(block: Block): Promise<void> {
+    const { index, extract, segments, from, to } = block;
+    const read = async (): Promise<void> => {
+      this.#closing.signal.throwIfAborted();
+      const content = await index?.extract();
+      if (content === undefined) return;
+      const records = new Continuation(from - 1, to).take(segments[0] as Segment, content);
+      await this.#addRecords(extract, records);
+      extract.isLoaded = true;
+    };
+    extract.loading ??= read();
+    return extract.loading;
   }
 
   /** Like {@link load}, but keeps only the last rows of some keys. */
@@ -285,22 +404,24 @@ export class ChainRows {
   }
 
   async #readChanges(block: Block): Promise<void> {
-    const { from, to, receipts } = block;
-    const continuation = new Continuation(from - 1, to);
-    for await (const [segment, content] of this.#contentsOf(block)) {
-      const start = this.file.count;
-      let time: TimeRecord | undefined;
-      for (const record of continuation.take(segment, content)) {
-        if (record.kind === 'time') time = record;
-        else if (record.kind === 'lease') this.#addLease(record.row[1]);
-        else {
-          const revision = mainRevisionOf(record.row[0]);
-          this.#add(record.row);
-          if (time !== undefined) addReceipt(receipts, revision, time);
-        }
+    const continuation = new Continuation(block.from - 1, block.to);
+    for await (const [segment, content] of this.#contentsOf(block))
+      await this.#addRecords(block, continuation.take(segment, content));
+  }
+
+  #addRecords(changes: Changes, records: readonly SegmentRecord[]): Promise<void> {
+    const start = this.file.count;
+    let time: TimeRecord | undefined;
+    for (const record of records) {
+      if (record.kind === 'time') time = record;
+      else if (record.kind === 'lease') this.#addLease(record.row[1]);
+      else {
+        const revision = mainRevisionOf(record.row[0]);
+        this.#add(record.row);
+        if (time !== undefined) addReceipt(changes.receipts, revision, time);
       }
-      await this.#endRun(block, start);
     }
+    return this.#endRun(changes, start);
   }
 
   /** Returns the key of the row. */
@@ -318,7 +439,7 @@ export class ChainRows {
     this.#leases.set(ID, TTL);
   }
 
-  #endRun({ runs }: Block, start: number): Promise<void> {
+  #endRun({ runs }: Changes, start: number): Promise<void> {
     const last = runs.at(-1);
     if (last?.[1] === start) last[1] = this.file.count;
     else runs.push([start, this.file.count]);
@@ -340,11 +461,21 @@ function lacks(block: Block, revision: number, isKeySearched = false): boolean {
   return block.from <= revision && !block.isLoaded && !(hasLastRow && block.to <= revision);
 }
 
+/** Whether a block's index shows that all its rows of a key, if there are any, have been read. */
+function isSettledByIndex({ index, extract }: Block, key: KeyText): boolean {
+  const needed = index?.neededForKey(key);
+  return needed === 'nothing' || (needed === 'extract' && extract.isLoaded === true);
+}
+
+function noChanges(): Changes {
+  return { runs: [], receipts: [] };
+}
+
 function addReceipt(receipts: number[], revision: number, time: TimeRecord): void {
   // A change is received within a second, or else has a lower bound of its own.
   const notBefore = Math.min(time.sinceMillis, time.millis - EXACT_MILLIS);
   if (receipts.at(-3) === revision) return;
-  if (receipts.at(-2) === notBefore) receipts.length -= 3;
+  if (receipts.at(-2) === notBefore && receipts.at(-1) === time.millis) receipts.length -= 3;
   receipts.push(revision, notBefore, time.millis);
 }
 
@@ -358,19 +489,34 @@ export function receivedSpans({ from, receipts }: Block): TimeSpan[] {
   return spans;
 }
 
-function blocksOf({ manifest, segments, end }: Chain): [Block, ...Block[]] {
-  let to = manifest.revision;
-  const blocks: [Block, ...Block[]] = [{ from: 0, to, segments: [], runs: [], receipts: [] }];
-  let [from, some] = [to + 1, [] as Segment[]];
+function blocksOf(
+  { manifest, segments }: Chain,
+  indexOf: (segment: Segment, previous: Segment | undefined) => BlockIndex | undefined,
+): [Block, ...Block[]] {
+  const unread = () => ({ ...noChanges(), extract: noChanges() });
+  const blocks: [Block, ...Block[]] = [
+    { from: 0, to: manifest.revision, segments: [], ...unread() },
+  ];
+  let waiting: Segment[] = [];
+  const endBlock = (index?: BlockIndex): void => {
+    const [before, to] = [blocks.at(-1) as Block, waiting.at(-1)?.end.revision];
+    if (to === undefined) return;
+    const previous = before.segments.at(-1);
+    blocks.push({ from: before.to + 1, to, segments: waiting, previous, index, ...unread() });
+    waiting = [];
+  };
+  let previous: Segment | undefined;
   for (const segment of segments) {
     // A follower replaces a file without changes at any time.
-    if (segment.end.revision <= to) continue;
-    to = segment.end.revision;
-    const isFull = some.push(segment) === BLOCK.files || to - from >= BLOCK.revisions;
-    if (!isFull && to < end.revision) continue;
-    const previous = blocks.at(-1)?.segments.at(-1);
-    blocks.push({ from, to, segments: some, previous, runs: [], receipts: [] });
-    [from, some] = [to + 1, []];
+    if (segment.end.revision <= (previous?.end.revision ?? manifest.revision)) continue;
+    const index = indexOf(segment, previous);
+    if (index !== undefined) endBlock();
+    waiting.push(segment);
+    const revisions = segment.end.revision - (blocks.at(-1) as Block).to;
+    const isFull = waiting.length === BLOCK.files || revisions > BLOCK.revisions;
+    if (index !== undefined || isFull) endBlock(index);
+    previous = segment;
   }
+  endBlock();
   return blocks;
 }

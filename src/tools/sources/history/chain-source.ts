@@ -4,6 +4,7 @@ import type { TimeBounds, TimeEvidence, TimeSpan } from '../../../base/time-span
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { backupError } from '../../backup/backup-error.js';
 import { type Chain, chainOf } from '../../backup/segments/chain.js';
+import type { Segment } from '../../backup/segments/segment.js';
 import { hashOf } from '../../files/keys/key-row.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
 import type { Shortfall } from '../completeness.js';
@@ -23,7 +24,13 @@ import {
   type SourceRevisions,
 } from '../source.js';
 import { Timeline } from '../time/timeline.js';
-import { type Block, ChainRows, receivedSpans, type StoreAccess } from './chain-rows.js';
+import {
+  type Block,
+  ChainRows,
+  type Changes,
+  receivedSpans,
+  type StoreAccess,
+} from './chain-rows.js';
 
 /** The rows of this many backups are kept after their use. A gap has one on each side. */
 const KEPT_CHAINS = 2;
@@ -129,7 +136,7 @@ export class ChainSource implements KeySource {
         const found = await rows.keyAt(keys.start, revision);
         return { revision, keyValues: found ? [shown(found)] : [], rest: undefined };
       }
-      await rows.loadUpTo(revision);
+      await rows.loadUpTo(revision, keys);
       const { file } = rows;
       const keyValues: KeyValue[] = [];
       for (const key of file.keysFrom(keys.start)) {
@@ -167,9 +174,10 @@ export class ChainSource implements KeySource {
     const held = await this.#cache.hold(this.chain, keys);
     try {
       const blocks = blocksIn(held.rows, span);
-      for (const [at, block] of blocks.entries()) {
-        for (const each of blocks.slice(at, at + 2)) void held.rows.load(each);
-        yield* changesIn(held.rows, block, keys, span);
+      const wanted = { ...keys, keyFilter: request.keyFilter };
+      for await (const [block, changes] of held.rows.changesOf(blocks, wanted)) {
+        yield* changesIn(held.rows, block, changes, keys, span);
+        request.onStoredBytes?.(storedBytes(block.segments, span));
       }
     } catch (error) {
       held.hasFailed = true;
@@ -233,6 +241,12 @@ export class ChainSource implements KeySource {
   }
 }
 
+/** Returns the size of the files that have changes of some revisions. */
+export function storedBytes(segments: readonly Segment[], { from, to }: RevisionSpan): number {
+  const within = segments.filter((each) => each.end.revision >= from && each.firstRevision <= to);
+  return within.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
 function blocksIn({ blocks }: ChainRows, { from, to }: RevisionSpan): Block[] {
   return blocks.filter((block) => Math.max(from, block.from) <= Math.min(to, block.to));
 }
@@ -240,14 +254,14 @@ function blocksIn({ blocks }: ChainRows, { from, to }: RevisionSpan): Block[] {
 async function* changesIn(
   rows: ChainRows,
   block: Block,
+  changes: Changes,
   keys: RangeBounds,
   { from, to }: RevisionSpan,
 ): AsyncGenerator<SourceChange[]> {
-  await rows.load(block);
   const { file } = rows;
-  const timeOf = await clockOf(rows, block);
+  const timeOf = await clockOf(rows, block, changes);
   let [batch, bytes] = [[] as SourceChange[], 0];
-  for (const [start, end] of block.runs) {
+  for (const [start, end] of changes.runs) {
     for (let row = start; row < end; row++) {
       const revision = file.revisionOf(row);
       if (revision < from || revision > to || !isWithin(file.keyOf(row), keys)) continue;
@@ -266,12 +280,12 @@ async function* changesIn(
 async function clockOf(
   rows: ChainRows,
   block: Block,
+  { receipts }: Changes,
 ): Promise<(revision: number) => TimeBounds | undefined> {
   if (block.segments.length === 0) {
     const timeline = new Timeline([await rows.leaseTimes()], block.to);
     return (revision) => timeline.boundsOf(revision);
   }
-  const { receipts } = block;
   let at = 0;
   return (revision) => {
     while ((receipts[at] ?? revision) < revision) at += 3;

@@ -41,12 +41,14 @@ export class JoinedHistory implements JoinedSource {
   readonly name: string;
   readonly #cluster: KeySource | undefined;
   readonly #known: KnownPieces;
+  readonly #onProgress: JoinOptions['onProgress'];
 
   private constructor(options: JoinOptions) {
     this.kind = options.cluster === undefined ? 'database' : 'cluster';
     this.name = options.name;
     this.#cluster = options.cluster;
     this.#known = new KnownPieces(options);
+    this.#onProgress = options.onProgress;
   }
 
   /** @throws ToolError if a named place cannot be read, or has another history */
@@ -146,6 +148,7 @@ export class JoinedHistory implements JoinedSource {
       progress.next,
       Math.min(request.to ?? current, current),
     );
+    const tracked = { ...request, onStoredBytes: this.#tracker(progress.next, to) };
     for (;;) {
       const stretch = known.stretches.find((each) => each.to >= progress.next);
       const [span] = stretch ? clipped([stretch], progress.next, to) : [];
@@ -155,7 +158,7 @@ export class JoinedHistory implements JoinedSource {
       if (stretch === undefined || span === undefined) return;
       const reading = { piece: stretch.piece };
       try {
-        for await (const changes of this.#changesIn(stretch, span, request, reading))
+        for await (const changes of this.#changesIn(stretch, span, tracked, reading))
           yield progress.fresh(changes);
         progress.moveTo(span.to + 1);
       } catch (error) {
@@ -222,6 +225,19 @@ export class JoinedHistory implements JoinedSource {
 
   close(): Promise<void> {
     return this.#known.close();
+  }
+
+  /** Returns a function that reports how far a read of the stored changes of some revisions is. */
+  #tracker(from: number, to: number): ChangesRequest['onStoredBytes'] {
+    const onProgress = this.#onProgress;
+    if (onProgress === undefined) return undefined;
+    let [done, total] = [0, 0];
+    for (const { piece, ...span } of clipped(this.#known.stretches, from, to))
+      total += piece?.storedBytes?.(span) ?? 0;
+    return (bytes) => {
+      done += bytes;
+      if (bytes > 0) onProgress(Math.min(done, total), total);
+    };
   }
 
   /** @throws GapError, EtcdError Compacted or FutureRev */
@@ -307,11 +323,12 @@ export class JoinedHistory implements JoinedSource {
   async *#changesIn(
     stretch: Stretch,
     { from, to }: RevisionSpan,
-    { range, acceptsLoss }: ChangesRequest,
+    request: ChangesRequest,
     reading: { piece: Piece | undefined },
   ): AsyncGenerator<readonly SourceChange[]> {
+    const { range } = request;
     if (stretch.piece !== undefined)
-      return yield* stretch.piece.source.changes({ range, from, to, acceptsLoss });
+      return yield* stretch.piece.source.changes({ ...request, from, to });
     const open = async (revision: number) => {
       reading.piece = await this.#pieceAt(revision);
       const { source } = reading.piece;

@@ -27,6 +27,8 @@ export interface JoinOptions {
   /** Without a cluster, at least one is `named`. */
   readonly places: readonly Place[];
   readonly scope: SourceRange;
+  /** Gets the bytes of stored changes that a read has passed, and those that it will pass in all. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly onNotice?: ((line: string) => void) | undefined;
 }
 

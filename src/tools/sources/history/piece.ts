@@ -14,6 +14,8 @@ export interface Piece {
   readonly last: number;
   /** Tells the source that its files after a revision cannot be read. */
   readonly cutAt?: (revision: number) => void;
+  /** Returns the size of the stored changes of some revisions. */
+  readonly storedBytes?: (span: RevisionSpan) => number;
 }
 
 /** What one place has of one history. */

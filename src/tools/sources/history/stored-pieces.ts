@@ -2,7 +2,7 @@ import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/ti
 import { type Chain, completeMillis } from '../../backup/segments/chain.js';
 import type { SourceRange, TimesRequest } from '../source.js';
 import type { StoreAccess } from './chain-rows.js';
-import { ChainSource, RowCache } from './chain-source.js';
+import { ChainSource, RowCache, storedBytes } from './chain-source.js';
 import type { Piece, PieceGroup } from './piece.js';
 
 /**
@@ -26,9 +26,15 @@ export function storedPieces(
     const { revision, compactRevision } = source.chain.manifest;
     const [first, last] = [Math.max(0, compactRevision), source.chain.end.revision];
     const full = { kind: 'full backup', source, first, last: revision } as const;
-    return last > revision
-      ? [full, { kind: 'stored changes', source, first: revision, last, cutAt: source.cutAt }]
-      : [full];
+    const changes: Piece = {
+      kind: 'stored changes',
+      source,
+      first: revision,
+      last,
+      cutAt: source.cutAt,
+      storedBytes: (span) => storedBytes(source.chain.segments, span),
+    };
+    return last > revision ? [full, changes] : [full];
   });
   return {
     pieces,

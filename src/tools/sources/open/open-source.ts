@@ -265,9 +265,11 @@ class OpenedSource implements Source {
     const places = this.#places(options);
     if (places.length === 0) return this.#ownKeys(options);
     const { JoinedHistory } = await import('../history/joined-history.js');
-    const { name = [this.name, ...others].join(' + '), scope = ALL_KEYS } = options;
+    const { name = [this.name, ...others].join(' + '), scope = ALL_KEYS, onProgress } = options;
     const cluster = this.#isPlace ? undefined : await this.#ownKeys(options);
-    return this.#keep(await JoinedHistory.open({ name, cluster, places, scope, onNotice }));
+    return this.#keep(
+      await JoinedHistory.open({ name, cluster, places, scope, onProgress, onNotice }),
+    );
   }
 
   #places(options: KeysOptions): Place[] {

@@ -1,9 +1,12 @@
 import type { TimeEvidence } from '../../../base/time-span.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { type BackupTarget, backupTargets } from '../../backup/backup-location.js';
+import { KeyTrial } from '../../backup/key-ids.js';
 import { storedChains } from '../../backup/restore/recovered-snapshot.js';
+import { type Chain, firstRevisionOf } from '../../backup/segments/chain.js';
 import { lineageOf } from '../../backup/segments/history-plan.js';
 import { planRecovery } from '../../backup/segments/recovery-plan.js';
+import { indexedFile } from '../../backup/segments/segment-index.js';
 import type { StoreAccess } from '../history/chain-rows.js';
 import { type PieceGroup, pieceOf } from '../history/piece.js';
 import { storedPieces } from '../history/stored-pieces.js';
@@ -49,12 +52,41 @@ export async function piecesOfStore(
     );
   }
   const shortfalls = storeShortfalls(targets, last, { revision, timeMillis });
-  const group = storedPieces(lineage, { ...access, store }, scope);
+  const names = targets[0]?.inventory?.files.map(({ name }) => name) ?? [];
+  const indexFiles = new Set(names.filter(indexedFile));
+  const group = storedPieces(
+    await withoutOtherKeys(lineage, new KeyTrial(store, access.keys)),
+    { ...access, store, indexFiles },
+    scope,
+  );
   const end = plan?.revision ?? Number.POSITIVE_INFINITY;
   const pieces = group.pieces.flatMap((piece) =>
     piece.first > end ? [] : { ...piece, last: Math.min(piece.last, end) },
   );
   return { ...group, pieces, shortfalls };
+}
+
+/** Leaves out each backup for another key whose revisions the other backups have, too. */
+async function withoutOtherKeys(
+  chains: readonly Chain[],
+  trial: KeyTrial,
+): Promise<readonly Chain[]> {
+  const labelled = chains.filter(({ manifest }) => manifest.key_ids !== undefined);
+  if (new Set(chains.map(({ manifest }) => manifest.key_ids?.join())).size < 2) return chains;
+  const locked = new Set<Chain>();
+  for (const chain of labelled)
+    if ((await trial.opens(chain.manifest)) === false) locked.add(chain);
+  const readable = chains.filter((chain) => !locked.has(chain));
+  readable.sort((a, b) => firstRevisionOf(a) - firstRevisionOf(b));
+  const isCovered = (chain: Chain): boolean => {
+    let reached: number | undefined;
+    for (const other of readable) {
+      const needed = Math.max(reached ?? 0, firstRevisionOf(chain));
+      if (firstRevisionOf(other) <= needed) reached = Math.max(reached ?? 0, other.end.revision);
+    }
+    return reached !== undefined && reached >= chain.end.revision;
+  };
+  return chains.filter((chain) => !locked.has(chain) || !isCovered(chain));
 }
 
 /** Returns a file, a data directory or another member as one piece. */

@@ -58,13 +58,14 @@ export class WindowReader {
   async #add(span: RevisionSpan): Promise<boolean> {
     const isFull = (): boolean => this.#count > MAX_READ_CHANGES || this.#bytes > MAX_READ_BYTES;
     // Looking up what each heartbeat has replaced would cost more than all the rest.
+    const keyFilter = (key: Buffer) => routineOfKey(key, DEFAULT_REGISTRY_PREFIX) === undefined;
     const isWanted = ({ keyValue, time }: SourceChange): boolean => {
+      if (!keyFilter(keyValue.key)) return false;
       if (time !== undefined) this.#times.set(keyValue.modRevision, time);
-      if (routineOfKey(keyValue.key, DEFAULT_REGISTRY_PREFIX) !== undefined) return false;
       this.#count++;
       return !isFull();
     };
-    const request = { range: this.#range, ...span, acceptsLoss: true };
+    const request = { range: this.#range, ...span, acceptsLoss: true, keyFilter };
     const history = keyHistory(this.#source, request, this.#known, isWanted);
     const changes: OriginalChange[] = [];
     for await (const batch of withOrigins(history, this.#source, this.#range)) {

@@ -11,6 +11,7 @@ import {
 import { parseKeepRules } from '../../../../src/tools/backup/retention.js';
 import type { Chain } from '../../../../src/tools/backup/segments/chain.js';
 import { markFile } from '../../../../src/tools/backup/segments/marks.js';
+import { extractFile, indexFile } from '../../../../src/tools/backup/segments/segment-index.js';
 import { writeStored } from '../../../../src/tools/backup/store.js';
 import { backup, DAY, type Listed, listing, nameOf } from './listing.js';
 import { MemoryStore } from './memory-store.js';
@@ -322,6 +323,17 @@ it('checksums go with their changes', async () => {
     await writeStored(store, `${name}.${'0'.repeat(64)}.sha256`);
   await prune(store);
   expect(await store.names()).toEqual([...filesOf(MONTHLY, 0), ...filesOf(LATEST, 0, 3, 4)]);
+});
+
+it('indexes go with their changes', async () => {
+  const store = await filled();
+  const beside = ({ files }: Listed, at: number) =>
+    [indexFile, extractFile].map((fileOf) => fileOf({ file: files[at]?.name ?? '' }));
+  for (const name of [...beside(MONTHLY, 1), ...beside(LATEST, 1), ...beside(LATEST, 3)])
+    await writeStored(store, name);
+  await prune(store);
+  const kept = [...filesOf(MONTHLY, 0), ...filesOf(LATEST, 0, 3, 4), ...beside(LATEST, 3)];
+  expect(await store.names()).toEqual(kept.sort());
 });
 
 it('replaced files stay after a failed check, and if the merged one cannot be read', async () => {

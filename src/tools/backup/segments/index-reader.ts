@@ -1,0 +1,28 @@
+import { BackupDamage } from '../damage.js';
+import { BackupKeyError } from '../encryption-keys.js';
+import { isFileRefusal } from '../store.js';
+import { isZlibError } from '../unpack.js';
+import type { Segment } from './segment.js';
+import type { SegmentContent } from './segment-content.js';
+import { extractFile, indexFile, SegmentIndex } from './segment-index.js';
+import type { SegmentReader } from './segment-store.js';
+
+/** @throws what {@link isIndexLoss} accepts; StoreError */
+export async function readIndex(reader: SegmentReader, segment: Segment): Promise<SegmentIndex> {
+  return new SegmentIndex(await reader.readBeside(segment, indexFile(segment)), segment);
+}
+
+/** @throws what {@link isIndexLoss} accepts; StoreError */
+export async function readExtract(
+  reader: SegmentReader,
+  segment: Segment,
+  index: SegmentIndex,
+): Promise<SegmentContent> {
+  return index.decodeExtract(await reader.readBeside(segment, extractFile(segment)));
+}
+
+/** Whether an error concerns only an index or an extract, so that its segment may be readable. */
+export function isIndexLoss(error: unknown): error is Error {
+  const isUnreadable = error instanceof BackupKeyError || isFileRefusal(error);
+  return isUnreadable || error instanceof BackupDamage || isZlibError(error);
+}

@@ -1,0 +1,97 @@
+import { type KeyText, keyBytes } from '../../../base/bytes.js';
+import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
+import { isIndexLoss, readExtract, readIndex } from '../../backup/segments/index-reader.js';
+import type { Segment } from '../../backup/segments/segment.js';
+import type { SegmentContent } from '../../backup/segments/segment-content.js';
+import type { IndexEntry, SegmentIndex } from '../../backup/segments/segment-index.js';
+import type { SegmentReader } from '../../backup/segments/segment-store.js';
+
+/** The keys of a range that pass a filter. */
+export interface WantedKeys extends RangeBounds {
+  readonly keyFilter?: ((key: Buffer) => boolean) | undefined;
+}
+
+/** The least that has all changes of some keys in a segment. */
+type Needed = 'nothing' | 'extract' | 'segment';
+
+/**
+ * Says what must be read of one segment. While its index is unread, and if the index or the extract
+ * turns out to be lost, that is the whole segment.
+ */
+export class BlockIndex {
+  /** Whether {@link read} has ended, with or without an index. */
+  isRead = false;
+  reading: Promise<void> | undefined;
+  readonly #reader: SegmentReader;
+  readonly #segment: Segment;
+  readonly #previousHash: number | undefined;
+  #index: SegmentIndex | undefined;
+  #isExtractLost = false;
+
+  /** @param previous the file before the segment */
+  constructor(reader: SegmentReader, segment: Segment, previous: Segment | undefined) {
+    const isAdjacent = previous?.end.revision === segment.firstRevision - 1;
+    this.#reader = reader;
+    this.#segment = segment;
+    this.#previousHash = isAdjacent ? previous.end.hash : undefined;
+  }
+
+  /** The result need not be awaited: a later call returns it again. */
+  read(): Promise<void> {
+    if (this.reading !== undefined) return this.reading;
+    this.reading = unlessLost(readIndex(this.#reader, this.#segment)).then((index) => {
+      const expected = this.#previousHash;
+      // A segment that does not continue the one before is reported when it is read itself.
+      const fits = expected === undefined || expected === (index?.header.previousHash ?? expected);
+      this.#index = fits ? index : undefined;
+      this.isRead = true;
+    });
+    this.reading.catch(() => {});
+    return this.reading;
+  }
+
+  /** Yields none while the index is unread, and if it is lost. */
+  *entriesIn(keys: RangeBounds): Generator<IndexEntry> {
+    for (const entry of this.#index?.entriesFrom(keys.start) ?? []) {
+      if (!isWithin(entry.key, keys)) return;
+      yield entry;
+    }
+  }
+
+  neededFor(wanted: WantedKeys): Needed {
+    if (this.#index === undefined) return 'segment';
+    let needed: Needed = 'nothing';
+    for (const entry of this.entriesIn(wanted)) {
+      if (wanted.keyFilter?.(keyBytes(entry.key)) === false) continue;
+      needed = this.#placeOf(entry);
+      if (needed === 'segment') break;
+    }
+    return needed;
+  }
+
+  neededForKey(key: KeyText): Needed {
+    if (this.#index === undefined) return 'segment';
+    const entry = this.#index.entryOf(key);
+    return entry === undefined ? 'nothing' : this.#placeOf(entry);
+  }
+
+  /** Returns undefined if the extract is lost. */
+  async extract(): Promise<SegmentContent | undefined> {
+    const index = this.#index;
+    const content = index && (await unlessLost(readExtract(this.#reader, this.#segment, index)));
+    this.#isExtractLost = content === undefined;
+    return content;
+  }
+
+  #placeOf({ isExtracted }: IndexEntry): Needed {
+    return isExtracted && !this.#isExtractLost ? 'extract' : 'segment';
+  }
+}
+
+/** The segment has all that these files have, so their loss only costs time. */
+function unlessLost<T>(reading: Promise<T>): Promise<T | undefined> {
+  return reading.catch((error: unknown) => {
+    if (isIndexLoss(error)) return undefined;
+    throw error;
+  });
+}

@@ -1,0 +1,335 @@
+import { cp, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import BackupVerify from '../../../src/commands/backup/verify.js';
+import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { encodeTombstone } from '../../../src/protocol/proto/hot/key-value.js';
+import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
+import { readInventory } from '../../../src/tools/backup/inventory.js';
+import { openStore } from '../../../src/tools/backup/open-store.js';
+import { publishIndex } from '../../../src/tools/backup/segments/index-writer.js';
+import { OpenSegment } from '../../../src/tools/backup/segments/open-segment.js';
+import { parseSegment } from '../../../src/tools/backup/segments/segment.js';
+import { indexedFile } from '../../../src/tools/backup/segments/segment-index.js';
+import { SegmentReader } from '../../../src/tools/backup/segments/segment-store.js';
+import { SegmentWriter } from '../../../src/tools/backup/segments/segment-writer.js';
+import type { BackupStore } from '../../../src/tools/backup/store.js';
+import { storedPieces } from '../../../src/tools/sources/history/stored-pieces.js';
+import {
+  ALL_KEYS,
+  type ChangesRequest,
+  type KeySource,
+  keyAt,
+  prefixRange,
+} from '../../../src/tools/sources/source.js';
+import { startBackedUp } from '../../commands/sources/support.js';
+import { runCommand } from '../../support/run-command.js';
+import { seededRandom } from '../../support/seeded-random.js';
+import { tempDir } from '../../support/temp-dir.js';
+import { damageIndexes, indexPaths, removeIndexes } from './indexes.js';
+
+/*
+ * One encrypted store, written with only the public key. Most changes are heartbeats, one in ten
+ * is of a busy status, and one in a hundred of a ConfigMap.
+ */
+
+const FILES = 6;
+const FILE_REVISIONS = 1500;
+const MAPS = 40;
+const mapKey = (at: number) => `/registry/configmaps/team-${at % 4}/secret-name-${at}`;
+
+interface Change {
+  readonly key: string;
+  readonly revision: number;
+  /** Undefined for a deletion. */
+  readonly put: KeyValue | undefined;
+  readonly millis?: number;
+}
+
+const truth: Change[] = [];
+let root: string;
+let identity: string;
+let first: number;
+
+beforeAll(async () => {
+  const random = seededRandom(1);
+  root = await mkdtemp(join(tmpdir(), 'etcdkit-indexes-'));
+  identity = await generateIdentity();
+  await writeFile(join(root, 'key'), identity);
+  const recipient = await identityToRecipient(identity);
+  const cluster = await startBackedUp();
+  try {
+    for (let at = 0; at < MAPS; at += 2) await cluster.put(mapKey(at), 'first');
+    await cluster.backUp(join(root, 'store'), `--recipient=${recipient}`);
+    for (const put of (await cluster.client.kv.range(ALL_KEYS)).kvs)
+      truth.push({ key: `${put.key}`, revision: put.modRevision, put });
+  } finally {
+    await cluster.stop();
+  }
+  const store = await openStore(join(root, 'store'));
+  const [chain = expect.unreachable()] = (await readInventory(store)).chains;
+  const fail = () => expect.unreachable();
+  const writer = new SegmentWriter({
+    store,
+    manifest: chain.manifest,
+    keys: { recipients: [recipient] },
+    onUntidy: fail,
+    onUnindexed: fail,
+  });
+  const latest = new Map(truth.map(({ key, put }) => [key, put]));
+  let { end, untilMillis: millis } = chain;
+  first = end.revision + 1;
+  for (let file = 0; file < FILES; file++) {
+    const open = new OpenSegment(end, millis);
+    for (let revision = end.revision + 1; revision <= end.revision + FILE_REVISIONS; revision++) {
+      const draw = random.integer(100);
+      const name =
+        draw === 0
+          ? mapKey(random.integer(MAPS))
+          : draw < 10
+            ? '/registry/pods/team-0/busy'
+            : `/registry/leases/kube-node-lease/node-${revision % 20}`;
+      const key = Buffer.from(name);
+      const { createRevision = revision, version = 0 } = latest.get(name) ?? {};
+      const value = Buffer.from(
+        `${random.integer(1e9)}-${random.integer(1e9)}`.padEnd(name.includes('/pods/') ? 600 : 100),
+      );
+      const isDelete = draw === 0 && version > 0 && random.integer(4) === 0;
+      const put = isDelete
+        ? undefined
+        : { key, value, createRevision, modRevision: revision, version: version + 1, lease: 0n };
+      millis += random.integer(2);
+      latest.set(name, put);
+      truth.push({ key: name, revision, put, millis });
+      const encoded = put ? Buffer.from(KeyValue.encode(put).finish()) : encodeTombstone(key);
+      const rows = [[encodeRevisionKey(revision, 0, isDelete), encoded] as const];
+      open.add(
+        { revision, rows, leases: new Set(), isComplete: true },
+        { millis, sinceMillis: millis },
+        new Map(),
+        false,
+      );
+    }
+    ({ end } = await writer.publish(open, end.hash));
+    await writer.tidy();
+  }
+  await writer.finish();
+}, 60_000);
+
+afterAll(() => rm(root, { recursive: true }));
+
+async function copyOfStore(): Promise<string> {
+  const directory = await tempDir();
+  await cp(join(root, 'store'), directory, { recursive: true });
+  return directory;
+}
+
+/** Runs `work` with a new reader of a store, and returns the files that it has fetched. */
+async function reading(
+  directory: string,
+  work: (source: KeySource) => Promise<void>,
+): Promise<string[]> {
+  const plain = await openStore(directory);
+  const { chains, files } = await readInventory(plain);
+  const fetched: string[] = [];
+  const store = {
+    locate: (name: string) => plain.locate(name),
+    list: () => plain.list(),
+    read(name: string) {
+      fetched.push(name);
+      return plain.read(name);
+    },
+  } as BackupStore;
+  const access = {
+    store,
+    keys: { identities: [identity], passphrase: undefined },
+    indexFiles: new Set(files.map(({ name }) => name)),
+    temporaryDirectory: () => tempDir(),
+  };
+  const group = storedPieces(chains, access, ALL_KEYS);
+  await work(group.pieces[0]?.source ?? expect.unreachable()).finally(() => group.close());
+  return fetched;
+}
+
+async function checkChanges(
+  source: KeySource,
+  request: ChangesRequest,
+  isWanted: (key: string) => boolean,
+): Promise<void> {
+  const { from = first, to = Infinity } = request;
+  const found: Change[] = [];
+  for await (const changes of source.changes({ ...request, from })) {
+    for (const { isDelete, keyValue, time } of changes) {
+      const [key, revision] = [`${keyValue.key}`, keyValue.modRevision];
+      if (isWanted(key))
+        found.push({
+          key,
+          revision,
+          put: isDelete ? undefined : keyValue,
+          millis: time?.notAfter ?? 0,
+        });
+    }
+  }
+  expect(found).toEqual(
+    truth.filter(({ key, revision }) => isWanted(key) && from <= revision && revision <= to),
+  );
+}
+
+const inTeam = (team: number) => (key: string) => key.includes(`/team-${team}/`);
+const teamRequest = (team: number) => ({
+  range: ALL_KEYS,
+  keyFilter: (key: Buffer) => inTeam(team)(`${key}`),
+});
+const valueAt = (name: string, at: number) =>
+  truth.findLast(({ key, revision }) => key === name && revision <= at)?.put;
+const segmentsOf = (names: readonly string[]) =>
+  names.filter((name) => parseSegment({ name, bytes: 0 }));
+
+it.each([
+  ['with indexes', async () => {}],
+  ['without them', removeIndexes],
+  ['with some of them damaged or lost', (store: string) => damageIndexes(store, seededRandom(1))],
+  ['with others damaged or lost', (store: string) => damageIndexes(store, seededRandom(2))],
+])(
+  'changes, their times and states are right %s',
+  async (_, prepare) => {
+    const [directory, random] = [await copyOfStore(), seededRandom(3)];
+    await prepare(directory);
+    const any = () => first + random.integer(FILES * FILE_REVISIONS);
+    const steps: ((source: KeySource) => Promise<void>)[] = [
+      (source) => {
+        const [team, from] = [random.integer(4), any()];
+        return checkChanges(
+          source,
+          { ...teamRequest(team), from, to: Math.max(from, any()) },
+          inTeam(team),
+        );
+      },
+      async (source) => {
+        const reads = Array.from({ length: 4 }, async () => {
+          const [name, revision] = [mapKey(random.integer(MAPS)), any()];
+          expect(await keyAt(source, Buffer.from(name), revision)).toEqual(valueAt(name, revision));
+        });
+        await Promise.all(reads);
+      },
+      async (source) => {
+        const prefix =
+          ['/registry/configmaps/team-1/', '/registry/pods/', '/'][random.integer(3)] ?? '';
+        const revision = any();
+        const names = [...new Set(truth.map(({ key }) => key))].filter((key) =>
+          key.startsWith(prefix),
+        );
+        const page = await source.page({
+          range: prefixRange(Buffer.from(prefix)),
+          revision,
+          limit: 99,
+        });
+        expect(page.keyValues).toEqual(
+          names.sort().flatMap((name) => valueAt(name, revision) ?? []),
+        );
+      },
+    ];
+    // What one read has loaded must not mislead the next.
+    for (let round = 0; round < 4; round++) {
+      await reading(directory, async (source) => {
+        for (let step = 0; step < 5; step++) await steps[random.integer(steps.length)]?.(source);
+      });
+    }
+  },
+  60_000,
+);
+
+it('a question about quiet keys fetches no segment, and one about a busy key does', async () => {
+  const directory = join(root, 'store');
+  const name = mapKey(1);
+  const quiet = await reading(directory, async (source) => {
+    const range = { key: Buffer.from(name), rangeEnd: Buffer.alloc(0) };
+    await checkChanges(source, { range }, (key) => key === name);
+    await checkChanges(source, teamRequest(1), inTeam(1));
+    const last = truth.at(-1)?.revision ?? 0;
+    expect(await keyAt(source, Buffer.from(mapKey(2)), last)).toEqual(valueAt(mapKey(2), last));
+  });
+  expect(segmentsOf(quiet)).toEqual([]);
+  expect(quiet).toHaveLength(new Set(quiet).size);
+  const busy = await reading(directory, (source) =>
+    checkChanges(source, teamRequest(0), inTeam(0)),
+  );
+  expect(segmentsOf(busy)).toHaveLength(FILES);
+});
+
+it('indexes add at most 15% to the changes, and are encrypted', async () => {
+  const directory = join(root, 'store');
+  const sizeOf = async (paths: string[]) =>
+    (await Promise.all(paths.map((path) => stat(path)))).reduce((sum, { size }) => sum + size, 0);
+  const paths = await indexPaths(directory);
+  expect(paths).toHaveLength(2 * FILES);
+  const segments = segmentsOf(await readdir(directory)).map((name) => join(directory, name));
+  expect(await sizeOf(paths)).toBeLessThan(0.15 * (await sizeOf(segments)));
+  for (const path of paths) expect(await readFile(path, 'latin1')).toMatch(/^age-encryption.org/);
+});
+
+const verify = (directory: string, ...flags: string[]) =>
+  runCommand(BackupVerify, [directory, `--identity=${join(root, 'key')}`, ...flags], {
+    program: 'etcdkit',
+  });
+
+it('backup verify warns of a damaged or wrong index, and --reindex mends it', async () => {
+  const directory = await copyOfStore();
+  expect(await verify(directory)).toMatchObject({ exitCode: 0, stderr: '' });
+  const paths = await indexPaths(directory);
+  await truncate(paths.find((path) => path.includes('.extract.')) ?? '', 300);
+  const store = await openStore(directory);
+  const [{ manifest, segments } = expect.unreachable()] = (await readInventory(store)).chains;
+  const [one = expect.unreachable(), other = expect.unreachable()] = segments.slice(-2);
+  const reader = new SegmentReader(store, manifest, {
+    identities: [identity],
+    passphrase: undefined,
+  });
+  const parts = [(await reader.read(other)).body ?? expect.unreachable()];
+  const keys = { recipients: [await identityToRecipient(identity)] };
+  await publishIndex(store, { segment: one, header: (await reader.read(one)).header, parts }, keys);
+  expect(await verify(directory)).toMatchObject({
+    exitCode: 0,
+    stderr: expect.stringMatching(
+      /^Warning: the extract of \S+ cannot be used: .* \(and 1 more\);.* --reindex/,
+    ),
+  });
+  expect((await verify(directory, '--reindex')).stderr).toContain('indexes written: 2');
+  expect(await verify(directory)).toMatchObject({ exitCode: 0, stderr: '' });
+}, 60_000);
+
+it('--reindex adds indexes to a store without them, for no key that the changes are not for', async () => {
+  const [directory, stranger] = [await copyOfStore(), await generateIdentity()];
+  await removeIndexes(directory);
+  expect(await verify(directory)).toMatchObject({ exitCode: 0, stderr: '' });
+  const both = join(await tempDir(), 'keys');
+  await writeFile(both, `${stranger}\n${identity}\n`);
+  const result = await runCommand(BackupVerify, [directory, `--identity=${both}`, '--reindex'], {
+    program: 'etcdkit',
+  });
+  expect(result).toMatchObject({
+    exitCode: 0,
+    stderr: expect.stringContaining(`indexes written: ${FILES}`),
+  });
+  const fetched = await reading(directory, (source) =>
+    checkChanges(source, teamRequest(1), inTeam(1)),
+  );
+  expect(fetched.filter((name) => !indexedFile(name))).toEqual([]);
+  const store = await openStore(directory);
+  const [
+    {
+      manifest,
+      segments: [segment = expect.unreachable()],
+    } = expect.unreachable(),
+  ] = (await readInventory(store)).chains;
+  const reader = new SegmentReader(store, manifest, {
+    identities: [stranger],
+    passphrase: undefined,
+  });
+  for (const path of await indexPaths(directory))
+    await expect(reader.readBeside(segment, basename(path))).rejects.toThrow(
+      'another age recipient',
+    );
+}, 60_000);
