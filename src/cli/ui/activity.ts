@@ -1,7 +1,7 @@
 import type { KeyText } from '../../base/bytes.js';
 import { prefixOf } from '../../tools/files/keys/disk-usage.js';
-import type { IndexedChange } from './change-index.js';
 import type { Changes } from './changes.js';
+import { countsOf, type IndexedChange } from './indexed-change.js';
 import type { Activity, Lane } from './page/api.js';
 import type { Query } from './page/query.js';
 import type { ShownSource } from './shown-source.js';
@@ -25,7 +25,9 @@ export async function activity(
   const prefix = source.within(query.prefix);
   const span = await source.span(query, signal);
   const [{ changes: all, ...read }] = await Promise.all([
-    source.index.read(prefix, span, signal, query.namespace),
+    query.routine === undefined
+      ? source.index.readOrCount(prefix, span, signal, query.namespace)
+      : source.index.read(prefix, span, signal, query.namespace),
     source.awaitTimes(signal),
   ]);
   const { changes, countsStatusesBefore } =
@@ -62,11 +64,13 @@ export async function activity(
   );
   const rest = newLane(undefined, length);
   const columns = new Array<{ from: number; to: number } | null>(length).fill(null);
-  for (const [at, { revision, isDelete }] of changes.entries()) {
+  for (const [at, change] of changes.entries()) {
+    const { revision, counted } = change;
     const column = columnOf(places[at] ?? 0);
-    columns[column] = { from: columns[column]?.from ?? revision, to: revision };
-    const counts = (lanes.get(names[at] ?? '') ?? rest)[isDelete ? 'deletions' : 'writes'];
-    counts[column] = (counts[column] ?? 0) + 1;
+    columns[column] = { from: columns[column]?.from ?? counted?.from ?? revision, to: revision };
+    const [lane, counts] = [lanes.get(names[at] ?? '') ?? rest, countsOf(change)];
+    lane.writes[column] = (lane.writes[column] ?? 0) + counts.writes;
+    lane.deletions[column] = (lane.deletions[column] ?? 0) + counts.deletions;
   }
   // A gap can be selected only as a whole, because no state inside it is known.
   for (const { gap, start, end } of gaps) {
@@ -159,8 +163,9 @@ function laneNames(
 /** Chooses the lanes, in the order of their keys. Deletions are what people look for. */
 function busiest(names: readonly KeyText[], changes: readonly IndexedChange[]): KeyText[] {
   const weights = new Map<KeyText, number>();
-  for (const [at, name] of names.entries()) {
-    weights.set(name, (weights.get(name) ?? 0) + (changes[at]?.isDelete ? 10 : 1));
+  for (const [at, change] of changes.entries()) {
+    const [name, { writes, deletions }] = [names[at] ?? '', countsOf(change)];
+    weights.set(name, (weights.get(name) ?? 0) + writes + 10 * deletions);
   }
   const ranked = [...weights].sort(([, a], [, b]) => b - a).slice(0, MAX_LANES);
   return ranked.map(([name]) => name).sort();

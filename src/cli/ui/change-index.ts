@@ -1,8 +1,10 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { RegistryKeys } from '../../tools/decoding/registry-keys.js';
-import { partsIn } from '../../tools/sources/abilities.js';
+import { isJoined, partsIn } from '../../tools/sources/abilities.js';
 import { type KeySource, prefixRange } from '../../tools/sources/source.js';
 import type { TimeBounds } from '../../tools/sources/time/timeline.js';
+import { type CountedPast, countPast } from './counted-past.js';
+import type { IndexedChange } from './indexed-change.js';
 import type { Span } from './page/api.js';
 
 /** Of a span with more changes, the newest are kept. Each takes about 150 bytes. */
@@ -10,15 +12,8 @@ const MAX_CHANGES = 200_000;
 /** The oldest changes are dropped in batches of this size. */
 const DROPPED_CHANGES = 20_000;
 const KEPT_WINDOWS = 2;
-
-/** A change without its value. */
-export interface IndexedChange {
-  readonly revision: number;
-  readonly key: KeyText;
-  readonly isDelete: boolean;
-  /** Set if the time is stored with the change. */
-  readonly time: TimeBounds | undefined;
-}
+/** Of a span that is too long, this many revisions are enough for a page of its list. */
+const END_REVISIONS = 20_000;
 
 interface IndexedSpan extends Span {
   /** In the order in which they happened. */
@@ -48,6 +43,8 @@ export class ChangeIndex {
   readonly #registry = new RegistryKeys();
   /** Most recently used first. */
   #windows: Window[] = [];
+  /** The older part of the last long timeline, with the revisions that were asked for. */
+  #counted: (Span & { readonly past: CountedPast | undefined }) | undefined;
   /** One read runs at a time, which bounds memory and the load on a cluster. */
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -58,6 +55,7 @@ export class ChangeIndex {
   /** Call it when the source's history has been replaced. */
   forget(): void {
     this.#windows = [];
+    this.#counted = undefined;
   }
 
   /** Returns the namespace that an object is in, or is itself; empty for other keys. */
@@ -72,7 +70,83 @@ export class ChangeIndex {
 
   /** @param namespace empty for all keys */
   read(prefix: KeyText, span: Span, signal: AbortSignal, namespace = ''): Promise<IndexedSpan> {
-    const result = this.#turn.then(() => this.#read(prefix, span, signal, namespace));
+    return this.#inTurn(() => this.#read(prefix, span, signal, namespace));
+  }
+
+  /**
+   * Like {@link read}, but may begin later if that leaves enough changes for a page of the list.
+   * @param last the newest revision on that page
+   */
+  readEnd(
+    prefix: KeyText,
+    span: Span,
+    last: number,
+    signal: AbortSignal,
+    namespace = '',
+  ): Promise<IndexedSpan> {
+    const end = this.#endOf(prefix + namespace, span, Math.min(last, span.to));
+    return this.read(prefix, end ?? span, signal, namespace);
+  }
+
+  /**
+   * Like {@link read}, but the older part of a long span may be only counted, and lack its heartbeats.
+   * That needs the indexes of stored changes.
+   */
+  readOrCount(
+    prefix: KeyText,
+    span: Span,
+    signal: AbortSignal,
+    namespace = '',
+  ): Promise<IndexedSpan> {
+    return this.#inTurn(async () => {
+      const end = this.#endOf(prefix + namespace, span, span.to);
+      const past = end && (await this.#countedPast({ from: span.from, to: end.from - 1 }, signal));
+      if (past === undefined) return this.#read(prefix, span, signal, namespace);
+      const recent = await this.#read(
+        prefix,
+        { from: past.to + 1, to: span.to },
+        signal,
+        namespace,
+      );
+      if (recent.isCut) return recent;
+      const changes = past.changes
+        .filter(({ revision }) => revision >= span.from)
+        .concat(recent.changes);
+      return {
+        from: Math.max(span.from, past.from),
+        to: span.to,
+        changes,
+        isCut: past.from > span.from,
+      };
+    });
+  }
+
+  /**
+   * Returns the revisions up to `last` of a span that has too many changes. That is known beforehand
+   * only for all keys, and outside of gaps, where every revision has a change.
+   */
+  #endOf(filter: string, span: Span, last: number): Span | undefined {
+    if (filter !== '' || span.to - span.from < MAX_CHANGES + DROPPED_CHANGES) return undefined;
+    const from = Math.max(span.from, last - END_REVISIONS);
+    return partsIn(this.#source, from, last).some(({ isGap }) => isGap)
+      ? undefined
+      : { from, to: last };
+  }
+
+  async #countedPast(span: Span, signal: AbortSignal): Promise<CountedPast | undefined> {
+    if (!isJoined(this.#source)) return undefined;
+    const known = this.#counted;
+    // Both ends of a live view move on slowly.
+    const isNear = (end: keyof Span): boolean =>
+      known !== undefined && known[end] <= span[end] && span[end] - known[end] < MAX_CHANGES / 2;
+    if (isNear('from') && isNear('to')) return known?.past;
+    const past = await countPast(this.#source, span, signal);
+    this.#counted = { ...span, past };
+    return past;
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#turn.then(work);
     this.#turn = Promise.allSettled([result]);
     return result;
   }

@@ -7,7 +7,7 @@ import { HistoryReader } from '../../tools/read/history.js';
 import { knownKey } from '../../tools/sources/gaps.js';
 import { type KeyChange, keyHistory } from '../../tools/sources/key-history.js';
 import { keyAt, prefixRange } from '../../tools/sources/source.js';
-import type { IndexedChange } from './change-index.js';
+import type { IndexedChange } from './indexed-change.js';
 import type { Change, ChangeDetail, ChangeList, KeyHistory } from './page/api.js';
 import type { Query } from './page/query.js';
 import { compactedError, revisionOf, type ShownSource } from './shown-source.js';
@@ -46,8 +46,9 @@ export class Changes {
     const source = this.#source;
     const prefix = source.within(query.prefix);
     const span = await source.span(query, signal);
+    const last = revisionOf(query.before?.split('.')[0]) ?? span.to;
     const [{ changes: all }] = await Promise.all([
-      source.index.read(prefix, span, signal, query.namespace),
+      source.index.readEnd(prefix, span, last, signal, query.namespace),
       source.awaitTimes(signal),
     ]);
     let end = positionOf(all, query.before);

@@ -1,10 +1,12 @@
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type {
+  CountedChanges,
   HistoryPart,
   KeyPage,
   KeySource,
   PageRequest,
   RequestOrigin,
+  RevisionSpan,
   SourceChange,
   SourceRange,
 } from './source.js';
@@ -44,6 +46,8 @@ export interface LoggedSource extends ExtensibleSource {
 export interface JoinedSource extends ExtensibleSource {
   /** Divides revisions by their places. */
   parts(from: number, to: number): HistoryPart[];
+  /** Returns what the indexes of stored changes count within some revisions, in order. */
+  counts(span: RevisionSpan): Promise<CountedChanges[]>;
   /** Returns the single source that has a state, which may know a faster way to list it. */
   at(revision: number | undefined): Promise<KeySource>;
   /**

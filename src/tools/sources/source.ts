@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, keyBytes } from '../../base/bytes.js';
+import { EMPTY_BYTES, type KeyText, keyBytes } from '../../base/bytes.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
 import type { RangeBounds } from '../../base/range-bounds.js';
 import type { TimeBounds, TimeEvidence } from '../../base/time-span.js';
@@ -140,6 +140,12 @@ export interface SourceChange {
   readonly gap?: RevisionSpan | undefined;
   /** Set if the time is stored with the change. */
   readonly time?: TimeBounds | undefined;
+}
+
+/** How often each key has changed in some revisions. */
+export interface CountedChanges extends RevisionSpan {
+  readonly time: TimeBounds;
+  keys(): Iterable<{ readonly key: KeyText; readonly changes: number; readonly deletions: number }>;
 }
 
 export function deletionOf(key: Buffer, modRevision: number): SourceChange {

@@ -16,6 +16,7 @@ import { indexedFile } from '../../../src/tools/backup/segments/segment-index.js
 import { SegmentReader } from '../../../src/tools/backup/segments/segment-store.js';
 import { SegmentWriter } from '../../../src/tools/backup/segments/segment-writer.js';
 import type { BackupStore } from '../../../src/tools/backup/store.js';
+import type { Piece } from '../../../src/tools/sources/history/piece.js';
 import { storedPieces } from '../../../src/tools/sources/history/stored-pieces.js';
 import {
   ALL_KEYS,
@@ -129,7 +130,7 @@ async function copyOfStore(): Promise<string> {
 /** Runs `work` with a new reader of a store, and returns the files that it has fetched. */
 async function reading(
   directory: string,
-  work: (source: KeySource) => Promise<void>,
+  work: (source: KeySource, changes: Piece) => Promise<void>,
 ): Promise<string[]> {
   const plain = await openStore(directory);
   const { chains, files } = await readInventory(plain);
@@ -149,7 +150,8 @@ async function reading(
     temporaryDirectory: () => tempDir(),
   };
   const group = storedPieces(chains, access, ALL_KEYS);
-  await work(group.pieces[0]?.source ?? expect.unreachable()).finally(() => group.close());
+  const changes = group.pieces.at(-1) ?? expect.unreachable();
+  await work(changes.source, changes).finally(() => group.close());
   return fetched;
 }
 
@@ -257,6 +259,25 @@ it('a question about quiet keys fetches no segment, and one about a busy key doe
     checkChanges(source, teamRequest(0), inTeam(0)),
   );
   expect(segmentsOf(busy)).toHaveLength(FILES);
+});
+
+it('indexes count the changes of the files that lie within some revisions', async () => {
+  const fetched = await reading(join(root, 'store'), async (_, changes) => {
+    const files = (await changes.counts?.({ from: first + 1, to: Infinity })) ?? [];
+    expect(files).toHaveLength(FILES - 1);
+    for (const { from, to, time, keys } of files) {
+      const within = truth.filter(({ revision }) => from <= revision && revision <= to);
+      const counted = [...keys()].map(({ key, changes, deletions }) => [key, changes, deletions]);
+      const expected = [...new Set(within.map(({ key }) => key))].sort().map((name) => {
+        const own = within.filter(({ key }) => key === name);
+        return [name, own.length, own.filter(({ put }) => put === undefined).length];
+      });
+      expect(counted).toEqual(expected);
+      expect(time.notBefore).toBeLessThanOrEqual(within[0]?.millis ?? 0);
+      expect(time.notAfter).toBe(within.at(-1)?.millis);
+    }
+  });
+  expect(fetched.every((name) => name.includes('.index.'))).toBe(true);
 });
 
 it('indexes add at most 15% to the changes, and are encrypted', async () => {

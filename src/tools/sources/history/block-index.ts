@@ -58,6 +58,11 @@ export class BlockIndex {
     }
   }
 
+  /** Undefined until it has been read, and if it is lost. */
+  get content(): SegmentIndex | undefined {
+    return this.#index;
+  }
+
   neededFor(wanted: WantedKeys): Needed {
     if (this.#index === undefined) return 'segment';
     let needed: Needed = 'nothing';

@@ -5,6 +5,7 @@ import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { backupError } from '../../backup/backup-error.js';
 import { type Chain, chainOf } from '../../backup/segments/chain.js';
 import type { Segment } from '../../backup/segments/segment.js';
+import type { SegmentIndex } from '../../backup/segments/segment-index.js';
 import { hashOf } from '../../files/keys/key-row.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
 import type { Shortfall } from '../completeness.js';
@@ -193,6 +194,21 @@ export class ChainSource implements KeySource {
       const blocks = blocksIn(rows, span).filter(({ segments }) => segments.length > 0);
       for (const block of blocks) await rows.load(block);
       return blocks.flatMap(receivedSpans);
+    });
+  }
+
+  /** Returns the usable indexes that count only changes of some revisions. */
+  indexes(span: RevisionSpan): Promise<(RevisionSpan & { readonly index: SegmentIndex })[]> {
+    return this.#using(undefined, async (rows) => {
+      // The index of a file that overlaps the one before it also counts changes of that one.
+      const within = rows.blocks.filter(
+        ({ from, to, segments }) =>
+          span.from <= from && to <= span.to && segments[0]?.firstRevision === from,
+      );
+      await rows.readIndexes(within);
+      return within.flatMap(({ from, to, index }) =>
+        index?.content ? { from, to, index: index.content } : [],
+      );
     });
   }
 

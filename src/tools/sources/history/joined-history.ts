@@ -18,6 +18,7 @@ import {
 import { netChanges } from '../net-changes.js';
 import {
   type ChangesRequest,
+  type CountedChanges,
   fetchByKey,
   type HistoryPart,
   type KeyPage,
@@ -94,6 +95,18 @@ export class JoinedHistory implements JoinedSource {
       isGap: piece === undefined,
       isLive: piece?.kind === 'cluster',
     }));
+  }
+
+  async counts({ from, to }: RevisionSpan): Promise<CountedChanges[]> {
+    const counted: CountedChanges[] = [];
+    for (const { piece, ...span } of clipped(this.#known.stretches, from, to)) {
+      try {
+        counted.push(...((await piece?.counts?.(span)) ?? []));
+      } catch (error) {
+        await this.#replace(piece, error);
+      }
+    }
+    return counted;
   }
 
   async at(revision: number | undefined): Promise<KeySource> {

@@ -1,7 +1,7 @@
 import type { TimeEvidence } from '../../../base/time-span.js';
 import { hasLog } from '../abilities.js';
 import type { Shortfall } from '../completeness.js';
-import type { KeySource, RevisionSpan, TimesRequest } from '../source.js';
+import type { CountedChanges, KeySource, RevisionSpan, TimesRequest } from '../source.js';
 
 /** The kinds of pieces, the best first. A log comes last, because it may leave doubts. */
 const KINDS = ['cluster', 'stored changes', 'database', 'full backup', 'log'] as const;
@@ -14,6 +14,8 @@ export interface Piece {
   readonly last: number;
   /** Tells the source that its files after a revision cannot be read. */
   readonly cutAt?: (revision: number) => void;
+  /** Returns what the indexes of its files count, for those that lie within some revisions. */
+  readonly counts?: (span: RevisionSpan) => Promise<CountedChanges[]>;
   /** Returns the size of the stored changes of some revisions. */
   readonly storedBytes?: (span: RevisionSpan) => number;
 }

@@ -1,6 +1,6 @@
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
 import { type Chain, completeMillis } from '../../backup/segments/chain.js';
-import type { SourceRange, TimesRequest } from '../source.js';
+import type { CountedChanges, RevisionSpan, SourceRange, TimesRequest } from '../source.js';
 import type { StoreAccess } from './chain-rows.js';
 import { ChainSource, RowCache, storedBytes } from './chain-source.js';
 import type { Piece, PieceGroup } from './piece.js';
@@ -32,6 +32,7 @@ export function storedPieces(
       first: revision,
       last,
       cutAt: source.cutAt,
+      counts: (span) => countsOf(source, span),
       storedBytes: (span) => storedBytes(source.chain.segments, span),
     };
     return last > revision ? [full, changes] : [full];
@@ -42,6 +43,16 @@ export function storedPieces(
     times: (request) => storedTimes(sources, request),
     close: () => cache.close(),
   };
+}
+
+async function countsOf(source: ChainSource, span: RevisionSpan): Promise<CountedChanges[]> {
+  const files = fileSpans(source.chain);
+  return (await source.indexes(span)).map(({ index, ...revisions }) => {
+    const file = files.find(({ last }) => revisions.to <= last);
+    const notAfter = Number.isFinite(file?.notAfter) ? file?.notAfter : undefined;
+    const time = { notBefore: file?.notBefore, notAfter };
+    return { ...revisions, time, keys: () => index.entriesFrom('') };
+  });
 }
 
 /** Yields when each backup was made, and the exact times near those that the request names. */

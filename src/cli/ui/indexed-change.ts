@@ -1,0 +1,20 @@
+import type { KeyText } from '../../base/bytes.js';
+import type { TimeBounds } from '../../tools/sources/time/timeline.js';
+
+/** A change without its value. */
+export interface IndexedChange {
+  readonly revision: number;
+  readonly key: KeyText;
+  readonly isDelete: boolean;
+  /** Set if the time is stored with the change. */
+  readonly time: TimeBounds | undefined;
+  /** Set if it stands for all changes of its key from the revision `from` up to its own. */
+  readonly counted?: Readonly<Record<'from' | 'writes' | 'deletions', number>>;
+}
+
+export function countsOf({
+  isDelete,
+  counted,
+}: IndexedChange): Record<'writes' | 'deletions', number> {
+  return counted ?? { writes: Number(!isDelete), deletions: Number(isDelete) };
+}
