@@ -45,8 +45,9 @@ function succeeds(first: Manifest, cluster: readonly Chain[]): boolean {
   const isMisdated = ({ manifest }: Chain): boolean =>
     first.made_after?.includes(manifest.name) === true &&
     isInFuture(Date.parse(manifest.startedAt), startedMillis);
-  if (cluster.some((chain) => lastMillis(chain) > startedMillis && !isMisdated(chain)))
-    return false;
+  // Only these can still be written to. Earlier ones may have times from a clock that was ahead.
+  const ends = [last, cluster.findLast(({ segments }) => segments.length > 0) ?? last];
+  if (ends.some((chain) => lastMillis(chain) > startedMillis && !isMisdated(chain))) return false;
   if (first.row_sample === undefined) return looksRestoredFrom(first, cluster);
   return first.succeeds?.includes(clusterIdOf(last)) === true;
 }
