@@ -13,6 +13,7 @@ import BackupRun from '../../../../src/commands/backup/run.js';
 import BackupVerify from '../../../../src/commands/backup/verify.js';
 import { KeyValue } from '../../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
+import { backupError } from '../../../../src/tools/backup/backup-error.js';
 import { DirectoryStore } from '../../../../src/tools/backup/directory-store.js';
 import type { FollowJob } from '../../../../src/tools/backup/follow-backups.js';
 import { DAY, HOUR, MINUTE } from '../../../../src/tools/backup/period.js';
@@ -495,14 +496,18 @@ class Life {
       );
       expect(restored.users ?? users).toEqual(users);
     }
-    // Any other time gives its state too, or is refused.
+    // Any other time gives its state too, or is refused because it is unknown or a file is lost.
     const others = this.#moments.filter(
       (moment) => !promised.includes(moment) && offset(moment) === offset(this.#moments.at(-1)),
     );
     for (const { wallMillis: timeMillis, states, revision } of isFull ? others : []) {
       await this.#read(this.#store, { timeMillis }).then(
         ({ keys }) => expect(keys).toEqual(states[revision]),
-        (error) => expect(error.name).toBe('RecoveryError'),
+        (error) =>
+          expect(backupError(error), String(error)).toHaveProperty(
+            'kind',
+            expect.stringMatching(/^(failed|io)$/),
+          ),
       );
     }
   }
