@@ -9,6 +9,7 @@ import { writeTextFile } from '../cli/files/text-file.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { fillLines } from '../cli/frame/catalog/wrap.js';
 import type { Session } from '../cli/frame/connection/session.js';
 import { plainEndpoint } from '../cli/frame/connection/target-endpoints.js';
 import { withProgress } from '../cli/reading.js';
@@ -88,10 +89,13 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       }
       const [verdicts, notes] = [diagnose(facts), notesOf(facts)];
       const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
+      const width = this.terminal.columns ?? Number.POSITIVE_INFINITY;
+      const fit = (text: string, indentation: number) =>
+        fillLines(text.split(' '), width - indentation);
       await this.write(
         format === 'json'
           ? reportJson(facts, verdicts, notes)
-          : reportText(facts, verdicts, colours, notes),
+          : reportText(facts, verdicts, colours, { notes, fit }),
       );
       if (verdicts.length > 0) throw new CommandFailure(ExitCode.Error);
     });

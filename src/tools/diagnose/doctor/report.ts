@@ -10,12 +10,18 @@ type Line =
   | string
   | { readonly text: string; readonly colour: 'red' | 'green' | 'yellow' | 'cyan' };
 
+interface ReportOptions {
+  readonly notes?: readonly string[];
+  /** Breaks a text into lines that leave room for an indentation. */
+  readonly fit?: (text: string, indentation: number) => readonly string[];
+}
+
 /** Formats the result for a terminal. */
 export function reportText(
   facts: Facts,
   verdicts: readonly Verdict[],
   colours: Colours = NO_COLOURS,
-  notes: readonly string[] = directoryNotes(facts),
+  { notes = directoryNotes(facts), fit = (text) => [text] }: ReportOptions = {},
 ): string {
   const lines: Line[] = [
     ...verdicts.flatMap((verdict, at) => [...verdictLines(verdict, at + 1), '']),
@@ -30,9 +36,17 @@ export function reportText(
       .filter((text) => !verdicts.some(({ evidence }) => evidence.includes(text)))
       .map((text): Line => ({ text: `Not examined: ${text}`, colour: 'yellow' })),
   ];
-  const shown = lines.map((line) =>
-    typeof line === 'string' ? safe(line) : colours[line.colour](safe(line.text)),
-  );
+  const fitted = (text: string): readonly string[] => {
+    const [head = ''] = /^(\d+\. | *- | *)/.exec(text) ?? [];
+    const parts = fit(text.slice(head.length), head.length);
+    return parts.map((part, at) => (at === 0 ? head : ' '.repeat(head.length)) + part);
+  };
+  const shown = lines.flatMap((line) => {
+    if (typeof line === 'string') return fitted(safe(line));
+    // A command stays on one line, so that it can be pasted.
+    const parts = line.colour === 'cyan' ? [safe(line.text)] : fitted(safe(line.text));
+    return parts.map((part) => colours[line.colour](part));
+  });
   return `${shown.join('\n').trimEnd()}\n`;
 }
 

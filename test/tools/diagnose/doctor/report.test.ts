@@ -1,6 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { BASIC_COLOURS } from '../../../../src/base/platform/colours.js';
+import { fillLines } from '../../../../src/cli/frame/catalog/wrap.js';
 import {
   busiestClients,
   parseConnections,
@@ -27,6 +28,16 @@ describe('the report', () => {
      journalctl -u etcd -n 200 | etcdkit doctor --log=- --endpoints=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
    If nobody has tried to start m3 since it stopped, start it.
 `);
+  });
+
+  it('fits a terminal, except for its commands', () => {
+    const facts = cluster([server(1), server(2), silentServer(3)]);
+    const fit = (text: string, indentation: number) => fillLines(text.split(' '), 40 - indentation);
+    const text = reportText(facts, diagnose(facts), undefined, { fit });
+    expect(text).toMatch(/^1\. The cause was not found: m3 does not\n {3}run\n/);
+    expect(text.split('\n').filter(({ length }) => length > 40)).toEqual([
+      expect.stringMatching(/^ {5}journalctl .*:2379$/),
+    ]);
   });
 
   it('contains no control characters from names', () => {

@@ -75,7 +75,7 @@ export function logFacts(source: string, tail: LogTail, secrets: readonly string
   const identity: { memberId?: string; name?: string; version?: string } = {};
   let isOfEtcd = false;
   let hasRestarted = false;
-  for (const written of tail.text.split(/[\r\n]+/)) {
+  for (const written of tail.text.replaceAll('\u00a0', ' ').split(/[\r\n]+/)) {
     const line = parseLine(stripVTControlCharacters(written.slice(-MAX_LINE_CHARACTERS)));
     const text = line.text.slice(0, MAX_SEARCHED_CHARACTERS);
     isOfEtcd ||= 'caller' in line.fields || 'msg' in line.fields || PLAIN_ETCD.test(text);

@@ -163,6 +163,15 @@ function elsewhere(
     };
   }
   if (isReceived(url)) return undefined;
+  // Behind NAT the two addresses differ by design, and with nobody to connect, nothing shows more.
+  const isLoopback = listened?.every((own) =>
+    /^(127\.|localhost$|::1$)/.test(urlParts(own)?.host ?? ''),
+  );
+  const isAlone = subjectsOf(facts).every(
+    (each) => each.name === subject.name || each.condition === 'stopped',
+  );
+  if (isAlone && !isLoopback && settings.hosts[urlParts(url)?.host ?? '']?.isLocal !== true)
+    return undefined;
   const verdict = listenVerdict(subject, settings, 'peer', url);
   const alike = subjectsOf(facts).filter((each) => {
     const ports = portsAt(facts, 'peer', each.peerUrls);

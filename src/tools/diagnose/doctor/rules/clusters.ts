@@ -67,6 +67,7 @@ const astrayMember: SubjectRule = (subject, facts) => {
   // The first member of a cluster gets the same ids again if it starts anew with its first settings.
   const isAlone =
     directory?.members.length === 1 &&
+    shareAddress(directory.members[0]?.peerUrls ?? [], peerUrls) &&
     facts.members.length > 1 &&
     !directory.isRemoved &&
     directory.damage.length === 0;

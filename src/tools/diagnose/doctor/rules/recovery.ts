@@ -203,7 +203,10 @@ function clusterSalvageSteps(
 ): readonly Step[] {
   const all = salvageable(facts, directory);
   const [best = directory] = all;
-  const otherwise = { text: 'Only if too little is left, take the next step instead' };
+  const otherwise: Step = {
+    text: 'Only if too little is left, take the next step instead',
+    optional: true,
+  };
   if (best !== directory) {
     const text = `Salvage all members together, as the steps for ${best.path} say, and let ${nameOf(own)} join the result on an empty directory with --join`;
     return [{ text }, otherwise];

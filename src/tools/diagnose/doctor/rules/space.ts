@@ -23,6 +23,7 @@ const FEW_KEYS = 4096;
 
 const REGULAR_COMPACTION: Step = {
   text: 'To compact regularly, start the members with --auto-compaction-mode=periodic --auto-compaction-retention=1h. In a cluster of Kubernetes, its API server compacts: see its --etcd-compaction-interval',
+  optional: true,
 };
 
 interface Space {
@@ -211,6 +212,7 @@ function makeRoom(facts: Facts): readonly Step[] {
     {
       text: 'If current keys need the space, see which, and delete some or start the members with a larger --quota-backend-bytes',
       command: commandLine(words),
+      optional: true,
     },
   ];
 }

@@ -161,7 +161,6 @@ export const unusablePorts: SubjectRule = (subject, facts) => {
 function foreignAddresses(subject: Subject, facts: Facts): readonly Verdict[] {
   const { name, settings } = subject;
   if (settings?.isOfThisMachine !== true) return [];
-  // A pod without the machine's network, or a container, has addresses of its own.
   const isForeign = (url: string) => {
     const { host = '' } = urlParts(url) ?? {};
     return settings.hosts[host]?.isLocal === false && settings.hosts[host].addresses.includes(host);
