@@ -7,6 +7,13 @@ import { jsonBytes } from '../../../protocol/proto/json/json-bytes.js';
 /** A file of keys cannot be imported. The message says why. */
 export class RecordError extends Error {
   override readonly name = 'RecordError';
+  /** The member of the record that is at fault, by which its line can be found. */
+  readonly member: string | undefined;
+
+  constructor(message: string, member?: string) {
+    super(message);
+    this.member = member;
+  }
 }
 
 /** Maximum length of a line, a JSON value or a YAML document, in characters. */

@@ -1,7 +1,8 @@
 import { readJson } from '../../../base/json-value.js';
 import { isPlainObject, type PlainObject, type PlainValue } from '../../../base/plain-value.js';
 import { shownText } from '../../../base/shown-key.js';
-import { inLine, MAX_RECORD_LENGTH, RecordError } from './field-values.js';
+import { MAX_RECORD_LENGTH, RecordError } from './field-values.js';
+import { faultOffset } from './json-fault.js';
 import { isPlainMap } from './plain-map.js';
 import { RecordDecoder, type RecordWrite } from './record-decoder.js';
 
@@ -17,13 +18,20 @@ export async function* jsonRecords(
 ): AsyncGenerator<RecordWrite[]> {
   const splitter = new ObjectSplitter();
   for await (const piece of pieces) {
-    yield [...splitter.push(piece)].flatMap(({ text, line, isItem }) =>
-      inLine(line, () =>
-        isItem ? [decoder.decodeItem(parsed(text))] : decodeRecord(text, decoder),
-      ),
-    );
+    yield [...splitter.push(piece)].flatMap((found) => decodeAt(found, decoder));
   }
   splitter.end();
+}
+
+/** @throws RecordError with the line of the fault, which may be far below the start of the object */
+function decodeAt({ text, line, isItem }: JsonText, decoder: RecordDecoder): RecordWrite[] {
+  try {
+    return isItem ? [decoder.decodeItem(parsed(text))] : decodeRecord(text, decoder);
+  } catch (error) {
+    if (!(error instanceof RecordError)) throw error;
+    const before = text.slice(0, faultOffset(text, error.member));
+    throw new RecordError(`line ${line + before.split('\n').length - 1}: ${error.message}`);
+  }
 }
 
 /** The characters that matter between objects, within an object, and within a string. */
@@ -52,6 +60,8 @@ class ObjectSplitter {
   #line = 1;
   /** The line in which the open object begins, and its text from earlier pieces. */
   #firstLine = 1;
+  /** The line in which the open key of a response begins. */
+  #partLine = 1;
   #text = '';
   #depth = 0;
   #isInString = false;
@@ -75,7 +85,7 @@ class ObjectSplitter {
       at = pattern.lastIndex;
       const character = piece.charAt(at - 1);
       if (character === '\n') {
-        if (this.#isInString) throw this.#fault('a string is not closed');
+        if (this.#isInString) throw this.#fault('a string is not closed', this.#line);
         this.#line++;
       } else if (this.#depth === 0) {
         this.#between(character);
@@ -87,6 +97,7 @@ class ObjectSplitter {
         const text = this.#mapPart(piece.slice(start, at - 1));
         if (text === undefined) continue;
         yield { text, line: this.#firstLine, isItem: false };
+        this.#firstLine = this.#line;
         this.#text = '{';
         start = at - 1;
       } else if (character === '{') {
@@ -94,14 +105,14 @@ class ObjectSplitter {
         this.#beginInner(this.#text + piece.slice(start, at - 1));
         start = at - 1;
       } else if (--this.#depth === 0) {
-        const text = this.#envelope + this.#text + piece.slice(start, at);
+        const text = this.#withLinesOfItems(this.#text + piece.slice(start, at));
         yield { text, line: this.#firstLine, isItem: false };
         this.#text = '';
         this.#envelope = '';
         this.#isInItems = false;
         this.#mayBeMap = true;
       } else if (this.#depth === 1 && this.#isInItems) {
-        yield { text: this.#text + piece.slice(start, at), line: this.#firstLine, isItem: true };
+        yield { text: this.#text + piece.slice(start, at), line: this.#partLine, isItem: true };
         this.#text = '';
         start = at;
       }
@@ -138,12 +149,20 @@ class ObjectSplitter {
     return this.#mayBeMap ? text : undefined;
   }
 
+  /** Returns the whole open object. Empty lines stand for the keys of a response. */
+  #withLinesOfItems(end: string): string {
+    if (this.#envelope === '') return end;
+    const kept = (this.#envelope + end).split('\n').length - 1;
+    return this.#envelope + '\n'.repeat(Math.max(0, this.#line - this.#firstLine - kept)) + end;
+  }
+
   /** @param before the text since the last object that began directly in the open one, or its end */
   #beginInner(before: string): void {
     this.#text = '';
+    this.#partLine = this.#line;
     if (this.#isInItems && BETWEEN_ITEMS.test(before)) return;
     // Without the key before it, the text would be valid.
-    if (this.#isInItems && before.trim() === '') throw this.#fault('damaged JSON');
+    if (this.#isInItems && before.trim() === '') throw this.#fault('damaged JSON', this.#line);
     this.#envelope += before;
     this.#isInItems = BEFORE_ITEMS.test(before.slice(-BEFORE_ITEMS_LENGTH));
   }
@@ -157,8 +176,8 @@ class ObjectSplitter {
     }
   }
 
-  #fault(reason: string): RecordError {
-    return new RecordError(`line ${this.#firstLine}: it is not a JSON object: ${reason}`);
+  #fault(reason: string, line = this.#firstLine): RecordError {
+    return new RecordError(`line ${line}: it is not a JSON object: ${reason}`);
   }
 }
 
@@ -214,6 +233,7 @@ function withTextValues(record: PlainObject, text: string): PlainObject {
   const isFlat = Object.values(written).every(
     (value) => value === null || typeof value === 'string',
   );
-  if (isFlat && twice !== undefined) throw new RecordError(`${shownText(twice)} occurs twice`);
+  if (isFlat && twice !== undefined)
+    throw new RecordError(`${shownText(twice)} occurs twice`, twice);
   return written;
 }

@@ -183,10 +183,11 @@ export class RecordDecoder {
     return Object.entries(map).map(([key, written]) => {
       const value = written === null && hasEmptyValues ? '' : written;
       const fault = mapValueFault(key, value);
-      if (fault !== undefined) throw new RecordError(fault);
+      if (fault !== undefined) throw new RecordError(fault, key);
       if (this.#mapKeys.has(key)) {
         throw new RecordError(
           `${shownText(key)} occurs twice; a record has the fields "key" and "value"`,
+          key,
         );
       }
       this.#mapKeys.add(key);
