@@ -1,3 +1,4 @@
+import { errorMessage } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { readPipe } from '../base/platform/files/pipes.js';
 import type { ServerConfig } from './config/server-config.js';
@@ -8,10 +9,15 @@ import type { Shutdown } from './shutdown.js';
 /** Puts the rules of the limits file in force. */
 export type EnforceLimits = (parts: LimitsParts) => Limits;
 
+/** The limits file is missing or invalid. */
+export class LimitsFileError extends Error {
+  override readonly name = 'LimitsFileError';
+}
+
 /**
  * Reads `--limits-file`. Without that flag the result is undefined, and no code for limits is
  * loaded or runs for a request.
- * @throws Error if the file is missing or invalid
+ * @throws LimitsFileError
  */
 export async function openLimits(setup: {
   readonly config: ServerConfig;
@@ -28,6 +34,8 @@ export async function openLimits(setup: {
     readFile: async (path) => (await readPipe(path)) ?? platform.readConfigFile(path),
     clock: platform.clock,
     logger: logger.at('limits/limits-file.ts'),
+  }).catch((cause: unknown) => {
+    throw new LimitsFileError(errorMessage(cause), { cause });
   });
   shutdown.cleanups.add(() => file.close());
   return (parts) => enforceLimits(file, parts);

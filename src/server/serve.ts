@@ -20,6 +20,7 @@ import {
 import type { ServerConfig } from './config/server-config.js';
 import { JoinError } from './join/join-error.js';
 import { earlyLogger, openServerLog, replayLogs } from './logging/server-logger.js';
+import { LimitsFileError } from './open-limits.js';
 import { Restarts } from './restarts.js';
 import { type EtcdServer, startServer } from './server.js';
 
@@ -215,14 +216,18 @@ function notify(host: ServeHost, logger: Logger, state: ServiceState): void {
 
 /**
  * Logs why the start failed, with etcd's messages. An error of the discovery service is logged as
- * two warnings about the discovery token. All other errors but damage are logged as `discovery failed`, even
- * if they have nothing to do with discovery; the field `error` names the cause.
+ * two warnings about the discovery token. Errors that etcd has too are logged as `discovery failed`,
+ * even if they have nothing to do with discovery; the field `error` names the cause.
  */
 function explainStart(error: unknown, config: ServerConfig, logger: Logger): void {
   if (error instanceof DirectoryLockedError) {
     logger.fatal('discovery failed', {
       error: `data directory ${config.dataDir} is in use by another server; stop it, or choose another --data-dir`,
     });
+    return;
+  }
+  if (error instanceof LimitsFileError) {
+    logger.fatal('cannot use the limits file', { error: error.message });
     return;
   }
   if (error instanceof JoinError) {

@@ -1,4 +1,5 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { clientsPage } from '../../../src/cli/top/clients-page.js';
@@ -12,6 +13,7 @@ import { PutRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js'
 import { startEtcd } from '../../../src/testing.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
+import { runBinary } from '../../support/run-binary.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
@@ -175,4 +177,19 @@ it.skipIf(!hasRealEtcd)('says that a real etcd has no list of clients', async ()
   const { exitCode, stderr } = await clientsCommand(etcd.endpoint);
   expect(exitCode).toBe(1);
   expect(stderr).toContain('this server has no list of clients');
+});
+
+it('does not start with a bad file, and names it in the log', async () => {
+  const directory = await tempDir();
+  await writeFile(join(directory, 'limits.yaml'), 'rules: 5\n');
+  const { stderr, exitCode } = await runBinary('etcdkit', [
+    'serve',
+    `--data-dir=${directory}/data`,
+    `--limits-file=${directory}/limits.yaml`,
+    ...['listen-client', 'advertise-client', 'listen-peer'].map(
+      (name) => `--${name}-urls=http://127.0.0.1:0`,
+    ),
+  ]);
+  expect(exitCode).toBe(1);
+  expect(stderr).toMatch(/"msg":"cannot use the limits file","error":".*limits\.yaml/);
 });
