@@ -50,7 +50,7 @@ const FLAGS = {
   'server-flags': valueFlag(
     'strings',
     '',
-    'comma separated flags of the server, for example --auto-tls,--max-txn-ops=1024',
+    'comma separated flags of the server, for example --auto-tls,--max-txn-ops=1024; a comma before anything but a flag belongs to the value',
   ),
   seed: valueFlag(
     'string',
@@ -149,7 +149,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       port: Number(flags.port),
       tls,
       auth,
-      flags: flags['server-flags'],
+      flags: withWholeValues(flags['server-flags']),
       storage: kept,
       logFile: kept?.logFile,
       skipsSyncs: isSnapshot || kept !== undefined,
@@ -226,4 +226,16 @@ function exitCodeOf({ exitCode, signal }: { exitCode: number; signal?: string | 
   if (signal === undefined) return exitCode;
   const numbers: Readonly<Record<string, number>> = constants.signals;
   return EXIT_SIGNAL + (numbers[signal] ?? 0);
+}
+
+/** Joins again what was split at the commas of a value, as in `--cors=a,b` and `--cors,a,b`. */
+function withWholeValues(pieces: readonly string[]): string[] {
+  const words: string[] = [];
+  for (const piece of pieces) {
+    const last = words.at(-1);
+    const hasValue = last !== undefined && (last.includes('=') || !last.startsWith('-'));
+    if (hasValue && !piece.startsWith('-')) words[words.length - 1] = `${last},${piece}`;
+    else words.push(piece);
+  }
+  return words;
 }

@@ -42,6 +42,14 @@ describe('etcdkit exec', () => {
     expect(stdout.toString()).toMatch(/^https:\/\/127\.0\.0\.1:\d+ is healthy/);
   });
 
+  it('passes a value with commas to the server', async () => {
+    const flags = '--server-flags=--cors=http://a.test:80,http://b.test:80,--name,solo';
+    const program = `fetch('http://' + process.env.ETCDCTL_ENDPOINTS + '/version', { headers: { origin: 'http://b.test:80' } })
+      .then(({ headers }) => console.log(headers.get('access-control-allow-origin')))`;
+    const { stdout } = await exec(flags, '--', process.execPath, '-e', program);
+    expect(stdout.toString()).toBe('http://b.test:80\n');
+  });
+
   it('seeds the server from JSON lines or from a snapshot', async () => {
     const directory = await tempDir();
     const keys = join(directory, 'keys.jsonl');
