@@ -1,2 +1,6 @@
 #!/usr/bin/env node
-require('../dist/cli/start.cjs').start('etcd-dump-db');
+try {
+  require('../dist/cli/start.cjs').start('etcd-dump-db');
+} catch (error) {
+  require('./not-built.js')(error);
+}

@@ -1,2 +1,6 @@
 #!/usr/bin/env node
-require('../dist/cli/start.cjs').start('etcd-dump-logs');
+try {
+  require('../dist/cli/start.cjs').start('etcd-dump-logs');
+} catch (error) {
+  require('./not-built.js')(error);
+}

@@ -1,2 +1,6 @@
 #!/usr/bin/env node
-require('../dist/cli/start.cjs').start('etcdctl');
+try {
+  require('../dist/cli/start.cjs').start('etcdctl');
+} catch (error) {
+  require('./not-built.js')(error);
+}

@@ -1,2 +1,6 @@
 #!/usr/bin/env node
-require('../dist/cli/start.cjs').start('etcdkit');
+try {
+  require('../dist/cli/start.cjs').start('etcdkit');
+} catch (error) {
+  require('./not-built.js')(error);
+}

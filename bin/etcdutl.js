@@ -1,2 +1,6 @@
 #!/usr/bin/env node
-require('../dist/cli/start.cjs').start('etcdutl');
+try {
+  require('../dist/cli/start.cjs').start('etcdutl');
+} catch (error) {
+  require('./not-built.js')(error);
+}

@@ -6,6 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import {
   copyFileSync,
+  cpSync,
   existsSync,
   mkdirSync,
   readFileSync,
@@ -35,8 +36,8 @@ const link = linkToTemporaryClone();
 if (link === undefined) {
   process.exitCode = existsSync(ESBUILD) ? build() : await buildWithBorrowedPackages();
 } else if (!isInnerInstall()) {
-  // The build goes first, so that npm has finished unpacking through the link.
-  process.exitCode = (await buildWithBorrowedPackages()) || (restoreGlobalDirectory(link) ? 0 : 1);
+  restoreGlobalDirectory(link);
+  process.exitCode = await buildWithBorrowedPackages();
 }
 
 async function buildWithBorrowedPackages() {
@@ -52,8 +53,11 @@ async function buildWithBorrowedPackages() {
     // Newer releases of the packages may not run on this Node.js.
     copyFileSync('package-lock.json', join(directory, 'package-lock.json'));
     if (!installIn(directory, '--prefer-offline')) return reportMissingPackages();
-    // In npm's temporary clone, this has only parts of packages.
-    if (link !== undefined) rmSync('node_modules', { recursive: true, force: true });
+    // npm packs these from the clone.
+    for (const each of manifest.bundleDependencies) {
+      const path = join('node_modules', each);
+      if (!existsSync(path)) cpSync(join(directory, path), path, { recursive: true });
+    }
     for (const [each] of needed) {
       const path = join('node_modules', each);
       if (existsSync(path)) continue;

@@ -1,12 +1,15 @@
 /**
  * Works around a fault of npm in `npm install -g git+URL`. npm runs a second `npm install` in its
  * temporary clone, and passes `--global` on to it. That one installs nothing into the clone.
- * Instead, it replaces the package's global directory, with the dependencies that are already
- * unpacked there, by a link to the clone, which is about to be deleted.
+ * Instead, it replaces the package's global directory by a link to the clone, which is about to be
+ * deleted.
+ *
+ * The first npm would be unpacking the dependencies into that directory at the same time, and warn
+ * of each file that goes astray. package.json therefore names one small package in
+ * `bundleDependencies`: npm unpacks a package with a bundle before its other dependencies.
  */
-import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { installIn } from './npm.js';
 
 /** Returns the global link to the working directory, if that is a temporary clone of npm's. */
 export function linkToTemporaryClone() {
@@ -24,16 +27,8 @@ export function isInnerInstall() {
   return process.env._PACOTE_NO_PREPARE_ !== undefined;
 }
 
-/**
- * Replaces the link with a directory that has the dependencies. npm then unpacks the package there.
- * @returns whether it succeeded
- */
+/** Replaces the link with a directory. npm then unpacks the package and its dependencies there. */
 export function restoreGlobalDirectory(link) {
-  const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
-  const { name, version, dependencies, optionalDependencies } = manifest;
   rmSync(link);
   mkdirSync(link);
-  const text = JSON.stringify({ name, version, dependencies, optionalDependencies });
-  writeFileSync(join(link, 'package.json'), text);
-  return installIn(link);
 }
