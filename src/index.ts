@@ -2,7 +2,7 @@
 export type { LogFields, Logger, LogLevel } from './base/logger.js';
 export { ETCD_VERSION, PACKAGE_VERSION } from './base/version.js';
 export type { CallOptions } from './client/caller.js';
-export { Client, type ClientOptions, type PutOptions } from './client/client.js';
+export type { ClientOptions, PutOptions } from './client/client.js';
 export {
   currentLeader,
   Election,
@@ -26,6 +26,7 @@ export {
 } from './client/errors.js';
 export { followRange, type RangeUpdate } from './client/follow-range.js';
 export * from './client/messages.js';
+export { Client } from './client/public-client.js';
 export { type BytesInput, prefixRange } from './client/request-fields.js';
 export {
   type ComparedProperties,

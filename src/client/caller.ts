@@ -61,6 +61,17 @@ export interface CallerOptions {
   /** Name of the client in log lines. */
   readonly target: string;
   readonly guard?: CallGuard | undefined;
+  readonly inspector?: CallInspector | undefined;
+}
+
+/** Sees the arguments of each call and watch as the program has given them. */
+export interface CallInspector {
+  call(
+    method: { readonly path: string; readonly request: { create(): unknown } },
+    request: unknown,
+    options: CallOptions,
+  ): void;
+  watch(options: object): void;
 }
 
 /** Sees each call before it is opened. */
@@ -77,6 +88,7 @@ export class RpcCaller {
   readonly transport: ClientTransport;
   readonly clock: Clock;
   readonly random: Random;
+  readonly inspector: CallInspector | undefined;
   readonly #options: CallerOptions;
 
   constructor(options: CallerOptions) {
@@ -84,6 +96,7 @@ export class RpcCaller {
     this.transport = options.transport;
     this.clock = options.clock;
     this.random = options.random;
+    this.inspector = options.inspector;
   }
 
   /**
@@ -96,6 +109,7 @@ export class RpcCaller {
     request: Partial<Request>,
     options: CallOptions = {},
   ): Promise<Response> {
+    this.inspector?.call(method, request, options);
     const bytes = method.request.encode(method.request.create(request)).finish();
     return method.response.decode(await this.forward(method.path, bytes, options));
   }
@@ -146,6 +160,7 @@ export class RpcCaller {
     request: Partial<Request>,
     options: CallOptions = {},
   ): AsyncIterableIterator<Response> {
+    this.inspector?.call(method, request, options);
     const bytes = method.request.encode(method.request.create(request)).finish();
     const context = new CallContext(this.clock, options);
     let call: TransportCall | undefined;

@@ -9,7 +9,7 @@ import type { KeyValue } from '../protocol/proto/gen/mvccpb/kv.js';
 import type { RpcDefinition } from '../protocol/proto/services.js';
 import { AuthClient } from './auth-client.js';
 import { CallContext } from './call-context.js';
-import { type CallGuard, type CallOptions, RpcCaller } from './caller.js';
+import { type CallGuard, type CallInspector, type CallOptions, RpcCaller } from './caller.js';
 import { ClusterClient } from './cluster-client.js';
 import { type CredentialOptions, Credentials } from './credentials.js';
 import type { ConnectionDiagnosis } from './diagnosis.js';
@@ -79,6 +79,7 @@ export interface InternalClientOptions extends ClientOptions {
   /** Makes the connections. Default: etcdkit's own HTTP/2 code. */
   readonly connector?: Connector;
   readonly guard?: CallGuard | undefined;
+  readonly inspector?: CallInspector;
 }
 
 /** Options of {@link Client.put}. */
@@ -157,6 +158,7 @@ export class Client {
       dialTimeoutMillis: this.#dialTimeoutMillis,
       callTimeoutMillis: options.callTimeoutMillis,
       guard: options.guard,
+      inspector: options.inspector,
       target: `etcd-endpoints:///${endpoints[0]?.authority ?? ''}`,
     });
     this.kv = new KvClient(this.caller);

@@ -38,6 +38,7 @@ export class WatchClient {
 
   /** Watches a key or a range until the caller stops iterating or `bounds.signal` is aborted. */
   watch(options: WatchOptions, bounds: WatchBounds = {}): Watcher {
+    this.#caller.inspector?.watch(options);
     const stream = this.#stream(options.requireLeader === true);
     return stream.add(options, bounds);
   }

@@ -5,6 +5,7 @@ import { quoteGo } from '../base/go-format.js';
 import { isErrno } from '../base/platform/errno.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
 import { temporaryDirectory } from '../base/platform/files/temporary-directory.js';
+import { areTimersMocked } from '../base/platform/time/real-timers.js';
 import { ToolError } from '../base/tool-error.js';
 import { memberDirectories } from '../member/bootstrap/directories.js';
 import type { ServerConfig } from '../server/config/server-config.js';
@@ -21,7 +22,7 @@ import { pause, TestClock } from './test-clock.js';
 import { openTestLog, type TestLogOptions } from './test-log.js';
 import { TestNetwork } from './test-network.js';
 import { TestServer } from './test-server.js';
-import { TestState } from './test-state.js';
+import { type Checkpoint, TestState } from './test-state.js';
 
 /** A failed start is retried, because another program may take a free port before it is bound. */
 const MAX_ATTEMPTS = 3;
@@ -66,6 +67,10 @@ export class Cluster implements FaultTarget {
 
   /** @throws Error if a setting is invalid or the start fails. Nothing is left running then. */
   static async start(request: ClusterRequest): Promise<Cluster> {
+    if (areTimersMocked())
+      throw new Error(
+        'fake timers would stop the server; import etcdkit before mock.timers.enable()',
+      );
     const settings = new TestSettings(request);
     const { port, members } = request;
     const clientPorts = port ? settings.names.map((_, index) => port + index) : [];
@@ -113,6 +118,15 @@ export class Cluster implements FaultTarget {
 
   checkpoint(maxCopiedBytes?: number): Promise<void> {
     return this.#changes.run(() => this.#state.checkpoint(maxCopiedBytes));
+  }
+
+  /** The checkpoint to which `rollback` goes back. It may be set to an earlier one. */
+  get lastCheckpoint(): Checkpoint | undefined {
+    return this.#state.lastCheckpoint;
+  }
+
+  set lastCheckpoint(checkpoint: Checkpoint | undefined) {
+    this.#state.lastCheckpoint = checkpoint;
   }
 
   rollback(): Promise<void> {

@@ -1,3 +1,4 @@
+import { checkOptions } from './check-options.js';
 import { Cluster } from './cluster.js';
 import type { Credentials } from './credentials.js';
 import type { FaultControl } from './faults.js';
@@ -44,6 +45,7 @@ export interface TestCluster extends StateControl, FaultControl, Credentials {
  * Starts a cluster in this process, on free ports of the loopback interface.
  * @throws Error if a flag or the number of members is invalid
  */
-export function startCluster(options: StartClusterOptions = {}): Promise<TestCluster> {
+export async function startCluster(options: StartClusterOptions = {}): Promise<TestCluster> {
+  checkOptions('startCluster', options);
   return Cluster.start({ ...options, members: options.members ?? DEFAULT_MEMBERS });
 }

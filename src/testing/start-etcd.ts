@@ -1,3 +1,4 @@
+import { checkOptions } from './check-options.js';
 import { Cluster } from './cluster.js';
 import type { Credentials } from './credentials.js';
 import type { FaultControl } from './faults.js';
@@ -13,6 +14,8 @@ export interface StartEtcdOptions extends ServerOptions {
    * that the caller supplies is not deleted.
    */
   readonly storage?: 'memory' | 'disk' | { readonly directory: string };
+  /** Path of a file that `snapshot save` wrote. The server starts with its data, on disk. */
+  readonly snapshot?: string | undefined;
 }
 
 /** A running server, the only member of its cluster. */
@@ -29,7 +32,11 @@ export interface TestEtcd extends ServerFaults, StateControl, FaultControl, Cred
  * @throws Error if a flag is invalid or the directory cannot be used
  */
 export async function startEtcd(options: StartEtcdOptions = {}): Promise<TestEtcd> {
-  const cluster = await Cluster.start({ ...options, members: 'standalone' });
+  checkOptions('startEtcd', options);
+  return testEtcdOf(await Cluster.start({ ...options, members: 'standalone' }));
+}
+
+export function testEtcdOf(cluster: Cluster): TestEtcd {
   const server = cluster.member(0);
   return {
     endpoint: server.endpoint,

@@ -1,4 +1,5 @@
 import { connect, type NetConnectOpts, Socket } from 'node:net';
+import { setImmediate } from '../base/platform/time/real-timers.js';
 
 /** The connections between the members of a test cluster. They can be cut. */
 export class TestNetwork {

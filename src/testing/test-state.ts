@@ -50,7 +50,7 @@ export interface StateControl {
   compact(): Promise<void>;
 }
 
-interface Checkpoint {
+export interface Checkpoint {
   readonly revision: number;
   /** The database at the checkpoint, for a restore or if the history is compacted later. */
   readonly rows: () => Iterable<RowBatch>;
@@ -66,7 +66,7 @@ interface Checkpoint {
 export class TestState {
   readonly #majority: Majority;
   readonly #isOnDisk: boolean;
-  #checkpoint: Checkpoint | undefined;
+  lastCheckpoint: Checkpoint | undefined;
   /** What is left after a reset. */
   #emptyAuth = NO_AUTH;
   /**
@@ -172,8 +172,8 @@ export class TestState {
   }
 
   #requireCheckpoint(): Checkpoint {
-    if (this.#checkpoint === undefined) throw new ToolError('failed', 'there is no checkpoint');
-    return this.#checkpoint;
+    if (this.lastCheckpoint === undefined) throw new ToolError('failed', 'there is no checkpoint');
+    return this.lastCheckpoint;
   }
 
   async #remember(member: LocalMember): Promise<void> {
@@ -183,7 +183,7 @@ export class TestState {
     const auth = readAuthState(member);
     const snapshot = await backend.snapshot();
     const rows = this.#isOnDisk ? copyOf(snapshot) : () => snapshotRows(snapshot);
-    this.#checkpoint = { revision, leases, auth, rows };
+    this.lastCheckpoint = { revision, leases, auth, rows };
   }
 
   /**

@@ -8,12 +8,14 @@ export interface MessageLimits {
   readonly maxReceiveBytes: number;
 }
 
-/** TLS settings of a client. Certificates and keys are PEM. */
+/** TLS settings of a client. Certificates and keys are PEM, or the paths of such files. */
 export interface ClientTlsOptions {
   /**
    * Authorities that may sign the server's certificate. Default: the system's trusted authorities.
    */
   readonly ca?: string | Buffer;
+  /** Another name for `ca`: that of etcdctl's flag, and of the files of a test server. */
+  readonly cacert?: string | Buffer;
   /** The client's certificate and key. Set both or neither. */
   readonly cert?: string | Buffer | undefined;
   readonly key?: string | Buffer | undefined;

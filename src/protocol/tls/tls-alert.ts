@@ -2,6 +2,7 @@ import { createCipheriv, createHmac } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { Clock } from '../../base/platform/time/clock.js';
+import { setImmediate } from '../../base/platform/time/real-timers.js';
 import { CertificateError } from './x509/verify-certificate.js';
 
 /** TLS alerts about certificates (RFC 8446, section 6.2). */

@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import type { Logger } from '../../base/logger.js';
 import type { Clock } from '../../base/platform/time/clock.js';
+import { setImmediate } from '../../base/platform/time/real-timers.js';
 import type { RpcTransport } from '../../protocol/grpc/transport.js';
 import { type MemberUrl, remoteAddressOf } from '../../protocol/net/address.js';
 import { type ListenerTls, TlsAcceptor } from '../../protocol/tls/server/tls-acceptor.js';

@@ -1,6 +1,7 @@
 import type { MetricRegistry } from '../../base/metrics/registry.js';
 import type { Counter, Gauge } from '../../base/metrics.js';
 import type { Clock, Timer } from '../../base/platform/time/clock.js';
+import { clearImmediate, setImmediate } from '../../base/platform/time/real-timers.js';
 
 /** Interval between measurements while the event loop has pauses, ms. */
 const IDLE_LOOK_MILLIS = 20;

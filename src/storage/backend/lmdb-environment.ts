@@ -1,9 +1,9 @@
-import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type { DatabaseOptions, RootDatabaseOptions } from 'lmdb';
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText, writeKeyText } from '../../base/bytes.js';
 import type { Gauge } from '../../base/metrics.js';
 import { SyncFile } from '../../base/platform/files/sync-file.js';
 import { addressSpaceLimit, freeAddressSpace } from '../../base/platform/process/address-space.js';
+import { nextTurn, sleep, withRealImmediate } from '../../base/platform/time/real-timers.js';
 import {
   BackendDamageError,
   type BackendSize,
@@ -192,7 +192,7 @@ export class LmdbEnvironment {
         }
       });
       this.refresh();
-      await pause(PART_PAUSE_MILLIS);
+      await sleep(PART_PAUSE_MILLIS);
     }
     const batches = from === undefined ? [batch] : [batch, aheadMarker(undefined)];
     for (const each of batches) feeder.forgetReplaced(each, this.#current);
@@ -270,7 +270,7 @@ export class LmdbEnvironment {
   async #commit(feed: () => void): Promise<void> {
     this.#options.readers?.update(() => this.#holdCommit());
     try {
-      await this.#root.batch(feed);
+      await withRealImmediate(() => this.#root.batch(feed));
     } catch (error) {
       throw await commitFailure(this.#file.path, error);
     }

@@ -1,10 +1,10 @@
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { toError } from '../../base/errors.js';
 import { humanizeBytes } from '../../base/go-format.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { sleep } from '../../base/platform/time/real-timers.js';
 import { BUCKETS, type Row } from './backend.js';
 import type { CommitQueue } from './commit-queue.js';
 import { removeLmdbFile, syncFile } from './lmdb-builder.js';
@@ -71,7 +71,7 @@ export class Migration {
           this.#unsyncedChunks = 0;
           await syncFile(fs, path);
         }
-        await pause(STEP_PAUSE_MILLIS);
+        await sleep(STEP_PAUSE_MILLIS);
       }
       return false;
     } finally {

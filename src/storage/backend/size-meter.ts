@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { nextTurn } from '../../base/platform/time/real-timers.js';
 import type { BackendSize, BackendSnapshot } from './backend.js';
 import { hasOwnPages, LastLeaf } from './last-leaf.js';
 import { LMDB_PAGE_BYTES, PAGE_HEADER_BYTES } from './lmdb-page.js';

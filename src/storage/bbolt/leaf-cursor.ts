@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers/promises';
 import { compareWith } from '../../base/compare-ranges.js';
+import { nextTurn } from '../../base/platform/time/real-timers.js';
 import { BboltError } from './bbolt-error.js';
 import { decodeBranch, type StoredChild } from './branch.js';
 import { type LeafPlaces, locateLeaf } from './leaf.js';
@@ -80,8 +80,7 @@ export class LeafCursor {
       if (id === undefined) return undefined;
       let page = this.#pages.peek(id);
       if (page === undefined && this.#blocks) {
-        if (++this.#reads % (READS_PER_TURN + 1) === 0)
-          return setImmediate().then(() => this.next());
+        if (++this.#reads % (READS_PER_TURN + 1) === 0) return nextTurn().then(() => this.next());
         page = this.#readRun(id);
       }
       if (page === undefined) {

@@ -1,6 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { type WholeFile, withWholeFile } from '../../base/platform/files/whole-file.js';
+import { nextTurn } from '../../base/platform/time/real-timers.js';
 import {
   type ImageLayout,
   type ImageOptions,

@@ -1,8 +1,8 @@
 import * as fs from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isErrno } from '../errno.js';
 import { IS_WINDOWS } from '../system.js';
+import { sleep } from '../time/real-timers.js';
 import { type Flock, hasExclusiveFlock, tryFlock } from './flock.js';
 import { acquireSocketLock, clearSocketLocks, hasSocketLock } from './socket-lock.js';
 import { WindowsLocks } from './windows-locks.js';

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { IS_WINDOWS } from '../system.js';
+import { sleep } from '../time/real-timers.js';
 import { tryFlock } from './flock.js';
 import { LOCKS_FILE, nameInLocks } from './kernel-locks.js';
 import { WindowsLocks } from './windows-locks.js';

@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs/promises';
 import * as net from 'node:net';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isErrno } from '../errno.js';
 import { IS_LINUX } from '../system.js';
+import { sleep } from '../time/real-timers.js';
 
 /** A socket that holds the lock of a directory. */
 export interface SocketLock {

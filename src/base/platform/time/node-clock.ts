@@ -1,14 +1,22 @@
 import type { Clock } from './clock.js';
+import {
+  clearInterval,
+  clearTimeout,
+  dateNow,
+  hrtime,
+  setImmediate,
+  setInterval,
+  setTimeout,
+} from './real-timers.js';
 
 /** Longest timer delay. Node.js treats longer delays as 1 ms. */
 const MAX_TIMER_MILLIS = 2 ** 31 - 1;
 
-const { hrtime } = process;
 const ORIGIN_MILLIS = Number(hrtime.bigint()) / 1e6 - 1000 * process.uptime();
 
 /** The clock and timers of Node.js. The timers keep the process alive. */
 export const nodeClock: Clock = {
-  wallMillis: () => Date.now(),
+  wallMillis: dateNow,
   monotonicMillis: () => {
     // `performance.now` checks its receiver, which takes longer than reading the time.
     const time = hrtime();

@@ -2,6 +2,7 @@ import type { OutgoingHttpHeader, OutgoingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable, Writable } from 'node:stream';
 import { asBuffer, EMPTY_BYTES } from '../../../base/bytes.js';
+import { inMicrotask } from '../../../base/microtask.js';
 import type { Timer } from '../../../base/platform/time/clock.js';
 import { encodeHeader } from '../framing/hpack.js';
 import type { CountedBody } from '../transport-options.js';
@@ -138,7 +139,7 @@ export class HttpExchange extends Http2Stream {
     // read. At that moment the buffer may still seem full, and the client's window would stay
     // closed for ever. So check the buffer in the next microtask.
     const onWanted = (): void =>
-      queueMicrotask(() => {
+      inMicrotask(() => {
         this.#countBody();
         connection.replenish(this);
       });

@@ -1,4 +1,5 @@
 import { asBuffer, writeBytes } from '../../../base/bytes.js';
+import { setImmediate } from '../../../base/platform/time/real-timers.js';
 import {
   DEFAULT_MAX_FRAME_BYTES,
   DEFAULT_WINDOW_BYTES,

@@ -3,6 +3,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { openStore } from '../../../../src/tools/backup/open-store.js';
 import { isolateFromAws, setVariables } from '../../../support/aws-isolation.js';
 import {
@@ -249,6 +250,8 @@ describe('credentials', () => {
     vi.useFakeTimers({ toFake: ['Date'] });
     onTestFinished(() => void vi.useRealTimers());
     await webIdentity();
+    const clock = vi.spyOn(nodeClock, 'wallMillis').mockImplementation(() => Date.now());
+    onTestFinished(() => clock.mockRestore());
     const store = await openStore(bucket.location);
     expect(issuer.requests).toEqual([]);
     const keyAfter = async (minutes: number) => {

@@ -1,0 +1,105 @@
+import { unknownOptions } from '../base/unknown-options.js';
+import { WatchCreateRequest } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { CallInspector } from './caller.js';
+import { type ClientOptions, Client as InternalClient } from './client.js';
+import { diagnosisText } from './diagnosis.js';
+import { withTlsFiles } from './tls-files.js';
+
+const CLIENT_OPTIONS = Object.keys({
+  endpoints: 0,
+  tls: 0,
+  user: 0,
+  password: 0,
+  token: 0,
+  dialTimeoutMillis: 0,
+  callTimeoutMillis: 0,
+  keepaliveMillis: 0,
+  pingsWhenIdle: 0,
+  keepaliveTimeoutMillis: 0,
+  connectWaitMillis: 0,
+  maxSendBytes: 0,
+  maxReceiveBytes: 0,
+  environment: 0,
+  onConnectionChange: 0,
+  logger: 0,
+  clock: 0,
+  random: 0,
+} satisfies Record<keyof ClientOptions, 0>);
+const TLS_OPTIONS = ['ca', 'cacert', 'cert', 'key', 'insecureSkipVerify', 'serverName'];
+const CALL_OPTIONS = ['timeoutMillis', 'deadlineMillis', 'signal', 'requireLeader', 'expected'];
+const WATCH_OPTIONS = [
+  ...Object.keys(WatchCreateRequest.create()),
+  ...['requireLeader', 'maxQueued', 'separateFragments', 'after', 'owner'],
+];
+
+const LOGIN = 'give "user" and "password" directly: { endpoints, ...etcd.login }';
+const ADVICE = {
+  prefix:
+    'a prefix is a range: client.list(prefix), or prefixRange(prefix) as the request of kv.range, kv.deleteRange or watch.watch',
+  ttl: 'a key expires with its lease: const { ID } = await client.lease.grant({ TTL }), then put(key, value, { lease: ID })',
+  revision: 'an earlier state is read by client.kv.range({ key, revision })',
+  hosts: 'did you mean "endpoints"?',
+  username: 'did you mean "user"?',
+  auth: LOGIN,
+  login: LOGIN,
+};
+
+/** A program that makes up the names of its options must not fill the memory with warnings. */
+const MAX_WARNINGS = 100;
+const warned = new Set<string>();
+
+/** Such calls have worked so far, and so are not refused. Each text is shown once. */
+function warn(texts: readonly string[]): void {
+  for (const text of texts) {
+    if (warned.has(text) || warned.size >= MAX_WARNINGS) continue;
+    warned.add(text);
+    process.emitWarning(`etcdkit: ${text}`);
+  }
+}
+
+/** The fields of each method's request, by the path of the method. */
+const requestFields = new Map<string, string[]>();
+
+const INSPECTOR: CallInspector = {
+  call(method, request, options) {
+    const name = method.path.slice(method.path.lastIndexOf('/') + 1);
+    const fields = requestFields.get(method.path) ?? Object.keys(method.request.create() as object);
+    requestFields.set(method.path, fields);
+    if (typeof request === 'object')
+      warn(unknownOptions(`the request of ${name} has no field`, request ?? {}, fields, ADVICE));
+    else warn([`the request of ${name} must be an object with the fields ${fields.join(', ')}`]);
+    warn(unknownOptions(`a call of ${name} has no option`, options, CALL_OPTIONS, ADVICE));
+  },
+  watch(options) {
+    warn(unknownOptions('a watch has no option', options, WATCH_OPTIONS, ADVICE));
+  },
+};
+
+/**
+ * A client of an etcd cluster. The constructor does not connect; the first call does. Calls wait
+ * for a connection until their deadline. An option or a field that does not exist gets a warning of
+ * the process, because nothing else would show such a mistake in plain JavaScript.
+ */
+export class Client extends InternalClient {
+  /** @throws ClientConfigError if there are no endpoints, or other options cannot be used */
+  constructor(options: ClientOptions) {
+    super({ ...checked(options), inspector: INSPECTOR });
+  }
+}
+
+function checked(options: ClientOptions): ClientOptions {
+  if (typeof options !== 'object' || options === null || Array.isArray(options))
+    throw new TypeError("new Client needs options, such as { endpoints: ['127.0.0.1:2379'] }");
+  warn(unknownOptions('Client has no option', options, CLIENT_OPTIONS, ADVICE));
+  warn(unknownOptions('"tls" has no option', options.tls ?? {}, TLS_OPTIONS));
+  const { onConnectionChange, logger } = options;
+  return {
+    ...withTlsFiles(options),
+    onConnectionChange: (change) => {
+      onConnectionChange?.(change);
+      // Waiting mends no mistake in the settings of TLS, and a call without a deadline never ends.
+      const isWatched = onConnectionChange !== undefined || logger !== undefined;
+      if (change.failure?.layer === 'tls' && !isWatched) warn([diagnosisText(change.failure)]);
+    },
+  };
+}

@@ -1,0 +1,106 @@
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import * as library from '../../src/index.js';
+import * as testing from '../../src/testing.js';
+import { started } from './support.js';
+
+// biome-ignore lint/suspicious/noExplicitAny: these tests make the mistakes that types prevent
+const { Client, startEtcd, startCluster, useEtcd } = { ...library, ...testing } as any;
+const { compare, followRange, Lock, operation, prefixRange, Session } = library;
+
+let warnings: string[];
+
+beforeEach(() => {
+  warnings = [];
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation((text) => {
+    warnings.push(String(text));
+  });
+  return () => spy.mockRestore();
+});
+
+function connect(options: object) {
+  const client = new Client(options);
+  onTestFinished(() => client.close());
+  return client;
+}
+
+describe('the options of a test server', () => {
+  it.each([
+    [{ members: 3 }, 'startEtcd has no option "members"; it starts one member'],
+    [{ flag: [] }, 'did you mean "flags"?'],
+    [{ storage: './data' }, "storage: { directory: 'PATH' }"],
+  ])('get a warning if the server can start: %j', async (options, text) => {
+    await started(startEtcd(options));
+    expect(warnings).toEqual([expect.stringContaining(text)]);
+  });
+
+  it.each([
+    [{ seed: 'keys.jsonl' }, 'startCluster has no option "seed"'],
+    [{ flags: '--max-txn-ops=5' }, '"flags" of startCluster is a list'],
+    [{ members: '3' }, '"members" of startCluster is a number'],
+  ])('are refused if it cannot: %j', async (options, text) => {
+    await expect(startCluster(options)).rejects.toThrow(text);
+  });
+
+  it('are no runner', () => {
+    expect(() => useEtcd({ tls: true })).toThrow('needs the module of the test runner');
+  });
+});
+
+describe('the client', () => {
+  it('names what it ignores, and does what it did', async () => {
+    const { endpoint } = await started<testing.TestEtcd>(startEtcd());
+    const client = connect({ endpoints: endpoint, username: 'root' });
+    await client.put('app/a', '1', { ttl: 5 });
+    await client.lease.grant({ ttl: 60 });
+    await client.lease.grant(60);
+    expect(await client.delete('app/', { prefix: true })).toBe(false);
+    await client.delete('app/', { prefix: true });
+    client.watch.watch({ key: 'app/', prefix: true }).cancel();
+    expect(warnings).toEqual(
+      [
+        'no option "username"; did you mean "user"?',
+        'no option "ttl"; a key expires with its lease',
+        'LeaseGrant has no field "ttl"; did you mean "TTL"?',
+        'LeaseGrant must be an object with the fields TTL, ID',
+        'DeleteRange has no option "prefix"; a prefix is a range',
+        'a watch has no option "prefix"',
+      ].map((text) => expect.stringContaining(text)),
+    );
+  });
+
+  it('says nothing about correct calls', async () => {
+    const etcd = await started<testing.TestEtcd>(startEtcd({ auth: true }));
+    const client = connect({ endpoints: [etcd.endpoint], ...etcd.login, tls: undefined });
+    const { signal } = new AbortController();
+    const session = await Session.open(client, 10, { signal });
+    const [first, second] = [session, await Session.open(client)].map(
+      (each) => new Lock(each, 'l'),
+    );
+    await first?.acquire({ signal });
+    await Promise.all([second?.acquire({ signal }), first?.release()]);
+    await client.put('a', '1', { lease: session.lease, timeoutMillis: 60_000 });
+    const success = [operation.range(prefixRange(''))];
+    await client.kv.txn({ compare: [compare('a', 'version', '>', 0)], success });
+    for await (const { type } of followRange(client, prefixRange(''), { signal })) {
+      if (type === 'events') break;
+      await client.delete('a');
+    }
+    expect(warnings).toEqual([]);
+  });
+
+  it('takes the files of a server with TLS', async () => {
+    const etcd = await started<testing.TestEtcd>(startEtcd({ tls: true }));
+    const endpoints = [etcd.endpoint];
+    expect(await connect({ endpoints, tls: etcd.tls }).delete('a')).toBe(false);
+    expect(() => connect({ endpoints, tls: { ca: 'missing.crt' } })).toThrow(
+      /tls.ca .*missing.crt/,
+    );
+    const swapped = { cert: etcd.tls?.key, key: etcd.tls?.cert };
+    expect(() => connect({ endpoints, tls: swapped })).toThrow('cannot be used');
+    expect(warnings).toEqual([]);
+
+    connect({ endpoints, tls: {} }).connect();
+    await expect.poll(() => warnings, { timeout: 20_000 }).not.toEqual([]);
+    expect(warnings[0]).toContain(etcd.endpoint.replace('https://', ''));
+  });
+});
