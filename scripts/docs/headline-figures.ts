@@ -9,18 +9,17 @@ interface Headline {
   readonly row: RegExp;
 }
 
+/** The everyday jobs at the usual size, those that etcdkit loses too. */
 const HEADLINES: readonly Headline[] = [
+  { title: 'make a checked backup, with zstd', from: 'everyday', row: /^\| backup run, zstd \|/m },
   {
-    title: 'restore a compressed backup of a 2 GB database',
-    from: 'everyday-large',
-    row: /^\| backup restore, zstd \|/m,
+    title: 'the same with gzip, the default (etcd: zstd)',
+    from: 'everyday',
+    row: /^\| backup run, gzip \(etcd: zstd\) \|/m,
   },
-  { title: 'print 200 MB of keys as JSON', from: 'everyday', row: /^\| get --prefix -w json \|/m },
-  {
-    title: 'as a server: the longest write while it defragments 1 GB',
-    from: 'large',
-    row: /^\| defragmentation \|.*\n\| … longest write meanwhile \|/m,
-  },
+  { title: 'restore a snapshot', from: 'everyday', row: /^\| snapshot restore \|/m },
+  { title: 'show the status of a snapshot', from: 'everyday', row: /^\| snapshot status \|/m },
+  { title: 'print all keys as JSON', from: 'everyday', row: /^\| get --prefix -w json \|/m },
 ];
 
 /**
@@ -33,6 +32,6 @@ export function withHeadlines(readme: string, performance: string): string {
     if (rest === undefined) throw new Error(`the table ${from} has no row for "${title}"`);
     return [title, ...rest.split('|', 2).map((cell) => cell.trim())];
   });
-  const header = ['[measured on two cores](docs/performance.md)', 'etcdkit', 'etcd'];
+  const header = ['200 MB, [on two cores](docs/performance.md)', 'etcdkit', "etcd's tools"];
   return withFigures(readme, 'headlines', table(header, rows));
 }

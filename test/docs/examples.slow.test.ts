@@ -5,7 +5,7 @@ import { expect, inject, it } from 'vitest';
 import { tempDir } from '../support/temp-dir.js';
 import { ROOT, readDocument } from './markdown.js';
 
-const EXAMPLES = ['docs/testing.md', 'docs/reference/client.md'].flatMap((page) =>
+const EXAMPLES = ['README.md', 'docs/testing.md', 'docs/reference/client.md'].flatMap((page) =>
   [...readDocument(page).matchAll(/```js\n([\s\S]*?)```/g)].map(
     ([, code = ''], at) => [`${page} ${at + 1}`, code] as const,
   ),

@@ -28,13 +28,7 @@ it('the README has the figures of the page on performance', () => {
   const readme = readDocument('README.md');
   const page = readDocument('docs/performance.md');
   expect(readme).toBe(withHeadlines(readme, page));
-  const rows = [
-    'compaction',
-    ' longest write meanwhile',
-    'defragmentation',
-    ' longest write meanwhile',
-  ].map((title, ours) => ({ title, unit: 'ms', values: { ours, etcd: 9 } }));
-  const measuredAgain = withFigures(page, 'large', figureTable(rows));
-  expect(withHeadlines(readme, measuredAgain)).toContain('1 GB | 3 ms | 9 ms |');
-  expect(() => withHeadlines(readme, withFigures(page, 'large', ''))).toThrow('has no row');
+  const measuredAgain = page.replace(/^(\| snapshot status \|).*?\|/m, '$1 7 ms |');
+  expect(withHeadlines(readme, measuredAgain)).toContain('status of a snapshot | 7 ms |');
+  expect(() => withHeadlines(readme, withFigures(page, 'everyday', ''))).toThrow('has no row');
 });

@@ -14,7 +14,9 @@ it.skipIf(!hasRealEtcd)(
     const cwd = await tempDir();
     await symlink(etcd.dataDir, join(cwd, 'default.etcd'));
     const blocks = shellBlocks('README.md', 'Four uses');
-    expect(await runBlocks(blocks, { cwd, endpoint: etcd.endpoint })).toContain('2 keys restored');
+    expect(await runBlocks(blocks, { cwd, endpoint: etcd.endpoint })).toContain(
+      '1 key was taken back',
+    );
   },
   PAGE_TIMEOUT_MILLIS,
 );

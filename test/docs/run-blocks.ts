@@ -30,6 +30,8 @@ export interface BlockOptions {
   /** The server that stands for 127.0.0.1:2379. */
   readonly endpoint?: string;
   readonly shell?: 'bash' | 'zsh';
+  /** The directory `bin` of an installation. By default, the checkout's. */
+  readonly programs?: string;
 }
 
 /**
@@ -38,14 +40,15 @@ export interface BlockOptions {
  */
 export async function runBlocks(
   blocks: readonly Block[],
-  { cwd, environment, endpoint, shell = 'bash' }: BlockOptions = {},
+  { cwd, environment, endpoint, programs, shell = 'bash' }: BlockOptions = {},
 ): Promise<string> {
   const steps = blocks.flatMap(stepsOf);
   const ports = await freePorts(steps, endpoint);
   const withPorts = (text: string): string => text.replace(PORT, (port) => ports.get(port) ?? port);
   const tools = await tempDir();
   for (const name of PROGRAMS) {
-    await writeFile(join(tools, name), launcher(name, withPorts), { mode: 0o755 });
+    const path = programs === undefined ? binaryPath(name) : join(programs, `${name}.js`);
+    await writeFile(join(tools, name), launcher(name, path, withPorts), { mode: 0o755 });
   }
   const [script, log] = [join(tools, 'script'), join(tools, 'log')];
   await writeFile(script, withPorts(scriptOf(steps)));
@@ -118,7 +121,7 @@ function scriptOf(steps: readonly Step[]): string {
 }
 
 /** Returns a script that starts one of our programs with free ports instead of the default ones. */
-function launcher(name: Program, withPorts: (text: string) => string): string {
+function launcher(name: Program, path: string, withPorts: (text: string) => string): string {
   const client = withPorts('http://127.0.0.1:2379');
   const peer = withPorts('http://127.0.0.1:2380');
   return `#!/bin/sh
@@ -134,7 +137,7 @@ case "$line" in
   *--endpoints*) ;;
   *) export ETCDCTL_ENDPOINTS="\${ETCDCTL_ENDPOINTS:-${withPorts('127.0.0.1:2379')}}" ;;
 esac
-exec '${process.execPath}' '${binaryPath(name)}' "$@"
+exec '${process.execPath}' '${path}' "$@"
 `;
 }
 

@@ -5,12 +5,16 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { startEtcd } from '../../../src/testing.js';
+import { readDocument } from '../../docs/markdown.js';
+import { runBlocks } from '../../docs/run-blocks.js';
+import { parseBlocks, unmarkedBlocks } from '../../docs/shell-blocks.js';
 import { binaryPath } from '../../support/binary.js';
 import { LOOPBACK_ONLY } from '../../support/cloud-servers.js';
 import { S3_KEYS } from '../../support/s3-server.js';
@@ -29,6 +33,7 @@ const NOT_IN_CLONE = /^(\.git|node_modules|dist|test|bench|coverage|oclif\.manif
 let directory: TempDir;
 let prefix: string;
 let home: string;
+let warnings: string;
 
 /** Runs npm with the test's directory as the place of global packages. */
 function npm(...argv: string[]) {
@@ -92,9 +97,31 @@ describe('npm install -g from a git URL', { timeout: PATIENCE_MILLIS }, () => {
     for (const argv of [['init'], ['add', '.'], ['commit', '--no-gpg-sign', '-m', 'all']]) {
       await execa('git', [...author, ...argv], { cwd: clone });
     }
-    await npm('install', '-g', `git+file://${clone}`);
+    warnings = (await npm('install', '-g', `git+file://${clone}`)).stderr;
   }, PATIENCE_MILLIS);
   afterAll(() => directory?.remove(), PATIENCE_MILLIS);
+
+  it('unpacks without a warning, and lacks no package', async () => {
+    expect(warnings).not.toMatch(/\btar\b|TAR_ENTRY_ERROR/);
+    expect((await npm('ls', '-g', '--all')).stdout).toContain('lmdb@');
+  });
+
+  it('runs the examples of the README in their order', async () => {
+    const cwd = await tempDir();
+    mkdirSync(join(cwd, 'node_modules'));
+    symlinkSync(home, join(cwd, 'node_modules/etcdkit'));
+    const example = parseBlocks('README.md', readDocument('README.md')).find(
+      ({ language }) => language === 'js',
+    );
+    writeFileSync(join(cwd, 'example.mjs'), example?.text ?? '');
+    const shell = (text: string) => parseBlocks('README.md', `\`\`\`sh\n${text}\n\`\`\``);
+    const blocks = [
+      ...shell('etcdkit serve 2>log &\netcdkit wait --healthy --timeout 2m'),
+      ...unmarkedBlocks('README.md'),
+      ...shell('node example.mjs'),
+    ];
+    expect(await runBlocks(blocks, { cwd, programs: join(home, 'bin') })).toMatch(/\ngreen\n$/);
+  });
 
   it(`takes at most ${MAX_MEGABYTES} MB, with the licences of what is bundled`, async () => {
     // A global installation from git has no declarations, and has filled its compile caches.

@@ -53,7 +53,8 @@ it.skipIf(!hasGo)("Go tests with etcd's client and a fault pass", COMPILING, asy
     '("io"; "net/http"; "os"; "strings"; "testing"; clientv3 "go.etcd.io/etcd/client/v3")';
   const source = `package client\nimport ${imports}\n${recipe('go')}${recipe('go-fault')}`;
   const shell = await project({ 'client/recipe_test.go': source }, 'client');
-  expect(await shell('etcdkit exec -- go test ./...')).toMatch(/^ok\s+recipes\/client/);
+  const { run } = parse(recipe('go-workflow')).jobs.test.steps.at(-1);
+  expect(await shell(run)).toMatch(/^ok\s+recipes\/client/);
 });
 
 it.skipIf(!hasGo || !hasKubernetes)('an envtest suite passes', COMPILING, async () => {
