@@ -27,6 +27,7 @@ const STEP_MILLIS = 2000;
 const THINK_MILLIS = 300;
 /** How long the operator waits for an emptied member before correcting its flags, in ms. */
 const FLAG_PATIENCE_MILLIS = 1000;
+const OUTGROWING_WRITES = 40;
 const SERVING_MILLIS = BOUNDS['there is a leader'].millis + BOUNDS['writes succeed'].millis;
 
 /**
@@ -192,6 +193,9 @@ class Operator {
     await this.#startInTurn(majority);
     site.faults.heal(majority);
     await site.serve(majority, SERVING_MILLIS);
+    // Raft itself sees no conflict with an old log that is shorter than the new one.
+    for (let count = 0; count < OUTGROWING_WRITES; count++)
+      await site.write(pick(site.random, majority));
     await this.#startInTurn(others);
     return { majority, mustServe: true };
   }

@@ -76,6 +76,51 @@ describe('a restore host by host is not undone', () => {
     }));
 });
 
+describe('a member that was left out does not serve', () => {
+  /** The new log grows beyond the old one, whose terms are the same, so Raft sees no conflict. */
+  const outgrow = async (site: Site, [a, b, c]: Three): Promise<void> => {
+    site.generationOf(c).isOver = true;
+    site.start(a, b);
+    for (let round = 0; round < 20; round++) await site.serve([a, b]);
+    site.start(c);
+    await site.scheduler.sleep(WHILE_MILLIS);
+    await site.serve([a, b]);
+    expect([c.isServing, c.local?.leaderId]).toEqual([false, 0n]);
+  };
+
+  it('after a reset', () =>
+    onUsedCluster(async (site, [a, b, c]) => {
+      const next = new Generation('the reset', []);
+      site.stop(c);
+      for (const member of [a, b]) site.empty(member, 'new', next);
+      await outgrow(site, [a, b, c]);
+    }));
+
+  it('after a second restore of the same snapshot', () =>
+    onUsedCluster(async (site, [a, b, c], saved) => {
+      await restoreHostByHost(site, [a, b, c], saved);
+      const next = new Generation('the second restore', saved.keys);
+      site.stop(c);
+      for (const member of [a, b]) await site.restore(member, saved, next);
+      await outgrow(site, [a, b, c]);
+    }));
+
+  it('after the restore of a cluster whose first entries only an earlier release has seen', () =>
+    onUsedCluster(
+      async (site, [a, b, c], saved) => {
+        await site.forgetHistories();
+        site.start(a, b, c);
+        await site.settle();
+        expect(running(c).history.text).toBe('new/');
+        const next = new Generation('the restore', saved.keys);
+        site.stop(c);
+        for (const member of [a, b]) await site.restore(member, saved, next);
+        await outgrow(site, [a, b, c]);
+      },
+      { snapshotCount: 6, snapshotCatchUpEntries: 2 },
+    ));
+});
+
 describe('a restored member', () => {
   it('joins members that were restored with it and send no id', () =>
     onUsedCluster(async (site, [a, b, c], saved) => {
