@@ -151,7 +151,7 @@ export default class BackupRestore extends RestoreCommand {
       values,
       given,
       ownVariables: [],
-      loggerName: 'etcd-client',
+      loggerName: values.debug ? 'etcd-client' : undefined,
     });
     try {
       const { terminal } = this;

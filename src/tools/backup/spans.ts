@@ -44,7 +44,7 @@ export function spansOf(histories: readonly (readonly Chain[])[], nowMillis: num
 }
 
 /** The states of a span that one key restores. */
-export interface KeySpan extends Span {
+interface KeySpan extends Span {
   /** See {@link keyText}. */
   readonly key: string;
 }

@@ -11,7 +11,7 @@ const MAX_ARRIVALS = 100_000;
 const MAX_ANSWERS = 10_000;
 
 /** When a change has arrived, by the wall clock. */
-export interface Arrival {
+interface Arrival {
   readonly millis: number;
   /** How much earlier it may have been made; 0 if it has arrived in time. */
   readonly lateMillis: number;
