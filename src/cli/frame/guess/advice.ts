@@ -29,7 +29,9 @@ export async function wrongLineReport(
 ): Promise<string> {
   const [headline] = error.message.split('\n');
   const corrections = await correctionsFor(failed);
-  const isRepetition = corrections.some((correction) => isTyped(correction, failed));
+  // A value that cannot be parsed, and that nothing has corrected, would only fail again.
+  const value = /^invalid argument "(.*?)" for/s.exec(error.message)?.[1];
+  const isRepetition = value !== undefined && corrections.some(({ line }) => hasValue(line, value));
   const advice =
     corrections.length > 0 && !isRepetition
       ? correctionsText(corrections, failed)
@@ -49,10 +51,8 @@ export async function adviceAfterFailure(error: unknown, failed: FailedLine): Pr
   const isAbbreviated = words.some((word) => !failed.argv.includes(word));
   if (!isAbbreviated && code !== ExitCode.BadArguments && code !== ExitCode.Io) return '';
   const corrections = (await correctionsFor(failed)).filter(
-    (correction) =>
-      (correction.isKnownPhrase ||
-        (isAbbreviated && correction.command.id !== failed.found?.node.id)) &&
-      !isTyped(correction, failed),
+    ({ isRewritten, command }) =>
+      isRewritten || (isAbbreviated && command.id !== failed.found?.node.id),
   );
   if (corrections.length === 0) return '';
   const abbreviation = isAbbreviated
@@ -130,10 +130,6 @@ function isAboutFile(message: string, argument: string): boolean {
   return message.includes(argument) && /no such file|does not exist|not found/i.test(message);
 }
 
-/** Whether a suggested line has the same words as the typed one, so that it would fail again. */
-function isTyped({ command, line }: Correction, { found }: FailedLine): boolean {
-  if (command.id !== found?.node.id) return false;
-  const sorted = (text: string): string => text.replaceAll("'", '').split(/[ =]/).sort().join(' ');
-  const typed = ['etcdkit', ...command.id.split(':'), ...found.argv.map(shellWord)];
-  return sorted(line) === sorted(typed.join(' '));
+function hasValue(line: string, value: string): boolean {
+  return [' ', '='].some((before) => `${line} `.includes(`${before}${shellWord(value)} `));
 }

@@ -13,13 +13,14 @@ export interface Correction {
   /** Ready to paste. It asks for help if a part of the typed line has no counterpart. */
   readonly line: string;
   readonly explanation: string | undefined;
-  /** Whether the line was recognized by a phrase of `knownAs`, and all of it was understood. */
-  readonly isKnownPhrase: boolean;
+  /** Whether a phrase of `knownAs` has made another line than the command's own name would. */
+  readonly isRewritten: boolean;
   readonly unknownFlags: readonly string[];
 }
 
 interface Candidate extends Correction {
   readonly points: number;
+  readonly isOwnName: boolean;
 }
 
 /** One way to name a command. */
@@ -69,7 +70,17 @@ export async function correctionsOf(
   const best = candidates.filter(({ points }) => points === most);
   return best
     .filter(({ command }, at) => best.findIndex((other) => other.command === command) === at)
-    .slice(0, MAX_CORRECTIONS);
+    .slice(0, MAX_CORRECTIONS)
+    .map((chosen) => {
+      const isPlain = candidates.some(
+        ({ isOwnName, line }) => isOwnName && haveSameWords(line, chosen.line),
+      );
+      return { ...chosen, isRewritten: chosen.isRewritten && !isPlain };
+    });
+}
+
+function haveSameWords(one: string, other: string): boolean {
+  return String(one.split(' ').sort()) === String(other.split(' ').sort());
 }
 
 function allFlags(command: ManifestCommand, ofServer: Flags): Flags {
@@ -122,9 +133,10 @@ function candidateOf(
   const isComplete = isUnderstood && !wantsHelp;
   return {
     command,
+    isOwnName,
     line: isComplete ? meantLine(command, phrase, typed, match) : helpLine(command),
     explanation: isComplete ? phrase.explanation : undefined,
-    isKnownPhrase: isComplete && phrase.meant !== undefined,
+    isRewritten: isComplete && phrase.meant !== undefined,
     unknownFlags: wantsHelp ? [] : unknownFlags,
     points: match.points + bias - (isUnderstood ? 0 : UNEXPLAINED),
   };

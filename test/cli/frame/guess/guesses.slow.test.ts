@@ -134,6 +134,7 @@ const GUESSES: [string, string, number?][] = [
   // A line without the flag or the argument would delete something else.
   ['del /app/color --if-version 3', 'del --help'],
   ['rm /app/color /app/size', 'del --help'],
+  ['get k --limit=many --user a:b', 'get --help'],
   ['xyzzy', '--help'],
   ['lease xyzzy', 'lease --help'],
 ];
@@ -189,14 +190,18 @@ describe('a line that is no guess', () => {
     expect((await run(['delete', '--help'])).stdout).toContain('etcdkit delete-moved');
   });
 
-  it.each(['del a b c', 'del a --prefix --from-key', 'put', 'snapshot status missing.db'])(
-    'gets no other line when it fails: %s',
-    async (line) => {
-      const { stderr, exitCode } = await run(wordsOf(line));
-      expect(exitCode).not.toBe(0);
-      expect(suggestedIn(stderr)).toEqual([]);
-    },
-  );
+  it.each([
+    'del a b c',
+    'del a --prefix --from-key',
+    'put',
+    'snapshot status missing.db',
+    'del a --prefix --from-key --user=a:b -wjson',
+    'backup run --to=backups --keep=often --password=x',
+  ])('gets no other line when it fails: %s', async (line) => {
+    const { stderr, exitCode } = await run(wordsOf(line));
+    expect(exitCode).not.toBe(0);
+    expect(suggestedIn(stderr)).toEqual([]);
+  });
 
   it('prints no line of JSON before its error, unless it is debugged', async () => {
     const line = ['lease', 'revoke', '1'];
