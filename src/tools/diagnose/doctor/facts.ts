@@ -183,7 +183,7 @@ interface LimitsFacts {
 }
 
 /** A URL at which members reach each other over TLS. */
-export interface PeerFacts {
+interface PeerFacts {
   readonly endpoint: string;
   readonly certificate: CertificateFacts;
 }

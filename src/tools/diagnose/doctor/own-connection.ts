@@ -3,7 +3,7 @@ import type { SettingsFacts } from './start-facts.js';
 import { isWildcard, urlParts, urlText } from './urls.js';
 
 /** The values of the connection flags; those that the settings do not tell are absent. */
-export interface OwnConnection {
+interface OwnConnection {
   endpoints?: string[];
   cacert?: string;
   cert?: string;

@@ -27,7 +27,7 @@ export function isWildcard(host: string): boolean {
 type Hosts = SettingsFacts['hosts'];
 
 /** Whether two URLs lead to the same port. Like etcd, it compares hosts by their addresses. */
-export function isSameAddress(one: string, other: string, hosts: Hosts = {}): boolean {
+function isSameAddress(one: string, other: string, hosts: Hosts = {}): boolean {
   const [a, b] = [urlParts(one), urlParts(other)];
   if (a === undefined || b === undefined) return one === other;
   const addresses = (host: string) => [host, ...(hosts[host]?.addresses ?? [])];

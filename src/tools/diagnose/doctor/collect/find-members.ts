@@ -16,7 +16,7 @@ export interface Search {
   readonly omissions: Omissions;
 }
 
-export interface FoundCluster {
+interface FoundCluster {
   /** The servers at the endpoints that the user has named. */
   readonly named: readonly ExaminedServer[];
   readonly examined: readonly ExaminedServer[];

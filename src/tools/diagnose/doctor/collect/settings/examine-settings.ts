@@ -37,7 +37,7 @@ const FILES = [
   'peer-crl-file',
 ];
 
-export interface SettingsOptions {
+interface SettingsOptions {
   readonly fs: Fs;
   readonly knowledge: SettingKnowledge;
   /** The release of etcd that the member's log names. */
