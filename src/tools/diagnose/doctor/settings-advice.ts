@@ -60,7 +60,9 @@ export function unitOf(settings: SettingsFacts | undefined): string | undefined 
 export function startStep({ name: member, settings }: Started, action: 'start' | 'restart'): Step {
   const unit = unitOf(settings);
   if (settings?.form === 'manifest') {
-    const text = `The kubelet then starts ${member} again: at once if the manifest has changed, or else within five minutes`;
+    const otherwise =
+      action === 'start' ? 'within five minutes' : 'when you move it out of its directory and back';
+    const text = `The kubelet then starts ${member} again: at once if the manifest has changed, or else ${otherwise}`;
     return { text, member, action };
   }
   const text = action === 'start' ? `Then start ${member}` : `Then restart ${member}`;
