@@ -80,7 +80,7 @@ describe.each(AGED_SERVERS)('an aged directory of %s', (server) => {
     const userAt = (at: number) => expected.find((each) => each.revision === at)?.user;
     expect(named.length).toBeGreaterThan(0);
     expect(named.map(({ user }) => user)).toEqual(named.map((each) => userAt(each.revision)));
-    const { lanes } = await ui.ask('activity');
+    const { lanes } = await ui.ask('activity', { routine: '1' });
     expect(total(lanes, 'writes') + total(lanes, 'deletions')).toBe(expected.length);
     for (const at of [compacted, revision]) {
       expect(await allKeys(ui, { rev: String(at) })).toEqual([...keysAt(record, at).keys()]);
