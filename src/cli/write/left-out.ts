@@ -15,7 +15,7 @@ import type { WriteTarget } from './write-target.js';
 /** At most this many actions are named, and of each this many changes. The others are counted. */
 const LISTED = { actions: 20, changes: 100 };
 
-export interface Write {
+interface Write {
   /** Has the changes that are taken back. */
   readonly source: KeySource;
   /** The last revision before the write. */

@@ -23,7 +23,7 @@ type Value = PlainValue | undefined;
  * What has moved forward. `clocks`: only times, and numbers that no person would type. `counters`:
  * also other numbers, which may as well be settings.
  */
-export type Progress = 'clocks' | 'counters';
+type Progress = 'clocks' | 'counters';
 
 /** Returns undefined if the values differ in anything but rising times and numbers. */
 export function progressOf(before: Value, after: Value, depth = 0): Progress | undefined {
