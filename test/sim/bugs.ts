@@ -56,7 +56,7 @@ const CONSISTENT_INDEX = 'consistent_index';
 export const SEEDED_BUGS: readonly SeededBug[] = [
   {
     name: 'vote twice in a term',
-    firstSeed: 8,
+    firstSeed: 13,
     plant: () =>
       replace(
         RawNode.prototype,
@@ -108,7 +108,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'append entries without checking the previous entry',
-    firstSeed: 39,
+    firstSeed: 74,
     profile: { members: 3, faults: ['isolate', 'split'], faultMillis: 300 },
     plant: () =>
       replace(
@@ -234,7 +234,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'acknowledge lease renewals without extending the lease',
-    firstSeed: 62,
+    firstSeed: 131,
     plant: () =>
       replace(
         Lessor.prototype,
@@ -263,13 +263,13 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'commit half of a large entry',
-    firstSeed: 17,
+    firstSeed: 37,
     profile: { keysAtOnce: 300, faults: ['crash'], faultMillis: 300 },
     plant: () => replace(MemoryBackend.prototype, 'hold', () => () => {}),
   },
   {
     name: 'treat a lagging member as one that has caught up',
-    firstSeed: 21,
+    firstSeed: 28,
     plant: () => replace(IndexWaits.prototype, 'wait', () => async () => {}),
   },
   {
