@@ -19,7 +19,7 @@ export function actionsIn(jsonl: string): ActionRecord[] {
 }
 
 /** Stops the clock, so that no load turns a burst into two. Returns a function that lets time pass. */
-export function stopClock(): (seconds?: number) => void {
+function stopClock(): (seconds?: number) => void {
   vi.useFakeTimers({ toFake: ['Date'] });
   onTestFinished(() => void vi.useRealTimers());
   return (seconds = 10) => {
