@@ -21,8 +21,9 @@ export function gradeKeys(start: StartingState, final: FinalState): KeyGrades {
   const { replay, losses, oddKeys } = final;
   const doubts = new Map(losses.doubts);
   for (const [key, { revision, reason }] of findings.doubts) {
-    const isLast = replay.modRevisionOf(key) <= revision;
-    if (isLast && !isInLog(start, revision)) doubts.set(key, reason);
+    const atStart = replay.store.reader.lookUp(key, final.startRevision)?.main ?? 0;
+    const isUnchanged = replay.modRevisionOf(key) === atStart;
+    if (isUnchanged && !isInLog(start, revision)) doubts.set(key, reason);
   }
   const reasonOf = ({ key, main }: IndexEntry): string | undefined => {
     if (oddKeys.has(key)) return ODD_CONDITION;

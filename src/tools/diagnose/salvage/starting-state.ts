@@ -227,7 +227,7 @@ function noteContradictions(
 function uncheckedRevisionOf({ merged, comparison, copies }: Reconciled): number {
   const { newest, findings } = merged;
   const compared = isUnplacedBackup(newest) ? undefined : comparison?.uncheckedRevision;
-  const beforeLog = Math.min(compared ?? newest.revision, newest.provedAfter);
+  const beforeLog = compared ?? Math.min(newest.revision, newest.provedAfter);
   const reaching = copies.filter(({ revision }) => revision >= beforeLog);
   const isWitnessed =
     new Set(reaching.map(({ witness }) => witness)).size > 1 ||

@@ -119,6 +119,14 @@ describe('a block of zeros in a value that is older than the log', () => {
     expect(await salvage([member])).toMatchObject({ verdict: 'unchecked', values: ALL });
   });
 
+  it('is no loss if a later entry deletes or replaces the value', async () => {
+    for (const last of ['del /2', 'put /2 new']) {
+      const member = await writeMember([...PUTS, last], { logFrom: 15, applied: 16 });
+      await zeroInside(member.database, 'v2.');
+      expect(await salvage([member])).toMatchObject({ exitCode: 0, uncertain_keys: [] });
+    }
+  });
+
   it('stays doubtful if the backup was made after the damage', async () => {
     const { database } = await damaged();
     await appendHash(nodeFs, database);
@@ -237,6 +245,16 @@ describe('a lost page', () => {
     );
     expect(report).toMatchObject({ exitCode: 7, lost: ['/1'] });
   });
+});
+
+it('a row with a damaged revision is left out if a proved copy has none there', async () => {
+  const requests = ['put /a a', 'del /a', 'put /b b'];
+  const [a, b] = [
+    await writeMember(requests, { voters: 3 }),
+    await writeMember(requests, { id: 2, voters: 3 }),
+  ];
+  await edit(b.database, '\x03_\0\0\0\0\0\0\0\0t', (bytes, at) => bytes.fill(4, at + 9, at + 10));
+  expect(await rowsIn((await salvage([b, a])).to)).toEqual(await rowsIn(a.database));
 });
 
 describe('a backup', () => {

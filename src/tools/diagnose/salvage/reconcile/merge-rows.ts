@@ -132,6 +132,9 @@ class RowJudge {
     // A restore that bumps the revision leaves a row with an empty value.
     if (best.row[1].length === 0) return best.row;
     const key = keyText(keyOf(best.row[1]));
+    // Such a row has a damaged revision.
+    const isRefuted = lacking.some((each) => revision > Math.max(each.compacted, each.provedAfter));
+    if (isRefuted && !best.evidence.isProved) return undefined;
     const isRemoved = lacking.some(({ compacted }) => revision <= compacted);
     const isAccounted = versions.some(({ holders }) =>
       holders.some((each) => this.#tellsFate(each, revision)),
