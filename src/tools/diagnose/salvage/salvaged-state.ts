@@ -55,8 +55,7 @@ export async function salvageState(
   await requireSpace(remains, copies, target);
   const cut = await findCutEntries(fs, members, log, faults, cleanups);
 
-  const reconciled =
-    copies.length > 0 ? await reconcile(remains, { copies, fragments }) : undefined;
+  const reconciled = await reconcile(remains, { copies, fragments });
   const start = reconciled ? await startingState(remains, reconciled) : emptyState(remains);
   const final = await applyLog(remains, { start, cut });
 

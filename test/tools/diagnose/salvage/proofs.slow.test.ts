@@ -33,7 +33,7 @@ import { differentKeys, hashOfFiles, keysIn, type SalvageJson } from './support.
 const COUNT = Number(process.env.ETCDKIT_SALVAGE_SEEDS ?? 48);
 const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
 /** The log has lost its end, and the database is wrong or gone. */
-const HARD_SEEDS = [83, 94, 171, 664, 850, 971];
+const HARD_SEEDS = [83, 94, 117, 119, 123, 171, 664, 850, 971];
 const SERVERS = ['etcd-3.4', 'etcd-3.5', 'etcd-3.7'] as const;
 const SHAPES: readonly AgedShape[] = [
   'whole',
@@ -243,6 +243,13 @@ async function check(
   assert.equal(await hashOfFiles(directory), before, 'the files were changed');
   const provable = await provableKeys(original, aged);
   const isHit = hits(damage, 'database');
+  // Without a database, nothing tells a backup from before a restore from one of another cluster.
+  const isRefused =
+    aged.shape === 'restored' && exitCode === 3 && /does not match the log/.test(stderr);
+  if (isRefused && isHit.every(Boolean)) {
+    count('backups from before a restore were refused, and left out');
+    return check(original, aged, damage);
+  }
   if (
     stderr.includes('nothing can be salvaged') &&
     !backup &&

@@ -111,11 +111,12 @@ function canStart({ condition, position }: Copy): boolean {
 }
 
 /**
- * The index of a copy counts only if its last rows can be compared with the replay. Entries beyond
+ * The index of a copy counts only if it has the rows of its last entries to compare with the replay.
+ * Entries beyond
  * that are left to the last step, which checks them against the revisions that clients name.
  */
 function goalOf(copies: readonly Copy[]): { readonly index: number; readonly revision: number } {
-  const ended = copies.filter(({ condition }) => condition !== 'end-lost');
+  const ended = copies.filter(({ condition }) => condition === 'sound' || condition === 'damaged');
   return {
     index: Math.max(0, ...ended.map(indexOf)),
     revision: Math.max(1, ...copies.map(({ revision }) => revision)),

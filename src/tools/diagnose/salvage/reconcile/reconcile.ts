@@ -44,9 +44,15 @@ interface Dispute {
  * Merges the copies, and compares the result with the log. If rows are then still missing or in
  * doubt, it looks for them in free pages and in the log's requests, and merges once more. These two
  * are not searched at first, because each costs a pass over its files.
+ * @returns undefined if there is no copy of the history that the log has
  */
-export async function reconcile(remains: Remains, gathered: Gathered): Promise<Reconciled> {
-  const { merged: first, copies, fragments, disputes } = await mergeOneHistory(remains, gathered);
+export async function reconcile(
+  remains: Remains,
+  gathered: Gathered,
+): Promise<Reconciled | undefined> {
+  const history = await mergeOneHistory(remains, gathered);
+  if (history === undefined) return undefined;
+  const { merged: first, copies, fragments, disputes } = history;
   // A comparison holds every key of the log, so the first one is let go before the second is made.
   let placed: Placed | undefined = await compareWithLog(remains, first, copies);
   const further = await furtherSources(remains, first, copies, placed.comparison);
@@ -65,7 +71,7 @@ async function mergeOneHistory(remains: Remains, gathered: Gathered) {
   let [stored, fragments] = [gathered.copies, gathered.fragments];
   let replayed = await replayedCopy(remains, stored);
   const disputes: Dispute[] = [];
-  for (;;) {
+  while (stored.length > 0) {
     const copies = replayed === undefined ? stored : [...stored, replayed];
     const merged = await mergeCopies(remains, copies, fragments);
     const fork = merged.disagreements.worstFork(remains.cluster.length < 2);
@@ -85,8 +91,10 @@ async function mergeOneHistory(remains: Remains, gathered: Gathered) {
     fragments = [...fragments, dropped].map((each) =>
       isOfFork(each) ? rowsOnly(each, agreedUpTo) : each,
     );
-    if (replayed?.start === dropped) replayed = await replayedCopy(remains, stored);
+    // The dropped copy may have decided where the replay began or ended.
+    replayed &&= await replayedCopy(remains, stored);
   }
+  return undefined;
 }
 
 function forkText(
