@@ -32,7 +32,7 @@ import { differentKeys, hashOfFiles, keysIn, type SalvageJson } from './support.
 
 const COUNT = Number(process.env.ETCDKIT_SALVAGE_SEEDS ?? 48);
 const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
-/** The log has lost its end, and the database is wrong or gone. */
+/** The log has lost its end or the member has slipped, and the database is wrong or gone. */
 const HARD_SEEDS = [83, 94, 117, 119, 123, 171, 664, 850, 971];
 const SERVERS = ['etcd-3.4', 'etcd-3.5', 'etcd-3.7'] as const;
 const SHAPES: readonly AgedShape[] = [
@@ -116,7 +116,8 @@ async function checkLaws(
   const alone = await check(original, aged, damage);
   count(alone.outcome);
   const backed = await check(original, aged, damage, backup);
-  assertNoWorse('a backup', alone, backed);
+  // After a skipped entry, an exact replay can decide a condition otherwise than the member did.
+  assertNoWorse('a backup', alone, backed, hasSlipped(aged) ? backed.listed : new Set());
   if (backup.isOfDayBefore) addShares(alone, backed);
 
   const keepsBackup = random.integer(2) === 0;
@@ -137,7 +138,10 @@ function assertNoWorse(
   given: Result,
   exempt = new Set<string>(),
 ): void {
-  const spoiled = [...without.right].filter((key) => !given.right.has(key) && !exempt.has(key));
+  const worse = [...without.right].filter((key) => !given.right.has(key));
+  const spoiled = worse.filter((key) => !exempt.has(key));
+  if (worse.length > 0)
+    count(`exceptions: false data or skipped entries, and ${source} spoils listed keys`);
   const reports = `without it: ${without.stdout} with it: ${given.stdout}`;
   assert(spoiled.length === 0, `${source} has spoiled ${spoiled}; ${reports}`);
   const isLosing = without.hasRights && !given.hasRights && exempt.size === 0;
