@@ -1,4 +1,5 @@
 import { onTestFinished, vi } from 'vitest';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { type Fields, Scene } from '../kubernetes-restore/scene.js';
 import { commandsFor, output } from '../time/support.js';
 
@@ -21,7 +22,12 @@ export function actionsIn(jsonl: string): ActionRecord[] {
 /** Stops the clock, so that no load turns a burst into two. Returns a function that lets time pass. */
 function stopClock(): (seconds?: number) => void {
   vi.useFakeTimers({ toFake: ['Date'] });
-  onTestFinished(() => void vi.useRealTimers());
+  // The servers ignore fake timers.
+  const clock = vi.spyOn(nodeClock, 'wallMillis').mockImplementation(() => Date.now());
+  onTestFinished(() => {
+    clock.mockRestore();
+    vi.useRealTimers();
+  });
   return (seconds = 10) => {
     vi.setSystemTime(Date.now() + 1000 * seconds);
     // A member dates requests by a reading of the clock that it keeps for a real millisecond.
