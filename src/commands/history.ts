@@ -39,7 +39,7 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     '<%= config.bin %> history /app/settings',
     '# Also what the cluster has compacted\n<%= config.bin %> history --context prod -n shop --since yesterday',
     '<%= config.bin %> history /app/ --prefix --summary --from backup.db',
-    '<%= config.bin %> history -n shop deployment/web',
+    '# One Kubernetes object\n<%= config.bin %> history -n shop deployment/web',
     '# For a script\n<%= config.bin %> history --since 1h --actions -w jsonl',
     '# When a Kubernetes namespace was deleted\n<%= config.bin %> history --namespace shop --summary',
   ];

@@ -65,7 +65,7 @@ export default class Revert extends SourceCommand<typeof FLAGS> {
     'undo|rollback|reset => --all-keys --since 10m --dry-run # To see how the last ten minutes would be taken back',
     'undo|rollback --rev=REVISIONS => --rev REVISIONS',
     'undo|rollback -n|--namespace=NAME => --namespace NAME --since 10m --dry-run',
-    'rollout undo KIND NAME => --kind KIND --name NAME --since 1h --dry-run',
+    'rollout undo KIND NAME => --kind KIND --name NAME --dry-run # To see how its last change would be taken back',
   ];
   static override formats = ['simple', 'json'] as const;
   static override usage = 'revert [options] [key]';
