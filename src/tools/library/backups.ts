@@ -4,6 +4,7 @@ import { nodeEnvironment } from '../../base/platform/process/node-environment.js
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
+import { withTlsFiles } from '../../client/tls-files.js';
 import { COMPRESSIONS } from '../backup/compression-kind.js';
 import { encryptionKeys } from '../backup/encryption-keys.js';
 import * as backups from '../backup/make-backup.js';
@@ -62,7 +63,7 @@ export async function makeBackup(
     const choice = await chooseMember({
       endpoints: typeof endpoints === 'string' ? endpoints.split(',') : endpoints,
       async connect(endpoint) {
-        const client = new Client({ ...cluster, endpoints: [endpoint] });
+        const client = new Client(withTlsFiles({ ...cluster, endpoints: [endpoint] }));
         clients.push(client);
         return client;
       },

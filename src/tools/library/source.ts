@@ -1,6 +1,7 @@
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { ToolError } from '../../base/tool-error.js';
 import { Client, type ClientOptions } from '../../client/client.js';
+import { withTlsFiles } from '../../client/tls-files.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RecoveryTarget } from '../backup/recovery-target.js';
 import { read } from '../read/read.js';
@@ -81,7 +82,8 @@ export async function openSource(
   const range = prefixRange(prefix);
   let client: Client | undefined;
   let opened: open.Source | undefined;
-  const connect = (settings: ClientOptions): Client => (client = new Client(settings));
+  const connect = (settings: ClientOptions): Client =>
+    (client = new Client(withTlsFiles(settings)));
   const close = async (): Promise<void> => {
     client?.close();
     await opened?.close();
