@@ -2,7 +2,7 @@ name: Audit
 
 on:
   schedule:
-    - cron: '17 5 * * *'
+    - cron: "17 5 * * *"
   workflow_dispatch:
 
 permissions:
