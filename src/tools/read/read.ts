@@ -2,7 +2,7 @@ import { Completeness, type Shortfall } from '../sources/completeness.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 
 /** Most questions read one source. A comparison may read two. */
-export type Sources = readonly [KeySource, ...KeySource[]];
+type Sources = readonly [KeySource, ...KeySource[]];
 
 /** What somebody wants to know. Its answer may be long, so it comes in parts and a summary. */
 export interface Question<Part, Summary> {
@@ -18,7 +18,7 @@ export interface ReadResult<Summary> {
 }
 
 /** An answer that is being read. Its parts can be iterated once. */
-export interface Reading<Part, Summary> extends AsyncIterable<Part> {
+interface Reading<Part, Summary> extends AsyncIterable<Part> {
   /** Call it after the last part. It waits for the checks of the sources. */
   result(): Promise<ReadResult<Summary>>;
 }
