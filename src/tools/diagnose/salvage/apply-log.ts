@@ -11,9 +11,9 @@ import {
 } from '../../replay/state/replayed-file.js';
 import { applyCutEntries, type CutEntries } from './broken-copies.js';
 import { InexactReplay } from './inexact-replay.js';
-import { NamedRevisions } from './named-revisions.js';
 import { hasItsEnd, meetsEveryMajority } from './shared/log-end.js';
 import { type Losses, rangeText } from './shared/losses.js';
+import { NamedRevisions } from './shared/named-revisions.js';
 import type { Remains } from './shared/remains.js';
 import type { StartingState } from './starting-state.js';
 

@@ -1,7 +1,9 @@
 import { lastSoundIndex, termAt } from '../../../logs/log-coverage.js';
 import type { EntryLog } from '../../../logs/merged-log.js';
+import { loggedRequestOf } from '../../../replay/outcomes/logged-request.js';
 import { LogContents } from '../../../replay/state/log-contents.js';
 import { writeReplayed } from '../../../replay/state/replayed-file.js';
+import { NamedRevisions } from '../shared/named-revisions.js';
 import type { Remains } from '../shared/remains.js';
 import { complementOf } from '../shared/revision-ranges.js';
 import { type Copy, indexOf, wholeRows } from './copy.js';
@@ -51,6 +53,8 @@ export async function replayedCopy(
   const view = { fs, path: remains.scratchPath() };
   const { valueKeys } = await LogContents.of(log);
   const lastTerm = start?.position?.term ?? 0;
+  const lastCovered = Math.max(1, ...copies.map(({ covered }) => covered.at(-1)?.high ?? 0));
+  let named: NamedRevisions | undefined;
   let position = { index: from, term: lastTerm };
   const { revision, compacted } = await writeReplayed(
     { ...view, base: start?.view, valueKeys, onProgress },
@@ -62,7 +66,13 @@ export async function replayedCopy(
           const { index, term, status } = entry;
           const isNext = index === position.index + 1 && term >= lastTerm && status !== 'doubtful';
           if (!isNext || isPastGoal(position.index, store.currentRevision)) return undefined;
-          if (replay.apply(entry)) position = { index, term };
+          // Beyond the rows that can be compared, only its clients show that an only member has slipped.
+          if (remains.cluster.length < 2 && store.currentRevision >= lastCovered)
+            named ??= new NamedRevisions(store);
+          const logged = loggedRequestOf(entry);
+          named?.take(index, logged);
+          if (named?.firstOdd === undefined && replay.apply(entry, logged))
+            position = { index, term };
           return replay.backpressure();
         },
         { from: from + 1, to: Math.min(to, lastCommitted(log, remains, copies)) },

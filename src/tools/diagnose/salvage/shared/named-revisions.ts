@@ -1,8 +1,8 @@
-import { type KeyText, keyText } from '../../../base/bytes.js';
-import type { MvccStore } from '../../../storage/mvcc/store.js';
-import { demandedRevision } from '../../replay/outcomes/known-keys.js';
-import { type LoggedRequest, operationOf } from '../../replay/outcomes/logged-request.js';
-import { forEachWrite, keysOf } from '../../replay/outcomes/writes.js';
+import { type KeyText, keyText } from '../../../../base/bytes.js';
+import type { MvccStore } from '../../../../storage/mvcc/store.js';
+import { demandedRevision } from '../../../replay/outcomes/known-keys.js';
+import { type LoggedRequest, operationOf } from '../../../replay/outcomes/logged-request.js';
+import { forEachWrite, keysOf } from '../../../replay/outcomes/writes.js';
 
 /** Clients make up no more revisions than this without naming a true one in between. */
 const MAX_MADE_UP = 8;
