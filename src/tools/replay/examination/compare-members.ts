@@ -39,7 +39,7 @@ export function revisionOf({ verdict }: ExaminedDatabase): number {
 }
 
 /** Compares the content of each two databases whose rows can all be read. */
-export async function comparePairs(
+async function comparePairs(
   databases: readonly NamedDatabase[],
   log: EntryLog | undefined,
 ): Promise<DatabasePair[]> {
