@@ -90,12 +90,12 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
       const [verdicts, notes] = [diagnose(facts), notesOf(facts)];
       const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
       const width = this.terminal.columns ?? Number.POSITIVE_INFINITY;
-      const fit = (text: string, indentation: number) =>
+      const breakLines = (text: string, indentation: number) =>
         fillLines(text.split(' '), width - indentation);
       await this.write(
         format === 'json'
           ? reportJson(facts, verdicts, notes)
-          : reportText(facts, verdicts, colours, { notes, fit }),
+          : reportText(facts, verdicts, colours, { notes, breakLines }),
       );
       if (verdicts.length > 0) throw new CommandFailure(ExitCode.Error);
     });

@@ -13,7 +13,7 @@ type Line =
 interface ReportOptions {
   readonly notes?: readonly string[];
   /** Breaks a text into lines that leave room for an indentation. */
-  readonly fit?: (text: string, indentation: number) => readonly string[];
+  readonly breakLines?: (text: string, indentation: number) => readonly string[];
 }
 
 /** Formats the result for a terminal. */
@@ -21,7 +21,7 @@ export function reportText(
   facts: Facts,
   verdicts: readonly Verdict[],
   colours: Colours = NO_COLOURS,
-  { notes = directoryNotes(facts), fit = (text) => [text] }: ReportOptions = {},
+  { notes = directoryNotes(facts), breakLines = (text) => [text] }: ReportOptions = {},
 ): string {
   const lines: Line[] = [
     ...verdicts.flatMap((verdict, at) => [...verdictLines(verdict, at + 1), '']),
@@ -38,7 +38,7 @@ export function reportText(
   ];
   const fitted = (text: string): readonly string[] => {
     const [head = ''] = /^(\d+\. | *- | *)/.exec(text) ?? [];
-    const parts = fit(text.slice(head.length), head.length);
+    const parts = breakLines(text.slice(head.length), head.length);
     return parts.map((part, at) => (at === 0 ? head : ' '.repeat(head.length)) + part);
   };
   const shown = lines.flatMap((line) => {

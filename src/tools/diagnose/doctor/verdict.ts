@@ -1,7 +1,7 @@
 import type { Facts } from './facts.js';
 
 /** A change to the settings of a member. */
-export interface Change {
+interface Change {
   /** The name of a flag without dashes, or `image` or `hostPath` in a manifest. */
   readonly setting: string;
   /** Null if the setting is to be removed. */

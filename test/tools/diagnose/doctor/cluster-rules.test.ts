@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Facts, PortFacts } from '../../../../src/tools/diagnose/doctor/facts.js';
 import { diagnose } from '../../../../src/tools/diagnose/doctor/rules/diagnose.js';
 import { notesOf } from '../../../../src/tools/diagnose/doctor/rules/notes.js';
-import { cluster, type ServerOptions, server } from './facts.js';
+import { cluster, member, type ServerOptions, server, silentServer } from './facts.js';
 import { commandsOf } from './verdicts.js';
 
 const ids = (facts: Facts): string[] => diagnose(facts).map(({ id }) => id);
@@ -94,13 +94,23 @@ describe('what refuses writes', () => {
 
   it('may be entries that wait to be applied, unless they are gone a moment later', () => {
     const status = { committedIndex: 9000, appliedIndex: 1000 };
-    const after = (applied: number) => {
+    const idsWith = (applied: number) => {
       const last = {
         etcd_server_proposals_committed_total: 9000,
         etcd_server_proposals_applied_total: applied,
       };
       return ids(cluster([server(1, { status, last })]));
     };
-    expect([after(1100), after(8900)]).toEqual([['apply-lags'], []]);
+    expect([idsWith(1100), idsWith(8900)]).toEqual([['apply-lags'], []]);
   });
+});
+
+it('a member that was restored is at fault only if the others have seen it run', () => {
+  const unstarted = ALL.map((each) => member(each, { clientUrls: [] }));
+  const url = 'http://10.0.0.3:2380';
+  const ports: PortFacts[] = [{ url, role: 'peer', state: 'etcd', members: unstarted }];
+  const facts = cluster([server(1), server(2), silentServer(3)], { ports, clusterId: 'c1' });
+  expect(ids(facts)).toEqual(['data-rolled-back']);
+  const members = [member(1), member(2), ...unstarted.slice(2)];
+  expect(ids({ ...facts, members })).toEqual(['no-leader']);
 });

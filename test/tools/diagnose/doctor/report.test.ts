@@ -32,8 +32,9 @@ describe('the report', () => {
 
   it('fits a terminal, except for its commands', () => {
     const facts = cluster([server(1), server(2), silentServer(3)]);
-    const fit = (text: string, indentation: number) => fillLines(text.split(' '), 40 - indentation);
-    const text = reportText(facts, diagnose(facts), undefined, { fit });
+    const breakLines = (text: string, indentation: number) =>
+      fillLines(text.split(' '), 40 - indentation);
+    const text = reportText(facts, diagnose(facts), undefined, { breakLines });
     expect(text).toMatch(/^1\. The cause was not found: m3 does not\n {3}run\n/);
     expect(text.split('\n').filter(({ length }) => length > 40)).toEqual([
       expect.stringMatching(/^ {5}journalctl .*:2379$/),

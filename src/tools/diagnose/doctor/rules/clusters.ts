@@ -166,3 +166,31 @@ export const copiedDirectory: SubjectRule = (subject, facts) => {
     },
   ];
 };
+
+/**
+ * Reports a member that was restored while the others went on. Its ids are computed from the flags,
+ * so they may be the same as before. A cluster that was restored with it would not know it yet.
+ */
+export const restoredAlone: SubjectRule = (subject, facts) => {
+  const { name, member, directory, condition, peerUrls } = subject;
+  if (!member?.clientUrls.length || condition === 'serving' || !hasLeader(facts)) return [];
+  const isStored = directory?.isFreshlyRestored === true && directory.memberId === member.id;
+  const port = portsAt(facts, 'peer', peerUrls).find(({ members = [] }) => {
+    return members.length > 1 && members.every(({ clientUrls }) => clientUrls.length === 0);
+  });
+  if (!isDown(facts, member) || (!isStored && port === undefined)) return [];
+  const text = `To take the whole cluster back to a snapshot, stop all members and restore it on each, instead of the next steps`;
+  return [
+    {
+      id: 'data-rolled-back',
+      title: `${name} alone was ${isStored ? 'restored from a snapshot' : 'restored or emptied'}, and cannot rejoin the members that went on`,
+      evidence: [
+        isStored
+          ? `no member has served from ${directory.path} since it was restored, but ${name} has run in the cluster`
+          : `${name} has run in the cluster, but at ${port?.url} it knows of no member that has ever run`,
+        ...othersText(facts, subject),
+      ],
+      next: [{ text, optional: true }, ...replacementSteps(facts, member, directory)],
+    },
+  ];
+};

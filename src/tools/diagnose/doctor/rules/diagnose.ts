@@ -6,7 +6,7 @@ import { wrongClientAddress, wrongPeerAddress } from './addresses.js';
 import { expiredCertificates, expiringCertificates } from './certificates.js';
 import { largeReads, runawayWatcher } from './clients.js';
 import { clocks } from './clocks.js';
-import { copiedDirectory, otherClusters } from './clusters.js';
+import { copiedDirectory, otherClusters, restoredAlone } from './clusters.js';
 import { connection } from './connection.js';
 import { damagedDirectories, fullDirectories, removedMembers } from './directories.js';
 import { slowDisk } from './disk.js';
@@ -43,6 +43,7 @@ const CLUSTER_CAUSES: readonly Rule[] = [
     copiedDirectory,
     unusedLog,
     unusablePorts,
+    restoredAlone,
     wrongSelf,
     failedJoin,
     versionStep,
