@@ -108,12 +108,18 @@ export class HistoryReader {
   ): AsyncGenerator<readonly KeyChange[]> {
     const { range } = this.#options;
     const { compacted } = revisions;
-    if (this.#isOneKey && compacted > 0 && from <= compacted) {
-      const keyValue = await knownKey(source, range.key, compacted);
-      const isWanted = keyValue && keyValue.modRevision >= from && keyValue.modRevision <= to;
-      if (isWanted) yield [{ isDelete: false, keyValue, previous: undefined }];
-    }
-    const request = { range, from: Math.max(from, compacted + 1), to, keptFrom, acceptsLoss: true };
+    const hasKeptValue = this.#isOneKey && compacted > 0 && from <= compacted;
+    const kept = hasKeptValue ? await knownKey(source, range.key, compacted) : undefined;
+    if (kept && kept.modRevision >= from && kept.modRevision <= to)
+      yield [{ isDelete: false, keyValue: kept, previous: undefined }];
+    const request = {
+      range,
+      from: Math.max(from, compacted + 1),
+      to,
+      keptFrom,
+      knownVersion: kept,
+      acceptsLoss: true,
+    };
     const batches =
       this.objects?.changes(source, request, revisions) ?? keyHistory(source, request, revisions);
     for await (const changes of batches) {

@@ -26,6 +26,8 @@ export interface HistoryRequest extends ChangesRequest {
   readonly keptFrom?: number | undefined;
   /** Whether the earlier values decide what is written, so that an unreadable backup is an error. */
   readonly needsPrevious?: boolean | undefined;
+  /** A version of a key that the caller has read. It saves the search for it, which may take a backup. */
+  readonly knownVersion?: KeyValue | undefined;
 }
 
 /**
@@ -53,7 +55,9 @@ export async function* keyHistory(
       if (!isWanted(change)) continue;
       const { isDelete, keyValue } = change;
       const { key, modRevision, version } = keyValue;
-      let previous = last.of(key);
+      const { knownVersion } = request;
+      let previous =
+        last.of(key) ?? (isReplacedBy(change, knownVersion) ? knownVersion : undefined);
       // Within a gap, a key may have been deleted and created again.
       const existed = isDelete || version !== 1 || change.gap !== undefined;
       if (!existed) previous = undefined;
@@ -68,6 +72,15 @@ export async function* keyHistory(
     }
     yield found;
   }
+}
+
+function isReplacedBy(
+  { isDelete, keyValue, gap }: SourceChange,
+  old: KeyValue | undefined,
+): boolean {
+  if (old === undefined || isDelete || gap !== undefined || !old.key.equals(keyValue.key))
+    return false;
+  return old.createRevision === keyValue.createRevision && old.version + 1 === keyValue.version;
 }
 
 /** The current values of the keys that were changed most recently. */

@@ -63,6 +63,19 @@ it('questions about objects are answered from what a follower has indexed, witho
   expect(await answers()).toEqual(before);
 }, 120_000);
 
+it('the history of a key takes its first value from the oldest backup, and needs no other', async () => {
+  const [{ home, run }, cluster] = [await workplace(), await startMember()];
+  const store = join(home, 'store');
+  await cluster.put('/k', 'one');
+  await cluster.compact();
+  await cluster.follow(store, async (isStored) => isStored(await cluster.put('/other', 'a')));
+  await cluster.backUp(store);
+  await cluster.follow(store, async (isStored) => isStored(await cluster.put('/k', 'two')));
+  const [, second = ''] = (await readdir(store)).filter((name) => name.includes('.db.')).sort();
+  await writeFile(join(store, second), Buffer.alloc((await stat(join(store, second))).size));
+  expect(await output(run(`history /k --from=${store}`))).toMatch(/-one\n.*\+two\n/);
+});
+
 it('a backup for another key does not hide the revisions that others have, too', async () => {
   const [{ home, run }, cluster] = [await workplace(), await startMember()];
   const [store, own, other] = [

@@ -131,6 +131,7 @@ async function copyOfStore(): Promise<string> {
 async function reading(
   directory: string,
   work: (source: KeySource, changes: Piece) => Promise<void>,
+  scope = ALL_KEYS,
 ): Promise<string[]> {
   const plain = await openStore(directory);
   const { chains, files } = await readInventory(plain);
@@ -149,7 +150,7 @@ async function reading(
     indexFiles: new Set(files.map(({ name }) => name)),
     temporaryDirectory: () => tempDir(),
   };
-  const group = storedPieces(chains, access, ALL_KEYS);
+  const group = storedPieces(chains, access, scope);
   const changes = group.pieces.at(-1) ?? expect.unreachable();
   await work(changes.source, changes).finally(() => group.close());
   return fetched;
@@ -278,6 +279,17 @@ it('indexes count the changes of the files that lie within some revisions', asyn
     }
   });
   expect(fetched.every((name) => name.includes('.index.'))).toBe(true);
+});
+
+it('the full backup is fetched once, also if a read of one key is followed by one of others', async () => {
+  const [key, revision] = [Buffer.from(mapKey(0)), first - 1];
+  const work = async (source: KeySource) => {
+    expect(await keyAt(source, key, revision)).toEqual(valueAt(mapKey(0), revision));
+    source.liftScope();
+    expect(await source.count(ALL_KEYS, revision)).toBe(MAPS / 2);
+  };
+  const fetched = await reading(join(root, 'store'), work, { key, rangeEnd: Buffer.alloc(0) });
+  expect(fetched.filter((name) => name.includes('.db.'))).toHaveLength(1);
 });
 
 it('indexes add at most 15% to the changes, and are encrypted', async () => {

@@ -202,6 +202,13 @@ export class ChainRows {
     }
   }
 
+  /** Gives the unpacked full backup to other rows of the same chain, unless a read is using it. */
+  handOverBackup(heir: ChainRows): void {
+    const { isSearched, loading } = this.blocks[0];
+    if (!isSearched || loading !== undefined || heir.#database !== undefined) return;
+    [heir.#database, this.#database] = [this.#database, undefined];
+  }
+
   /** Returns the granted seconds of the lease that a revision has used. */
   async leaseSeconds(id: bigint, revision: number): Promise<number | undefined> {
     await this.load(this.blocks.find(({ to }) => revision <= to) ?? this.blocks[0]);

@@ -68,6 +68,11 @@ export class RowCache {
       users: 0,
       hasFailed: false,
     };
+    // Rows of fewer keys may have fetched the full backup already.
+    if (!this.#open.includes(held)) {
+      for (const other of this.#open)
+        if (other.chain === chain) other.rows.handOverBackup(held.rows);
+    }
     held.users++;
     const all = [held, ...this.#open.filter((each) => each !== held)];
     const idle = all.slice(KEPT_CHAINS).filter(({ users }) => users === 0);
