@@ -1,4 +1,5 @@
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
+import { inMicrotask } from '../../base/microtask.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeTls } from '../../protocol/tls/node-tls.js';
 import { ciphersForGoKeys } from '../../protocol/tls/tls-ciphers.js';
@@ -69,5 +70,5 @@ export function dial(
 /** Calls `listener` once, asynchronously, even if the socket is already connected. */
 export function whenConnected(socket: Socket, listener: () => void): void {
   if (socket.connecting) socket.once('connect', listener);
-  else queueMicrotask(listener);
+  else inMicrotask(listener);
 }

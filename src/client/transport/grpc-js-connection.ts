@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
   CallCredentials,
   ChannelCredentials,
@@ -9,6 +8,7 @@ import {
   connectivityState,
   type experimental,
 } from '@grpc/grpc-js';
+import { nextTurn } from '../../base/platform/time/real-timers.js';
 import type { Endpoint } from '../endpoint.js';
 import { ConnectFailure, connectEndpoint } from './connect-endpoint.js';
 import type { Connection, ConnectionOptions, Connector } from './connection-options.js';

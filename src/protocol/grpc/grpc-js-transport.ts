@@ -13,6 +13,7 @@ import {
   ServerInterceptingCall,
   type ServerInterceptingCallInterface,
 } from '@grpc/grpc-js';
+import { setImmediate } from '../../base/platform/time/real-timers.js';
 import { localAddressOf, remoteAddressOf } from '../net/address.js';
 import { GrpcCode } from '../proto/errors.js';
 import { verifiedCommonName } from '../tls/server/verified-common-name.js';

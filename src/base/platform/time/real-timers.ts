@@ -31,6 +31,7 @@ export const clearImmediate: typeof globalThis.clearImmediate = real(
   globalThis.clearImmediate,
   'clearImmediate',
 );
+export const nextTick: typeof process.nextTick = real(process.nextTick, 'nextTick');
 export const hrtime: typeof process.hrtime = real(process.hrtime, 'hrtime');
 export const dateNow: () => number = real(Date, 'Date').now;
 

@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
+import { nextTick } from '../../../base/platform/time/real-timers.js';
 import {
   CLIENT_PREFACE,
   DEFAULT_MAX_FRAME_BYTES,
@@ -213,7 +214,7 @@ export class ClientSession extends EventEmitter<SessionEvents> implements Stream
     if (this.#isFlushPlanned) return;
     this.#isFlushPlanned = true;
     // Requests made in the same turn of the event loop are sent in one write.
-    process.nextTick(() => this.#flush());
+    nextTick(() => this.#flush());
   }
 
   #flush(): void {

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.js';
+import { inMicrotask } from '../../../base/microtask.js';
 import { GrpcCode, RpcError } from '../../proto/errors.js';
 import { MESSAGE_PREFIX_BYTES } from '../framing/message-prefix.js';
 import { STREAM_WINDOW_BYTES } from '../http2/limits.js';
@@ -88,7 +89,7 @@ export class RemoteStream extends RemoteCall implements ServerStream {
   end(error?: unknown): void {
     if (this.isOver) return;
     this.finish(error);
-    queueMicrotask(() => this.#close());
+    inMicrotask(() => this.#close());
   }
 
   /** Called for each request message. */
