@@ -13,7 +13,11 @@ it.skipIf(!hasRealEtcd)(
     onTestFinished(() => etcd.stop());
     const cwd = await tempDir();
     await symlink(etcd.dataDir, join(cwd, 'default.etcd'));
-    const blocks = shellBlocks('README.md', 'Four uses');
+    // etcd keeps no times.
+    const blocks = shellBlocks('README.md', 'Four uses').map((block) => ({
+      ...block,
+      text: block.text.replace(/^[\d-]+, UTC\n|^\d\d:\d\d:\d\d +/gm, ''),
+    }));
     expect(await runBlocks(blocks, { cwd, endpoint: etcd.endpoint })).toContain(
       '1 key was taken back',
     );

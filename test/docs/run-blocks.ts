@@ -56,7 +56,7 @@ export async function runBlocks(
   const PATH = [tools, dirname(process.execPath), environment?.PATH ?? process.env.PATH];
   const child = execa(shell, ['-e', '-o', 'pipefail', script, log], {
     cwd: HOME,
-    env: { HOME, TMPDIR: await tempDir(), ...environment, PATH: PATH.join(delimiter) },
+    env: { HOME, TZ: 'UTC', TMPDIR: await tempDir(), ...environment, PATH: PATH.join(delimiter) },
     extendEnv: false,
     stdio: 'ignore',
     detached: true,
