@@ -1,5 +1,5 @@
 import { unknownOptions } from '../base/unknown-options.js';
-import { WatchCreateRequest } from '../protocol/proto/gen/etcdserverpb/rpc.js';
+import { type TxnRequest, WatchCreateRequest } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { CallInspector } from './caller.js';
 import { type ClientOptions, Client as InternalClient } from './client.js';
 import { diagnosisText } from './diagnosis.js';
@@ -68,12 +68,28 @@ const INSPECTOR: CallInspector = {
     if (typeof request === 'object')
       warn(unknownOptions(`the request of ${name} has no field`, request ?? {}, fields, ADVICE));
     else warn([`the request of ${name} must be an object with the fields ${fields.join(', ')}`]);
+    if (name === 'Txn') warn(unknownOperations(request));
+    if (name === 'Put') requireLeaseId(request);
     warn(unknownOptions(`a call of ${name} has no option`, options, CALL_OPTIONS, ADVICE));
   },
   watch(options) {
     warn(unknownOptions('a watch has no option', options, WATCH_OPTIONS, ADVICE));
   },
 };
+
+function unknownOperations(request: unknown): string[] {
+  const { success = [], failure = [] } = (request ?? {}) as Partial<TxnRequest>;
+  const isMade = (each: object): boolean => 'request' in each;
+  if ([...success, ...failure].every(isMade)) return [];
+  return ['the operations of a transaction are made by operation.put({ key, value }) and the like'];
+}
+
+/** @throws TypeError for the response of a grant, which could not be sent anyway */
+function requireLeaseId(request: unknown): void {
+  const { lease } = (request ?? {}) as { lease?: unknown };
+  if (typeof lease === 'object' && lease !== null && 'ID' in lease)
+    throw new TypeError('"lease" is the id of a lease: give the ID of what lease.grant returns');
+}
 
 /**
  * A client of an etcd cluster. The constructor does not connect; the first call does. Calls wait

@@ -24,11 +24,14 @@ export function withTlsFiles(options: ClientOptions): ClientOptions {
 
 function pemOf(name: string, given: string | Buffer | undefined): string | Buffer | undefined {
   if (typeof given !== 'string' || given === '' || given.includes('-----BEGIN')) return given;
+  let content: Buffer;
   try {
-    return readFileSync(given);
+    content = readFileSync(given);
   } catch (error) {
-    // A text without a dot may be a key in base64, which must stay out of errors.
-    const reason = given.includes('.') ? `: ${errorMessage(error)}` : '';
+    // What was given for the key may be the key in another format, which must stay out of errors.
+    const reason = name === 'key' ? '' : `: ${errorMessage(error)}`;
     throw new ClientConfigError(`tls.${name} is neither PEM nor the path of a file${reason}`);
   }
+  if (content.includes('-----BEGIN')) return content;
+  throw new ClientConfigError(`tls.${name} names a file that is not PEM: ${given}`);
 }

@@ -30,6 +30,8 @@ export default class Del extends ClientCommand<typeof FLAGS> {
   static override knownAs = [
     'rm|remove|delete|unlink|unset|erase|drop|hdel|del KEY [-f|--force] => KEY # To delete a key',
     'rm|remove|delete|del FOLDER -r|-R|--recursive|--recurse [-f|--force] => FOLDER --prefix # To delete all keys below a path',
+    'rm|remove|delete KEY OTHER_KEY => KEY # A second argument of "del" would end a range, so delete one key at a time',
+    'rm|remove|delete KIND NAME => --help # Kubernetes objects are deleted with kubectl. To see how keys are',
     'rmdir|deltree FOLDER => FOLDER --prefix # To delete all keys below a path',
     'rm|remove|delete GLOB => GLOB --prefix # To delete all keys with a prefix',
     "flushall|flushdb|flush|clear|truncate => '' --prefix --dry-run # To see what a deletion of all keys would take",

@@ -32,6 +32,8 @@ export function checkOptions(caller: keyof typeof OPTIONS, options: unknown): vo
   const { seed, flags, port, members, storage, tls, auth } = options as Record<string, unknown>;
   if (seed !== undefined && typeof seed !== 'function')
     throw new TypeError(`${caller} has no option "seed"; ${SEED}`);
+  if (typeof storage === 'object' && typeof Object(storage).directory !== 'string')
+    throw new TypeError(`"storage" of ${caller} names no directory; ${DIRECTORY}`);
   if (flags && !Array.isArray(flags))
     throw new TypeError(`"flags" of ${caller} is a list, such as ['--max-txn-ops=1024']`);
   for (const [name, value] of Object.entries(

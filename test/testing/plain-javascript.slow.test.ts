@@ -36,6 +36,7 @@ describe('the options of a test server', () => {
   it.each([
     [{ seed: 'keys.jsonl' }, 'startCluster has no option "seed"'],
     [{ flags: '--max-txn-ops=5' }, '"flags" of startCluster is a list'],
+    [{ storage: { dir: 'data' } }, '"storage" of startCluster names no directory'],
     [{ members: '3' }, '"members" of startCluster is a number'],
   ])('are refused if it cannot: %j', async (options, text) => {
     await expect(startCluster(options)).rejects.toThrow(text);
@@ -56,6 +57,8 @@ describe('the client', () => {
     expect(await client.delete('app/', { prefix: true })).toBe(false);
     await client.delete('app/', { prefix: true });
     client.watch.watch({ key: 'app/', prefix: true }).cancel();
+    await expect(client.kv.txn({ success: [{ requestPut: { key: 'a' } }] })).rejects.toThrow();
+    await expect(client.put('a', '', { lease: { ID: 1n } })).rejects.toThrow('give the ID');
     expect(warnings).toEqual(
       [
         'no option "username"; did you mean "user"?',
@@ -64,6 +67,7 @@ describe('the client', () => {
         'LeaseGrant must be an object with the fields TTL, ID',
         'DeleteRange has no option "prefix"; a prefix is a range',
         'a watch has no option "prefix"',
+        'are made by operation.put',
       ].map((text) => expect.stringContaining(text)),
     );
   });
@@ -95,6 +99,8 @@ describe('the client', () => {
     expect(() => connect({ endpoints, tls: { ca: 'missing.crt' } })).toThrow(
       /tls.ca .*missing.crt/,
     );
+    expect(() => connect({ endpoints, tls: { key: '{"d":"a.b"}' } })).toThrow(/path of a file$/);
+    expect(() => connect({ endpoints, tls: { ca: 'package.json' } })).toThrow('is not PEM');
     const swapped = { cert: etcd.tls?.key, key: etcd.tls?.cert };
     expect(() => connect({ endpoints, tls: swapped })).toThrow('cannot be used');
     expect(warnings).toEqual([]);

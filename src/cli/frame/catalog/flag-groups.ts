@@ -2,7 +2,13 @@ import type { ManifestCommand } from './manifest.js';
 
 const KUBERNETES = [
   ...['namespace', 'kind', 'name', 'selector', 'release', 'registry-prefix', 'kubeconfig'],
-  ...['with-dependencies', 'settle', 'show-secrets', 'encryption-provider-config'],
+  ...[
+    'with-dependencies',
+    'settle',
+    'show-secrets',
+    'show-managed-fields',
+    'encryption-provider-config',
+  ],
 ];
 /** In other commands, these are the names of a member, a prefix of keys or a kind of request. */
 const OF_OBJECTS_ONLY = ['namespace', 'kind', 'name'];

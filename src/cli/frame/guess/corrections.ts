@@ -135,7 +135,7 @@ function candidateOf(
     command,
     isOwnName,
     line: isComplete ? meantLine(command, phrase, typed, match) : helpLine(command),
-    explanation: isComplete ? phrase.explanation : undefined,
+    explanation: isComplete || phrase.meant?.includes('--help') ? phrase.explanation : undefined,
     isRewritten: isComplete && phrase.meant !== undefined,
     unknownFlags: wantsHelp ? [] : unknownFlags,
     points: match.points + bias - (isUnderstood ? 0 : UNEXPLAINED),

@@ -133,7 +133,9 @@ const GUESSES: [string, string, number?][] = [
   ['data du /app/color', 'data du /app/color --prefix'],
   // A line without the flag or the argument would delete something else.
   ['del /app/color --if-version 3', 'del --help'],
-  ['rm /app/color /app/size', 'del --help'],
+  ['rm /app/color /app/size /app/shade', 'del --help'],
+  ['delete /app/color /app/size', 'del /app/color'],
+  ['delete deployment web -n shop', 'del --help'],
   ['get k --limit=many --user a:b', 'get --help'],
   ['xyzzy', '--help'],
   ['lease xyzzy', 'lease --help'],
