@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { errorMessage } from '../base/errors.js';
+import { readAtOnce } from '../base/platform/files/read-at-once.js';
 import { nodeTls } from '../protocol/tls/node-tls.js';
 import type { ClientOptions } from './client.js';
 import { ClientConfigError } from './errors.js';
@@ -26,7 +26,7 @@ function pemOf(name: string, given: string | Buffer | undefined): string | Buffe
   if (typeof given !== 'string' || given === '' || given.includes('-----BEGIN')) return given;
   let content: Buffer;
   try {
-    content = readFileSync(given);
+    content = readAtOnce(given);
   } catch (error) {
     // What was given for the key may be the key in another format, which must stay out of errors.
     const reason = name === 'key' ? '' : `: ${errorMessage(error)}`;
