@@ -16,8 +16,9 @@ const MAX_PEERS = 256;
 
 const RESTORED_REMEDY =
   'This member was restored from a snapshot, and keeps that data. It serves once a majority of the members has been restored from the same snapshot with "etcdkit snapshot restore". To give up the restore instead, stop this member, move its data directory away, and start it with --initial-cluster-state existing';
-const OUTDATED_REMEDY =
-  'The cluster was restored or founded again, but not on all members. Stop each member that has the data from before, and move its data directory away. If a majority of the others serves, start it with --initial-cluster-state existing; otherwise restore it from the same snapshot as they were, with "etcdkit snapshot restore"';
+/** Both sides log this, and neither knows which data the operator wants. */
+const DIVIDED_REMEDY =
+  'The cluster was restored or founded again, but not on all members. Only members that have a majority can serve; "etcdkit endpoint health" shows them. To keep their data, stop each of the other members, move its data directory away, and start it with --initial-cluster-state existing. To go on with a restore that has no majority yet, restore more members from the same snapshot with "etcdkit snapshot restore", which drops the writes made since';
 
 /**
  * The history that this member's data belongs to, and what its peers have said about theirs. Members
@@ -87,7 +88,7 @@ export class History implements HistoryCheck {
   /** What the operator can do about members of another history. */
   get remedy(): string {
     const { id } = this.own;
-    return isRestore(id) && id.firstRequest === undefined ? RESTORED_REMEDY : OUTDATED_REMEDY;
+    return isRestore(id) && id.firstRequest === undefined ? RESTORED_REMEDY : DIVIDED_REMEDY;
   }
 
   #remember(peer: bigint, id: HistoryId): void {

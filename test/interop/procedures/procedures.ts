@@ -20,7 +20,7 @@ export interface Procedure {
 }
 
 const EXISTING = '--initial-cluster-state=existing';
-const OUTDATED = /data from before, and move its data directory away.* with (--\S+) (existing)/;
+const KEEP_MAJORITY = /To keep their data, stop each of the other .* with (--\S+) (existing)/;
 
 /** Starts a cluster, and saves a snapshot that has the key `saved` but not the key `later`. */
 async function use(site: Site, members: readonly ClusterMember[]): Promise<void> {
@@ -217,6 +217,20 @@ export const PROCEDURES: readonly Procedure[] = [
     },
   },
   {
+    title: 'restore one member by mistake, and give that up as the log of the others says',
+    failsOnEtcd: 'the restored member panics, or takes on the old data unasked',
+    async run(site, members) {
+      const [a, , c] = members;
+      await use(site, members);
+      await site.restore([c]);
+      site.start([c]);
+      const [, ...flags] = await site.remedyOf(a, KEEP_MAJORITY);
+      await site.empty([c]);
+      site.start([c], ...flags);
+      return ['saved', 'later'];
+    },
+  },
+  {
     title: 'restore without one member, and replace that as its log says',
     failsOnEtcd: 'the member serves other data than the rest',
     async run(site, members) {
@@ -228,7 +242,7 @@ export const PROCEDURES: readonly Procedure[] = [
       await site.put(a, 'new');
       c.log = '';
       site.start([c]);
-      const [, ...flags] = await site.remedyOf(c, OUTDATED);
+      const [, ...flags] = await site.remedyOf(c, KEEP_MAJORITY);
       await site.put(a, 'newer');
       expect(c.log).not.toMatch(/elected leader|ready to serve/);
       await site.empty([c]);
