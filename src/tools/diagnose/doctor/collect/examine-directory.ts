@@ -118,11 +118,13 @@ async function clusterVersionIn(fs: Fs, { database }: OpenMember): Promise<strin
   return rows?.find(([key]) => key.toString('latin1') === 'clusterVersion')?.[1].toString('latin1');
 }
 
-/** A start makes the database before it asks the others for the cluster, and the log after that. */
+/** etcd makes the database before it asks the others for the cluster, and the log after that. */
 async function isLeftByFailedStart(fs: Fs, { files, database }: OpenMember): Promise<boolean> {
   const logs = files.hasWalDirectory ? await fs.readDirectory(files.walDirectory) : [];
   const hasSnapshot = files.snapNames?.some((name) => name.includes('.snap'));
   if (hasSnapshot || logs.some((name) => name.includes('.wal'))) return false;
+  // etcdkit asks the others first, and so leaves only directories.
+  if (files.snapNames?.length === 0) return true;
   const { position, cluster, verdict } = database ?? {};
   const hasKeys = verdict?.isSound !== true || verdict.checked.revision > 1;
   return position?.appliedIndex === 0 && cluster?.members.length === 0 && !hasKeys;
