@@ -55,7 +55,12 @@ export class TestAuthority {
   readonly #key: KeyObject;
 
   /** @param issuer signs the certificate of this authority; default: self-signed */
-  constructor(directory: string, name = 'ca', issuer?: TestAuthority) {
+  constructor(
+    directory: string,
+    name = 'ca',
+    issuer?: TestAuthority,
+    lifeMillis = 48 * HOUR_MILLIS,
+  ) {
     this.#directory = directory;
     this.#name = name;
     const pair = generateKeyPairSync('ec', { namedCurve: 'P-256' });
@@ -68,7 +73,7 @@ export class TestAuthority {
       issuer: { name: { commonName: signer.#name }, key: signer.#key },
       serial: newSerial(),
       notBeforeMillis: Date.now() - HOUR_MILLIS,
-      notAfterMillis: Date.now() + 48 * HOUR_MILLIS,
+      notAfterMillis: Date.now() + lifeMillis,
       isCa: true,
       keyUsage: KeyUsage.certSign | KeyUsage.crlSign,
       extendedKeyUsage: [],

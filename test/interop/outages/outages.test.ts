@@ -1,0 +1,88 @@
+import { describe, expect, it, type TestContext } from 'vitest';
+import { missingMinors } from '../../support/real-programs.js';
+import { seededRandom } from '../../support/seeded-random.js';
+import { makeTempDir } from '../../support/temp-dir.js';
+import { HARMLESS_EVENTS } from './harmless-events.js';
+import type { Machine } from './machine.js';
+import { Operator, type Report } from './operator.js';
+import { faultsOf, type Incident, type Outage, relevant } from './outage.js';
+import { record } from './recordings.js';
+import { Site } from './site.js';
+import { OUTAGES } from './table.js';
+
+const { ETCDKIT_OUTAGES = '6', ETCDKIT_PROPERTY_SEED = '1', ETCDKIT_RECORD_OUTAGES } = process.env;
+/** One harmless event is tried for this many outages. */
+const OUTAGES_PER_EVENT = 3;
+
+function sample<T extends Incident>(incidents: readonly T[], count: number): T[] {
+  const random = seededRandom(Number(ETCDKIT_PROPERTY_SEED));
+  return incidents
+    .filter(({ needsRoot }) => !needsRoot || process.getuid?.() === 0)
+    .map((incident) => ({ incident, place: random.float() }))
+    .sort((a, b) => a.place - b.place)
+    .slice(0, count)
+    .map(({ incident }) => incident);
+}
+
+/** Lets an incident happen, and passes on what doctor says on the first machine. */
+async function stage(
+  { onTestFinished }: TestContext,
+  incident: Incident & Partial<Outage>,
+  judge: (report: Report, site: Site, operator: Operator) => Promise<void>,
+): Promise<void> {
+  const directory = await makeTempDir();
+  const site = new Site(directory.path, incident);
+  onTestFinished(() => site.close().then(() => directory.remove()));
+  await site.form();
+  await incident.happen(site);
+  const operator = new Operator(site, incident.handwork);
+  const usual = usualWords(incident, site, site.machine(incident.askedOn?.[0] ?? 'c'));
+  const report = await operator.askDoctor(incident.words?.(site, usual) ?? usual);
+  if (ETCDKIT_RECORD_OUTAGES) record(incident.name, report.facts, site.root);
+  await judge(report, site, operator);
+}
+
+function usualWords({ needsLog }: Incident, site: Site, machine: Machine): string[] {
+  return [
+    `--settings=${machine.settingsFile}`,
+    ...(needsLog || machine.style !== 'pod' ? [`--log=${machine.logFile}`] : []),
+    `--endpoints=${site.endpoints}`,
+  ];
+}
+
+async function heal(outage: Outage, first: Report, site: Site, operator: Operator): Promise<void> {
+  const reports: Report[] = [];
+  try {
+    for (const name of outage.askedOn ?? 'c') {
+      const machine = site.machine(name);
+      const report =
+        reports.length === 0 ? first : await operator.askDoctor(usualWords(outage, site, machine));
+      reports.push(report);
+      const [verdict] = relevant(report.verdicts);
+      if (verdict !== undefined) await operator.follow(verdict, machine);
+    }
+    await site.untilAllServe();
+  } catch (error) {
+    throw new Error(`${reports.map(({ text }) => text).join('\n')}\n${error}`, { cause: error });
+  }
+}
+
+const count = ETCDKIT_OUTAGES === 'all' ? Number.POSITIVE_INFINITY : Number(ETCDKIT_OUTAGES);
+
+// The members mostly wait, so several clusters run at once.
+describe.skipIf(missingMinors.length > 0).concurrent('doctor', () => {
+  for (const outage of sample(OUTAGES, count)) {
+    it(`names the cause of ${outage.name}, and its advice heals the cluster`, (context) =>
+      stage(context, outage, async (report, site, operator) => {
+        expect(faultsOf(outage, report.verdicts), report.text).toEqual([]);
+        await heal(outage, report, site, operator);
+      }));
+  }
+
+  for (const event of sample(HARMLESS_EVENTS, Math.ceil(count / OUTAGES_PER_EVENT))) {
+    it(`raises no alarm after ${event.name}`, (context) =>
+      stage(context, event, async ({ verdicts, text }) => {
+        expect(relevant(verdicts), text).toEqual([]);
+      }));
+  }
+});

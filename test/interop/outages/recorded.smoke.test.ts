@@ -1,0 +1,25 @@
+import { describe, expect, it } from 'vitest';
+import { diagnose } from '../../../src/tools/diagnose/doctor/rules/diagnose.js';
+import { HARMLESS_EVENTS } from './harmless-events.js';
+import { faultsOf, relevant } from './outage.js';
+import { recordedText } from './recordings.js';
+import { OUTAGES } from './table.js';
+
+const verdictsOf = (name: string) => diagnose(JSON.parse(recordedText(name)));
+
+describe("doctor's rules, on recorded facts", () => {
+  it.each(OUTAGES)('name the cause of $name', (outage) => {
+    const verdicts = verdictsOf(outage.name);
+    expect(faultsOf(outage, verdicts), JSON.stringify(verdicts, null, 1)).toEqual([]);
+  });
+
+  it.each(HARMLESS_EVENTS)('raise no alarm after $name', ({ name }) => {
+    expect(relevant(verdictsOf(name))).toEqual([]);
+  });
+});
+
+it('the recorded facts have no keys, and no paths of the machine that recorded them', () => {
+  for (const { name } of [...OUTAGES, ...HARMLESS_EVENTS]) {
+    expect(recordedText(name), name).not.toMatch(/PRIVATE KEY|\/(tmp|root|home)\//);
+  }
+});
