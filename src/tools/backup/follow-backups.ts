@@ -112,9 +112,9 @@ export async function followBackups(job: FollowJob): Promise<void> {
     if (lost !== undefined) job.onEvent({ kind: 'problem', problem: lost });
     throw error;
   });
-  if (hasEnded) return;
-  const late = `${STOP_MILLIS / 1000} s after the signal`;
   const lost = follower.unstoredText;
+  if (hasEnded) return warn(lost && `${lost}, because the last of them has not arrived whole`);
+  const late = `${STOP_MILLIS / 1000} s after the signal`;
   if (lost !== undefined)
     throw new StoreError(`${lost}: the store has not taken them ${late}`, undefined);
   warn(`stopped ${late} while a request was open; all changes that were received are stored`);

@@ -121,8 +121,10 @@ export async function listedInstead(
   name: string,
   error: unknown,
 ): Promise<StoredFile> {
-  const isLocked = isFileRefusal(error) && error.refusal === 'locked';
-  const file = isLocked ? (await store.list()).find((each) => each.name === name) : undefined;
+  // Some services report that as a missing permission.
+  const file = isFileRefusal(error)
+    ? (await store.list()).find((each) => each.name === name)
+    : undefined;
   if (file === undefined) throw error;
   return file;
 }

@@ -153,9 +153,9 @@ async function planTime(
   if (found !== undefined) {
     const { chain } = found;
     const reader = new SegmentReader(store, chain.manifest, keys);
-    const revision = await revisionAt(reader, chain, timeMillis);
-    const pause = pauseIn(found);
-    if (pause !== undefined) throw unknownTime(timeMillis, pause.untilMillis, revision);
+    const revision = await revisionAt(reader, found, timeMillis);
+    if (pauseIn(found) !== undefined)
+      throw unknownTime(timeMillis, timeMillis, revision, found.untimed);
     return planWith(chain, revision);
   }
   const wanted = isoText(timeMillis);
@@ -180,7 +180,7 @@ async function planTime(
 /** Returns the revision that was current at `timeMillis`. Reads the segments around that time. */
 async function revisionAt(
   reader: SegmentReader,
-  { manifest, segments }: Chain,
+  { chain: { manifest, segments }, untimed }: { chain: Chain; untimed: readonly Period[] },
   timeMillis: number,
 ): Promise<number> {
   const isBefore = ({ isBehind, untilMillis }: Segment) => !isBehind && untilMillis <= timeMillis;
@@ -206,7 +206,7 @@ async function revisionAt(
         revision = changed;
       } else {
         if (!isPast && time.sinceMillis < timeMillis)
-          throw unknownTime(timeMillis, time.millis, revision);
+          throw unknownTime(timeMillis, time.millis, revision, untimed);
         isPast = true;
       }
     }
@@ -224,7 +224,19 @@ function clockJumped(timeMillis: number, revision: number): RecoveryError {
   );
 }
 
-function unknownTime(timeMillis: number, knownMillis: number, revision: number): RecoveryError {
+/** @param earliestMillis no time before this one is known */
+function unknownTime(
+  timeMillis: number,
+  earliestMillis: number,
+  revision: number,
+  untimed: readonly Period[],
+): RecoveryError {
+  let knownMillis = earliestMillis;
+  for (const { fromMillis, untilMillis } of untimed.toSorted(
+    (a, b) => a.fromMillis - b.fromMillis,
+  )) {
+    if (fromMillis < knownMillis) knownMillis = Math.max(knownMillis, untilMillis);
+  }
   return new RecoveryError(
     `it is unknown whether the changes after revision ${revision} were made before or after ${isoText(timeMillis)}`,
     `restore a revision instead (--rev=${revision} has none of them), or a time from ${isoText(knownMillis)} on`,

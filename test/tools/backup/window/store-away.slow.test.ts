@@ -98,6 +98,25 @@ it('only 64 MiB wait for the store, and the times of later changes are refused',
   await expect(revisionAt(time)).rejects.toThrow('it is unknown');
 });
 
+it('the time that the refusal of a stall advises can be restored', async () => {
+  const { followers, link, put, revisionAt } = await scene();
+  link.pause();
+  const time = followers.clock.wallMillis() + 1000;
+  await put();
+  const revision = await put();
+  followers.clock.advance(MINUTE);
+  // The changes of a stall arrive one after another.
+  const wallMillis = followers.clock.wallMillis.bind(followers.clock);
+  followers.clock.wallMillis = () => {
+    followers.clock.skewWall(1);
+    return wallMillis();
+  };
+  link.resume();
+  await followers.stored(revision);
+  const hint = await revisionAt(time).catch((error) => error.hint);
+  expect(await revisionAt(Date.parse(/from (\S+) on/.exec(hint)?.[1] ?? ''))).toBe(revision);
+});
+
 it('a store that comes back without the backup gets a new one', async () => {
   const { followers, location, put, revisionAt } = await scene();
   const store = await openStore(location);
@@ -118,6 +137,9 @@ it('a file that an earlier attempt has stored counts as stored, but no other loc
   store.refuses = (operation) => operation === 'create' && 'locked';
   await follower(store)(1);
   await writeMark(store, mark);
+  store.refuses = (operation) => operation === 'create' && 'unreadable';
+  await writeMark(store, mark);
+  store.refuses = (operation) => operation === 'create' && 'locked';
   await expect(follower(store)(2)).rejects.toThrow('locked');
   await expect(writeMark(store, { ...mark, revision: 2 })).rejects.toThrow('locked');
 });
