@@ -21,6 +21,7 @@ import type { Losses } from './shared/losses.js';
 
 /** No key has this revision. */
 const NO_REVISION = -1;
+const IF_FAILED = 'lacks the write of a transaction, if its condition failed';
 const AFTER_LOSS = 'depends on a request that was applied to an incomplete state';
 
 /**
@@ -117,6 +118,12 @@ export class InexactReplay {
       ? logged.request[succeeded ? 'success' : 'failure']
       : [{ request: operationOf(logged) }];
     const wanted = taken.flatMap(kept);
+    for (const { request } of logged.kind === 'txn' && !isDecided ? logged.request.failure : []) {
+      forEachWrite(request, (write) => {
+        const key = keysOf(write).start;
+        if (isWanted(key)) this.#losses.doubt(key, IF_FAILED);
+      });
+    }
     if (wanted.length > 0)
       this.#write(wanted, kind === 'unknown' ? logged.caller.username : 'root');
   }

@@ -33,7 +33,7 @@ import { differentKeys, hashOfFiles, keysIn, type SalvageJson } from './support.
 const COUNT = Number(process.env.ETCDKIT_SALVAGE_SEEDS ?? 48);
 const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
 /** The log has lost its end or the member has slipped, and the database is wrong or gone. */
-const HARD_SEEDS = [83, 94, 117, 119, 123, 171, 199, 664, 850, 971];
+const HARD_SEEDS = [83, 94, 117, 119, 123, 171, 199, 206, 664, 850, 971];
 const SERVERS = ['etcd-3.4', 'etcd-3.5', 'etcd-3.7'] as const;
 const SHAPES: readonly AgedShape[] = [
   'whole',
