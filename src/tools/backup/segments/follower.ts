@@ -55,6 +55,8 @@ export class Follower {
   #hasStored = false;
   #hasWarnedOfUntidy = false;
   #hasWarnedOfIndex = false;
+  /** Writes the last indexes of the backup that was extended before. */
+  #finishing: Promise<void> = Promise.resolve();
 
   constructor(options: FollowerOptions) {
     this.#options = options;
@@ -103,7 +105,7 @@ export class Follower {
       }
       this.#outage.requireStored();
     } finally {
-      await this.#backups.close();
+      await this.#finishing.finally(() => this.#backups.close());
     }
   }
 
@@ -173,7 +175,7 @@ export class Follower {
       this.#keepReceiving(extension).finally(() => queue.end()),
     ]);
     signal.removeEventListener('abort', stop);
-    if (results[0].status === 'fulfilled') await extension.writer.finish();
+    if (results[0].status === 'fulfilled') await this.#finishBeside(extension.writer);
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
@@ -265,6 +267,14 @@ export class Follower {
       this.#options.onEvent({ kind: 'segment', segment });
     }
     await this.#backups.review(followed);
+  }
+
+  /** The next watch does not wait for indexes, because changes that nobody watches get no times. */
+  async #finishBeside(writer: SegmentWriter): Promise<void> {
+    await this.#finishing;
+    this.#finishing = writer.finish();
+    // The next call, or the end of the run, awaits it.
+    this.#finishing.catch(() => {});
   }
 
   readonly #onUnindexed = ({ message }: StoreError): void => {

@@ -57,6 +57,26 @@ it('makes a new backup when the changes outgrow the last backup, and loses no re
   }
 });
 
+it('follows the next backup while the last indexes are written, and stops only after them', async () => {
+  const create = cluster.store.create.bind(cluster.store);
+  let release = (): void => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  cluster.store.create = async (name) => {
+    if (name.includes('.index.')) await released;
+    return create(name);
+  };
+  await cluster.start();
+  while (cluster.events.filter(({ kind }) => kind === 'following').length < 2)
+    await cluster.stored(await put(200_000));
+  const stopping = cluster.stop();
+  release();
+  await stopping;
+  const indexes = (await cluster.store.list()).filter(({ name }) => name.includes('.index.'));
+  expect(indexes.length).toBeGreaterThanOrEqual(5);
+});
+
 it('does not extend the backups of a cluster that went back to an earlier state', async () => {
   await cluster.start();
   for (let count = 0; count < 5; count++) await cluster.stored(await put());
