@@ -73,6 +73,14 @@ it('with --if-missing restores once, and then needs no backup', async () => {
   expect(await valueIn(directory)).toBe('first');
 });
 
+it('refuses --disable-auth in a restore before each start', async () => {
+  const argv = ['backups', `--data-dir=${await tempDir()}`, '--if-missing', '--disable-auth'];
+  expect(await runCommand(BackupRestore, argv)).toMatchObject({
+    stderr: expect.stringContaining('--if-missing excludes --disable-auth'),
+    exitCode: 128,
+  });
+});
+
 it('prints only its summary, and logs the steps with --debug', async () => {
   const root = await tempDir();
   const backups = join(root, 'backups');

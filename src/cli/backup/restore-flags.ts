@@ -150,6 +150,11 @@ export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<
       });
     }
   }
+  if (flags['if-missing'] && flags['disable-auth']) {
+    throw badArguments('--if-missing excludes --disable-auth', {
+      hint: 'an existing member would keep its passwords, and a later restore would open the cluster unnoticed; restore once, into a new directory',
+    });
+  }
   if (flags.for !== '' && flags.for !== 'kubernetes') {
     throw badArguments(`unknown --for "${flags.for}": only kubernetes is known`);
   }
