@@ -1,6 +1,6 @@
 import { argumentText } from '../../base/argument-bytes.js';
 import { type PlainValue, plainObject } from '../../base/plain-value.js';
-import { shownKey, shownText } from '../../base/shown-key.js';
+import { shownText } from '../../base/shown-key.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import type { ReadResult } from '../../tools/read/read.js';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../tools/write/actions/action.js';
 import type { ActionsSummary, ListedAction } from '../../tools/write/actions/actions-question.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
-import { type RecordFormat, recordText } from '../output/key-records.js';
+import { keyFields, type RecordFormat, recordText } from '../output/key-records.js';
 import { writeOutput } from '../output/output.js';
 import { changeLines, type LineStyle, lineStyle, takeBackCommand } from '../read/action-lines.js';
 import { DayClock, summaryMembers } from '../read/change-lines.js';
@@ -109,7 +109,7 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
       ['revisions', runsText(action.runs)],
       ['taken_back', isTakenBack],
       ['command', this.#commandOf(listed)],
-      ['changes', [...action.changes.values()].map(changeRecord)],
+      ['changes', [...action.changes.values()].map((change) => changeRecord(change, format))],
     ] as const;
     return recordText(definedMembers(members), format);
   }
@@ -125,10 +125,10 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
   }
 }
 
-function changeRecord(change: ActionChange): PlainValue {
+function changeRecord(change: ActionChange, format: RecordFormat): PlainValue {
   const { key, object, effect, first } = change;
   return definedMembers([
-    ['key', shownKey(key)],
+    ...keyFields(key, format),
     ['object', object && `${object.kind}/${object.name}`],
     ['namespace', object?.namespace || undefined],
     ['effect', effect],

@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
+import { ActionGrouper } from '../../../src/tools/write/actions/action-grouper.js';
 import { objectAt, TERMINATING } from '../kubernetes-restore/scene.js';
-import { output } from '../time/support.js';
+import { commandsFor, output } from '../time/support.js';
 import {
   type ActionRecord,
   by,
@@ -204,4 +207,35 @@ it("folds Patroni's heartbeats, but neither its failover nor a raised limit", as
     'put: /app/limits',
   ]);
   expect(await output(run(`history --fields ${flags}`))).toContain('heartbeats (5)');
+});
+
+it('names a key in JSON by its true bytes', async () => {
+  const { scene, actions } = await startScene();
+  const key = '/app/\x1b[31m"';
+  await scene.client.put(key, '');
+  const [record] = (await commandsFor(scene.endpoint)('get /app/ --prefix -w=jsonl')).stdout.split(
+    '\n',
+  );
+  const { key: expected, key_encoding } = JSON.parse(record ?? '');
+  expect((await actions('/app/ --prefix'))[0]?.changes).toEqual([
+    { key: expected, key_encoding, effect: 'created', revision: 4 },
+  ]);
+});
+
+it('groups plain keys with estimated times only if they look like a loop', async () => {
+  const changes = ['/app/a', '/app/b', '/app/db/c'].map((key, index) => ({
+    isDelete: false,
+    keyValue: KeyValue.create({ key: Buffer.from(key), modRevision: index + 2, version: 1 }),
+    previous: undefined,
+    time: { notBefore: 10_000 + 2000 * index, notAfter: 13_000 + 2000 * index },
+  }));
+  const { scene } = await startScene();
+  const grouper = new ActionGrouper({
+    source: new ClusterSource({ client: scene.client, name: '' }),
+  });
+  await grouper.see(changes);
+  expect(grouper.actions).toMatchObject([
+    { runs: [{ first: 2, last: 3 }], time: { notBefore: 10_000, notAfter: 15_000 } },
+    { runs: [{ first: 4, last: 4 }] },
+  ]);
 });

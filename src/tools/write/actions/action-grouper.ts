@@ -246,6 +246,7 @@ export class ActionGrouper {
     burst.place ??= placeOf(observed);
     burst.latest = { ...summary, fields: [] };
     burst.end = time;
+    if (!isExact(action.time)) action.time = { ...action.time, notAfter: time.notAfter };
     this.#previous = burst;
     this.#noteDeletion(burst, observed);
     this.#dropOldest();
@@ -300,12 +301,11 @@ function continuesBurst(
   if (place !== undefined && burst.place !== undefined && place !== burst.place) return false;
   if (action.changes.has(keyText(summary.key)) || action.changes.size >= MAX_KEPT_CHANGES)
     return false;
-  const distance = distanceOf(burst, summary, time);
-  if (distance !== 'unknown') return distance === 'close';
+  if (isApart(burst, summary, time)) return false;
+  if (burst.isOfObjects || (isExact(time) && isExact(burst.end))) return true;
   // Nothing else tells who has written a plain key, so it must look like the next turn of a loop.
   const directoryOf = ({ key }: ChangeSummary) => keyText(key).replace(/[^/]*$/, '');
-  const isAlike = latest.action === summary.action && directoryOf(latest) === directoryOf(summary);
-  return burst.isOfObjects || isAlike;
+  return latest.action === summary.action && directoryOf(latest) === directoryOf(summary);
 }
 
 /** Whether a change belongs to a run of Helm, which its record keeps open through any pause. */
@@ -317,7 +317,7 @@ function continuesHelm(
 ): boolean {
   const { action, pendingRecord } = burst;
   const { summary, record, release, isFromHelm } = observed;
-  const isClose = distanceOf(burst, summary, time) !== 'apart';
+  const isClose = !isApart(burst, summary, time);
   const isRunning = pendingRecord !== undefined && pauseBefore(time, burst) < HELM_MILLIS;
   if (record !== undefined) {
     if (release !== burst.release) return false;
@@ -338,14 +338,10 @@ function continuesHelm(
   return isRunning || (!action.helm && isClose && !action.changes.has(keyText(summary.key)));
 }
 
-function distanceOf(
-  burst: Burst,
-  { revision }: ChangeSummary,
-  time: TimeBounds,
-): 'close' | 'apart' | 'unknown' {
-  if (pauseBefore(time, burst) > PAUSE_MILLIS) return 'apart';
-  if ((time.notAfter ?? Infinity) - (burst.end.notBefore ?? 0) <= VAGUE_MILLIS) return 'close';
-  return revision - lastRevisionOf(burst.action) > PAUSE_REVISIONS ? 'apart' : 'unknown';
+function isApart(burst: Burst, { revision }: ChangeSummary, time: TimeBounds): boolean {
+  if (pauseBefore(time, burst) > PAUSE_MILLIS) return true;
+  const isVague = (time.notAfter ?? Infinity) - (burst.end.notBefore ?? 0) > VAGUE_MILLIS;
+  return isVague && revision - lastRevisionOf(burst.action) > PAUSE_REVISIONS;
 }
 
 /** Returns how much time has passed at least. */

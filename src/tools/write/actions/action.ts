@@ -33,8 +33,8 @@ export interface Action {
   /** The user of etcd, which only a log tells. */
   readonly user: string | undefined;
   helm: HelmRun | undefined;
-  /** When it began. */
-  readonly time: TimeBounds;
+  /** When it began. An estimate also covers its later changes. */
+  time: TimeBounds;
   /** Its revisions. A run also spans what Kubernetes did in between, which `revert` leaves alone. */
   readonly runs: RevisionRun[];
   readonly changes: Map<KeyText, ActionChange>;

@@ -7,9 +7,6 @@ import type { RevertPlan } from '../revert-plan.js';
 import { type ActionChange, isDeletion } from './action.js';
 import { MAX_READ_CHANGES } from './window-reader.js';
 
-/** A restore takes back the deletions after a state. They are looked for in this many revisions. */
-const MAX_SEARCHED_REVISIONS = 100_000;
-
 /** What a write takes back. */
 export interface Coverage {
   /** The revision of each of those changes. */
@@ -35,14 +32,16 @@ export function revertCoverage({ touched, objects, options }: RevertPlan): Cover
 
 /** @param source that of the objects */
 export async function objectsCoverage(plan: RestorePlan, source: KeySource): Promise<Coverage> {
-  const states = new Map(
-    [...plan.writes.keys()].map((one) => [keyText(one.keyValue.key), one.revision]),
+  const deleted = [...plan.writes.keys()].filter(
+    (one) => plan.overwrites.get(one)?.kind !== 'update',
   );
+  const states = new Map(deleted.map((one) => [keyText(one.keyValue.key), one.revision]));
   const revision = [...states.values()].reduce((least, one) => Math.min(least, one), Infinity);
   const range = prefixRange(plan.now.keyOf(''));
   const unseen = new Map(states);
   const revisions: number[] = [];
-  for await (const { key, modRevision } of deletionsAfter({ source, revision }, range)) {
+  const keyFilter = (key: Buffer): boolean => states.has(keyText(key));
+  for await (const { key, modRevision } of deletionsAfter({ source, revision }, range, keyFilter)) {
     if (modRevision <= (unseen.get(keyText(key)) ?? Infinity)) continue;
     revisions.push(modRevision);
     unseen.delete(keyText(key));
@@ -79,13 +78,15 @@ function comesWith(plan: RestorePlan | undefined): Coverage['comesAlong'] {
   return (change) => isDeletion(change) && keys.has(keyText(change.key));
 }
 
-async function* deletionsAfter({ source, revision }: SourceState, range: SourceRange) {
-  const { current, compacted } = await source.revisions();
+async function* deletionsAfter(
+  { source, revision }: SourceState,
+  range: SourceRange,
+  keyFilter?: (key: Buffer) => boolean,
+) {
+  const { current: to, compacted } = await source.revisions();
   const from = Math.max(revision, compacted) + 1;
-  const to = Math.min(current, from + MAX_SEARCHED_REVISIONS);
-  for await (const changes of from > to
-    ? []
-    : source.changes({ range, from, to, acceptsLoss: true })) {
+  if (from > to) return;
+  for await (const changes of source.changes({ range, from, to, keyFilter, acceptsLoss: true })) {
     for (const { isDelete, keyValue } of changes) if (isDelete) yield keyValue;
   }
 }
