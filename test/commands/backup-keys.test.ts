@@ -91,6 +91,8 @@ it('after a change of keys, list names both, and --identity takes both', async (
   const verify = async (...flags: string[]) =>
     (await runCommand(BackupVerify, [store, '--window=3m', ...flags])).exitCode;
   expect([await verify(keys[1].read), await verify(...both)]).toEqual([3, 0]);
+  const drill = await runCommand(BackupVerify, [store, keys[0].read]);
+  expect(drill.stdout).toContain(`it needs the key ${parts[1].key}`);
   // The old key alone does not pass an old state off as the latest.
   const { stderr, exitCode } = await restored(store, keys[0].read);
   expect([exitCode === 0, stderr.includes(`it needs the key ${parts[1].key}`)]).toEqual([

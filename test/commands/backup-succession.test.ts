@@ -85,6 +85,18 @@ describe.each([
   });
 });
 
+it('beside a stray cluster, only the successor is offered', async () => {
+  const { store, reading, recovered } = await scene();
+  const { file } = await (await recovered()).backUp();
+  await (await backedUpMember(store, { flags: ['--initial-cluster-token=stray'] })).backUp();
+  const { stderr } = await restored(...reading);
+  expect(stderr).toContain('has backups of 2 clusters');
+  expect(stderr.match(/for the cluster .*/g)).toEqual([
+    expect.stringContaining(file.name),
+    expect.any(String),
+  ]);
+});
+
 it('a restored cluster that was emptied displaces nothing', async () => {
   const { backups, reading, recovered, names } = await scene();
   const next = await recovered();

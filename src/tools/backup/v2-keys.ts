@@ -25,6 +25,8 @@ export async function servesV2Keys(server: HttpServer, serverVersion: string): P
   for (const directory of directories) {
     const path = `/v2/keys${directory.split('/').map(encodeURIComponent).join('/')}`;
     const answer = await httpRequest(server, { path }, signal).catch(noAnswer);
+    // The API is served, and a directory that takes so long is not empty.
+    if (answer === undefined && directory !== '/') return true;
     const { node, errorCode } = parsed(answer?.body ?? '');
     // The v2 API has users of its own. Somebody who has set them up has keys to protect.
     if (answer?.status === 401 && errorCode !== undefined) return true;

@@ -266,7 +266,14 @@ async function* checkTarget(
   }
   if (found instanceof Error) {
     if (!(found instanceof BackupKeyError)) lost.add(file);
-    yield { name, part: 'snapshot', ...stateOf(found) };
+    const { state, problem } = stateOf(found);
+    const key = state === 'unreadable' && chain?.manifest.key_ids && keyText(chain.manifest);
+    yield {
+      name,
+      part: 'snapshot',
+      state,
+      problem: key ? `${problem}; it needs the key ${key}` : problem,
+    };
   } else {
     const omitted = chain && v2Warning(chain.manifest);
     if (omitted !== undefined) options.onNotice?.(`Warning: ${omitted}`);

@@ -147,8 +147,8 @@ export function requireOneCluster(
   { chains, spans }: Inventory,
   { revision, timeMillis }: RecoveryTarget,
 ): void {
-  if (clustersOf(chains).length < 2) return;
-  const clusters = new Set(chains.map(clusterIdOf));
+  const clusters = clustersOf(chains).map((cluster) => cluster.map(clusterIdOf));
+  if (clusters.length < 2) return;
   const choiceIn = (some: readonly Chain[]): string | undefined => {
     if (revision !== undefined) return fileWord(store, plansFor(some, revision)[0]);
     if (timeMillis === undefined) return argumentsFor(store, furthestOf(some) as Chain);
@@ -157,14 +157,14 @@ export function requireOneCluster(
     );
     return fileWord(store, covering?.chain);
   };
-  const lines = [...clusters].flatMap((id) =>
+  const lines = clusters.flatMap((ids) =>
     spans
-      .filter((span) => span.chains[0]?.manifest.clusterId === id)
+      .filter((span) => ids.includes(span.chains[0]?.manifest.clusterId ?? ''))
       .flatMap((span) => choiceIn(span.chains) ?? [])
       .slice(-1)
-      .map((choice) => `for the cluster ${id}: ${choice}`),
+      .map((choice) => `for the cluster ${ids.at(-1)}: ${choice}`),
   );
-  const message = `${location} has backups of ${clusters.size} clusters: name the file to restore`;
+  const message = `${location} has backups of ${clusters.length} clusters: name the file to restore`;
   throw new ToolError('invalid-argument', message, { hint: lines.join('\n') || undefined });
 }
 

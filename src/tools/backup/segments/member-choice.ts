@@ -26,7 +26,7 @@ export class MemberChoice {
    * @throws RpcError of the first endpoint if none is up to date; ToolError if the cluster is unclear
    */
   async next(options: Endpoints): Promise<string> {
-    const { endpoints, unanswered, strayWarning } = await chooseCluster(options);
+    const { endpoints, unanswered, strayWarning, silenceWarning } = await chooseCluster(options);
     const answering = endpoints.filter((endpoint) => !unanswered.includes(endpoint));
     // While the real members are down, a stray one has the majority of the answers.
     if (answering.length > 0 && answering.every((endpoint) => this.#strays.includes(endpoint))) {
@@ -39,9 +39,9 @@ export class MemberChoice {
       (each) =>
         !endpoints.includes(each) || (unanswered.includes(each) && this.#strays.includes(each)),
     );
-    if (strayWarning !== undefined && strayWarning !== this.#lastWarning)
-      this.#onWarning(strayWarning);
-    this.#lastWarning = strayWarning;
+    const warning = [strayWarning, silenceWarning].filter(Boolean).join('; ');
+    if (warning !== '' && warning !== this.#lastWarning) this.#onWarning(warning);
+    this.#lastWarning = warning;
     const prove = async (endpoint: string): Promise<string> => {
       const client = await options.connect(endpoint);
       const limits = { ...options.callOptions(), requireLeader: true, expected: 'any' } as const;
