@@ -51,7 +51,7 @@ function verdictOf(kind: ShortfallKind): string {
     case 'damaged-file':
       return 'the result may be incomplete or wrong, or contain deleted keys';
     case 'stale-end':
-      return 'the result may be out of date, because the newest backups cannot be used';
+      return 'the result may be out of date, because the end of the backups cannot be read';
     case 'unusable-backup':
       return 'the result may be incomplete';
     default:

@@ -2,9 +2,10 @@ import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { isInFuture } from './backup-order.js';
 import { type CatalogEntry, type CatalogOptions, readCatalog } from './catalog.js';
 import { historiesOf } from './history-change.js';
-import { type Chain, chainOf } from './segments/chain.js';
+import { type Chain, chainOf, furthestOf } from './segments/chain.js';
 import { parseMark } from './segments/marks.js';
 import { parseSegment, type Segment } from './segments/segment.js';
+import { indexedFile } from './segments/segment-index.js';
 import { KEY_SUFFIX, keyFiles } from './segments/segment-keys.js';
 import { type Span, spansOf } from './spans.js';
 import type { BackupStore, StoredFile } from './store.js';
@@ -93,6 +94,23 @@ export function laterOrphan(
       orphan.untilMillis >= untilMillis &&
       !isInFuture(orphan.untilMillis, nowMillis),
   );
+}
+
+/**
+ * Returns a warning if an index is left of changes after the end of the latest history. It proves no
+ * damage, because somebody may have removed a bad file on purpose, and no restore needs an index.
+ */
+export function lostEndWarning({ files, histories }: Inventory): string | undefined {
+  const newest = furthestOf(histories.at(-1) ?? []);
+  if (newest === undefined || newest.cutOff !== undefined) return undefined;
+  const lost = files
+    .flatMap(({ name }) => parseSegment({ name: indexedFile(name) ?? '', bytes: 0 }) ?? [])
+    .findLast(
+      ({ backup, end }) => backup === newest.manifest.name && end.revision > newest.end.revision,
+    );
+  if (lost === undefined) return undefined;
+  const revisions = `${newest.end.revision + 1} to ${lost.end.revision}`;
+  return `the newest changes are missing: the revisions ${revisions} were stored, but only the index of ${lost.file} is left`;
 }
 
 /** Returns a warning if a backup is dated in the future. */

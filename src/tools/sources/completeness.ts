@@ -10,7 +10,7 @@ const SHORTFALL_KINDS = [
   'unusable-backup',
   // A log lacks changes, or does not prove them.
   'missing-in-log',
-  // A log cannot rule out something that is seldom the case.
+  // Something may be missing, but seldom is, or may have been removed on purpose.
   'caveat',
   // Some of the revisions that were asked for are compacted, or are in no backup.
   'lost-changes',

@@ -4,6 +4,8 @@ import { basename, join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import BackupVerify from '../../../src/commands/backup/verify.js';
+import Get from '../../../src/commands/get.js';
+import History from '../../../src/commands/history.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { encodeTombstone } from '../../../src/protocol/proto/hot/key-value.js';
 import { encodeRevisionKey } from '../../../src/storage/mvcc/revision-key.js';
@@ -365,4 +367,31 @@ it('--reindex adds indexes to a store without them, for no key that the changes 
     await expect(reader.readBeside(segment, basename(path))).rejects.toThrow(
       'another age recipient',
     );
+}, 60_000);
+
+it('an index that has outlived the newest changes causes a warning', async () => {
+  const directory = await copyOfStore();
+  const from = [`--from=${directory}`, `--identity=${join(root, 'key')}`];
+  const warnings = async () => {
+    const results = [
+      await runCommand(Get, [mapKey(0), ...from], { program: 'etcdkit' }),
+      await runCommand(History, [mapKey(0), ...from], { program: 'etcdkit' }),
+      await verify(directory),
+    ];
+    return results.map(({ exitCode, stderr }) => [
+      exitCode,
+      /Warning: the newest changes/.test(stderr),
+    ]);
+  };
+  await rm(
+    join(
+      directory,
+      segmentsOf(await readdir(directory))
+        .sort()
+        .at(-1) ?? '',
+    ),
+  );
+  expect(await warnings()).toEqual(new Array(3).fill([0, true]));
+  for (const path of (await indexPaths(directory)).slice(-2)) await rm(path);
+  expect(await warnings()).toEqual(new Array(3).fill([0, false]));
 }, 60_000);

@@ -12,7 +12,13 @@ import { restorablePeriod } from '../backup-metrics.js';
 import { BackupDamage } from '../damage.js';
 import type { DrillOptions } from '../drill.js';
 import { BackupKeyError } from '../encryption-keys.js';
-import { type Inventory, inventoryOf, laterOrphan, readInventory } from '../inventory.js';
+import {
+  type Inventory,
+  inventoryOf,
+  laterOrphan,
+  lostEndWarning,
+  readInventory,
+} from '../inventory.js';
 import { KeyTrial } from '../key-ids.js';
 import { backupOf, keyText } from '../manifest.js';
 import { updateMetricsFile } from '../metrics-file.js';
@@ -233,6 +239,8 @@ async function* checkTargets(
   for (const target of targets) yield* checkTarget(target, lost, options);
   const { inventory, isNamed } = targets[0] ?? {};
   if (inventory === undefined || isNamed || !isLatest(options.state ?? {})) return;
+  const lostEnd = lostEndWarning(inventory);
+  if (lostEnd !== undefined) options.onNotice?.(`Warning: ${lostEnd}`);
   const newest = furthestOf(inventory.histories.at(-1) ?? []);
   const name = newest && laterOrphan(inventory, newest)?.backup;
   if (name === undefined || targets.some((target) => target.name === name)) return;

@@ -3,7 +3,7 @@ import { ToolError } from '../../../base/tool-error.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError } from '../encryption-keys.js';
 import { changeText, historyChanges, unrecoveredChange } from '../history-change.js';
-import { clockWarning, type Inventory, laterOrphan } from '../inventory.js';
+import { clockWarning, type Inventory, laterOrphan, lostEndWarning } from '../inventory.js';
 import type { KeyTrial } from '../key-ids.js';
 import { keyText, type Manifest } from '../manifest.js';
 import { isoText } from '../period.js';
@@ -51,6 +51,8 @@ export function* choiceWarnings(choice: Choice): Generator<string> {
   if (change !== undefined) yield `${changeText(store, change)}; name that file to use it`;
   const clock = clockWarning(inventory);
   if (clock !== undefined) yield clock;
+  const lostEnd = isLatest(state) ? lostEndWarning(inventory) : undefined;
+  if (lostEnd !== undefined) yield lostEnd;
   if (isLatest(state) && chains.at(-1)?.restorable === undefined && chains.at(-1) !== chosen) {
     yield `the backup ${entries.at(-1)?.name} is damaged or archived; revision ${revision} comes from ${manifest.name} instead`;
   }

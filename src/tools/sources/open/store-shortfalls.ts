@@ -1,5 +1,5 @@
 import type { BackupTarget } from '../../backup/backup-location.js';
-import { laterOrphan } from '../../backup/inventory.js';
+import { laterOrphan, lostEndWarning } from '../../backup/inventory.js';
 import type { RecoveryTarget } from '../../backup/recovery-target.js';
 import type { Chain } from '../../backup/segments/chain.js';
 import { millisOfName } from '../../backup/segments/segment.js';
@@ -33,6 +33,8 @@ export function storeShortfalls(
     add(true, `the segments with the revisions ${revisions} are missing`);
   }
   const inventory = targets[0]?.inventory;
+  const lostEnd = inventory && readsEnd ? lostEndWarning(inventory) : undefined;
+  if (lostEnd !== undefined) found.push({ kind: 'caveat', text: lostEnd });
   const orphan = inventory && laterOrphan(inventory, last);
   const isNamedAbove = targets.some(({ name }) => name === orphan?.backup);
   if (orphan !== undefined && !isNamedAbove && readsEnd && timeMillis === Infinity) {
