@@ -14,7 +14,7 @@ export const LOG_MESSAGES = {
   'too-many-files': /too many open files/,
   'out-of-memory': /out of memory|cannot allocate memory|OOMKilled|oom-kill|OOM killer/i,
   'wrong-program':
-    /exec format error|unsupported architecture|status=203\/EXEC|executable file not found/,
+    /exec format error|unsupported architecture|status=203\/EXEC|executable file not found|Failed at step EXEC|Failed to locate executable/,
   'directory-locked':
     /flocked by another process|file already locked|another etcd process is using/,
   'key-mismatch':
@@ -34,7 +34,7 @@ export const LOG_MESSAGES = {
   'keys-differ': /found data inconsistency with peers|checkInitialHashKV failed/,
   damaged:
     /crc mismatch|failed to (recover v3 backend|find database snapshot|(read|open|repair) WAL)|snapshot file doesn't exist|wal: (file not found|max entry size)|of the backend is missing|does not match with snapshot|invalid database|freepages: failed|invalid page type|page \d+ already freed|failed to open database|unexpected fault address/i,
-  'missing-file': /open \S+: no such file or directory/,
+  'missing-file': /open \S+: no such file or directory|Failed to load environment files/,
   'invalid-settings':
     /failed to verify flags|error verifying flags|invalid (boolean )?value .* for|is not a valid flag/,
   'other-history': /belongs to another history of the cluster/,

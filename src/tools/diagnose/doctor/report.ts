@@ -38,13 +38,13 @@ export function reportText(
   ];
   const fitted = (text: string): readonly string[] => {
     const [head = ''] = /^(\d+\. | *- | *)/.exec(text) ?? [];
-    const parts = breakLines(text.slice(head.length), head.length);
+    const parts = breakLines(safe(text.slice(head.length)), head.length);
     return parts.map((part, at) => (at === 0 ? head : ' '.repeat(head.length)) + part);
   };
   const shown = lines.flatMap((line) => {
-    if (typeof line === 'string') return fitted(safe(line));
+    if (typeof line === 'string') return fitted(line);
     // A command stays on one line, so that it can be pasted.
-    const parts = line.colour === 'cyan' ? [safe(line.text)] : fitted(safe(line.text));
+    const parts = line.colour === 'cyan' ? [safe(line.text)] : fitted(line.text);
     return parts.map((part) => colours[line.colour](part));
   });
   return `${shown.join('\n').trimEnd()}\n`;

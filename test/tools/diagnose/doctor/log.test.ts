@@ -104,6 +104,17 @@ describe('a line of a log', () => {
     expect(stdout).not.toContain('\u009b');
   });
 
+  it.each([
+    [
+      'etcd.service: Failed at step EXEC spawning /bin/etcd: No such file',
+      'its program is missing',
+    ],
+    [zap('info', 'received signal; shutting down'), 'was stopped by a signal'],
+  ])('says why a lone member is gone: %s', async (line, title) => {
+    const { doctor } = await stoppedMember();
+    expect((await doctor(['--log=-'], line)).first?.title).toContain(title);
+  });
+
   it('is found at the end of a file of 1 GB without line ends', async () => {
     const { write, doctor } = await stoppedMember();
     const file = await write('log', '');

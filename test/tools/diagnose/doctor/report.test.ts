@@ -47,7 +47,7 @@ describe('the report', () => {
     expect(reportText(facts, diagnose(facts))).not.toContain('\x1b');
     const coloured = reportText(facts, diagnose(facts), BASIC_COLOURS);
     expect(coloured).toContain(
-      '\x1b[31m"1. The cause was not found: m\\x1b[31m3 does not run"\x1b[39m',
+      '\x1b[31m1. "The cause was not found: m\\x1b[31m3 does not run"\x1b[39m',
     );
     expect(stripVTControlCharacters(coloured)).toBe(reportText(facts, diagnose(facts)));
   });

@@ -1,6 +1,7 @@
-import { chmod, mkdir } from 'node:fs/promises';
+import { chmod, mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { startEtcd } from '../../../../src/testing.js';
 import type { Verdict } from '../../../../src/tools/diagnose/doctor/verdict.js';
 import { TestAuthority } from '../../../support/certificates.js';
 import { type Flags, FORMS, stoppedMember } from './stopped-member.js';
@@ -171,4 +172,68 @@ it('a variable that etcd does not know is a note, because etcd starts with it', 
   const { first, notes } = await doctor([`--settings=${file}`]);
   expect(first?.title).toEqual(NOT_FOUND);
   expect(notes).toEqual([expect.stringMatching(/^etcd ignores ETCD_DATADIR \(.*line 8\)/)]);
+});
+
+it('a size or a time with a unit that etcd lacks is converted, not dropped', async () => {
+  const { flags, write, doctor } = await stoppedMember();
+  for (const [setting = '', given = '', value] of [
+    ['quota-backend-bytes', '8GB', '8589934592'],
+    ['auto-compaction-retention', '1d', '24h'],
+  ]) {
+    const file = await write('etcd', FORMS.variables({ ...flags, [setting]: given }));
+    expect(changesOf((await doctor([`--settings=${file}`])).first)).toMatchObject([
+      { setting, value },
+    ]);
+  }
+});
+
+it('a unit is refused for a switch with a separate value, and for a missing file of variables', async () => {
+  const { root, flags, write, doctor } = await stoppedMember();
+  const title = async (text: string) =>
+    (await doctor([`--settings=${await write('etcd.service', text)}`])).first?.title;
+  const oneLine = FORMS.unit({ 'auto-tls': 'true', ...flags }).replaceAll('\\\n', '');
+  expect(await title(oneLine)).toContain('write --auto-tls=true');
+  const named = (prefix: string) => `${FORMS.unit(flags)}EnvironmentFile=${prefix}${root}/gone\n`;
+  expect(await title(named(''))).toContain('gone, does not exist');
+  expect(await title(named('-'))).toEqual(NOT_FOUND);
+});
+
+describe('a member that has run', () => {
+  async function withData() {
+    const member = await stoppedMember();
+    const directory = join(member.root, 'data');
+    await (await startEtcd({ storage: { directory }, flags: ['--name=m'] })).stop();
+    await rename(directory, join(member.root, 'm'));
+    return member;
+  }
+
+  it('is not started on the directory "member" in its data directory', async () => {
+    const { root, flags, write, doctor } = await withData();
+    const text = FORMS.variables({ ...flags, 'data-dir': join(root, 'm', 'member') });
+    const { first } = await doctor([`--settings=${await write('etcd', text)}`]);
+    expect(changesOf(first)).toMatchObject([{ setting: 'data-dir', value: join(root, 'm') }]);
+  });
+
+  it('is not started with a --wal-dir that lacks its log', async () => {
+    const { root, flags, write, doctor } = await withData();
+    const text = FORMS.variables({ ...flags, 'wal-dir': join(root, 'log') });
+    const { first } = await doctor([`--settings=${await write('etcd', text)}`]);
+    expect(changesOf(first)).toMatchObject([{ setting: 'wal-dir', value: null }]);
+  });
+
+  it('is told to turn TLS off only as an alternative to a certificate', async () => {
+    const { client, flags, write, doctor } = await withData();
+    const url = client.replace('http', 'https');
+    const text = FORMS.variables({
+      ...flags,
+      'listen-client-urls': url,
+      'advertise-client-urls': url,
+    });
+    const { first } = await doctor([`--settings=${await write('etcd', text)}`]);
+    expect(first?.next[0]?.text).toContain('set --cert-file and --key-file');
+    expect(first?.next.filter(({ change }) => change)).toMatchObject([
+      { optional: true },
+      { optional: true },
+    ]);
+  });
 });

@@ -1,3 +1,4 @@
+import { basename, dirname } from 'node:path';
 import { isErrno } from '../../../../base/platform/errno.js';
 import { goErrorText } from '../../../../base/platform/files/file-error-text.js';
 import type { Fs } from '../../../../base/platform/files/fs.js';
@@ -68,6 +69,13 @@ async function addDirectory(
 ): Promise<string | undefined> {
   const [data, log] = [fileOf(settings, 'data-dir'), fileOf(settings, 'wal-dir')];
   if (data === undefined || data.fault === 'unmounted') return undefined;
+  // --data-dir may name the directory `member` in place of the one that holds it.
+  const parent = dirname(data.path);
+  if (basename(data.path) === 'member' && data.fault === undefined) {
+    const known = await Promise.all(places.map((place) => realPathOf(place.dataDirectory)));
+    const isNew = !known.includes(await realPathOf(parent));
+    if (isNew && (await hasLog(fs, walDirectoryOf(parent)))) places.push({ dataDirectory: parent });
+  }
   const real = await Promise.all(places.map(({ dataDirectory }) => realPathOf(dataDirectory)));
   const at = real.indexOf(await realPathOf(data.path));
   try {

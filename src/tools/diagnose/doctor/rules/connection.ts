@@ -110,6 +110,15 @@ function unreachable(facts: Facts, server: ServerFacts, subject: Subject | undef
     failure?.layer === 'tcp' &&
     !isSilent(server) &&
     (subject?.condition ?? 'stopped') === 'stopped';
+  const last = subject?.log?.events.at(-1);
+  if (isStopped && subject !== undefined && last?.kind === 'stopped') {
+    return {
+      id: 'no-answer',
+      title: `${subject.name} was stopped by a signal`,
+      evidence: [`${endpoint}: ${problem}`, `its log ends with: ${last.text}`],
+      next: firstStartSteps(subject),
+    };
+  }
   const isExamined = isStopped && Boolean(subject?.settings ?? subject?.directory ?? subject?.log);
   const title = `${endpoint} does not answer: ${problem}`;
   return {

@@ -138,9 +138,17 @@ function missingCertificate(subject: Subject, settings: SettingsFacts): readonly
     const flags = lacking.map((name) => `--${name}`).join(' and ');
     const expected = side === 'peer' ? subject.member?.peerUrls : subject.member?.clientUrls;
     const isPlain = expected?.length && expected.every((url) => url.startsWith('http://'));
-    const next = isPlain
-      ? setSteps(subject, listened.name, listened.value.replaceAll('https://', 'http://'))
-      : [{ text: `In ${settings.home.file}, set ${flags}` }];
+    const advertised = side === 'peer' ? 'initial-advertise-peer-urls' : 'advertise-client-urls';
+    const plain = [listened.name, advertised].flatMap((name) => {
+      const urls = urlsOf(settings, name).join();
+      return urls === '' ? [] : setSteps(subject, name, urls.replaceAll('https://', 'http://'));
+    });
+    const text = `In ${settings.home.file}, set ${flags}`;
+    const instead = `Only if ${subject.name} is to go on without TLS, as it has run so far, take these steps instead`;
+    const alternative = [{ text: instead }, ...plain].map(
+      (step): Step => ({ ...step, optional: true }),
+    );
+    const next = [{ text }, ...(isPlain ? alternative : [])];
     return [
       {
         id: 'settings-invalid',

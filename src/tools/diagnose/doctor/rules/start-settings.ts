@@ -103,6 +103,8 @@ function correction(
     };
     if (setting !== undefined) return set(name, mapHosts(value, addressOf));
   }
+  const converted = withoutUnit(name, value);
+  if (converted !== undefined) return set(name, converted);
   const urls = value.split(',').map(urlParts);
   if (name.endsWith('-urls') && urls.some((url) => url?.scheme === '')) {
     const isTls = textOf(settings, name.includes('peer') ? 'peer-cert-file' : 'cert-file');
@@ -125,6 +127,18 @@ function correction(
       text: `In ${placeText(setting)}, correct ${setting.spelling}, or remove it to get its default`,
     },
   ];
+}
+
+/** Converts `8GB` to bytes, and `1d` to hours, the largest unit that etcd knows. */
+function withoutUnit(name: string, value: string): string | undefined {
+  const [, size, prefix = ''] = /^(\d+(?:\.\d+)?) ?([kmg])i?b?$/i.exec(value) ?? [];
+  if (size !== undefined && name.endsWith('-bytes')) {
+    return String(Math.round(Number(size) * 1024 ** ('kmg'.indexOf(prefix.toLowerCase()) + 1)));
+  }
+  const days = /^(\d+)d$/.exec(value)?.[1];
+  return days !== undefined && /-(retention|time)$/.test(name)
+    ? `${24 * Number(days)}h`
+    : undefined;
 }
 
 function mapHosts(urls: string | undefined, change: (host: string) => string): string {

@@ -75,7 +75,7 @@ export async function examineSettings(
   );
   const isOfThisMachine =
     isAdvertisedHere || files.some(({ fault }) => fault !== 'missing' && fault !== 'unmounted');
-  if (!isOfThisMachine) {
+  if (!isOfThisMachine && checked.settings.length > 0) {
     omissions.add(`the files and ports that ${file} names: they are not on this machine`);
   }
   const facts = { file, form, home, program, version, image, account, volumes, ...checked };

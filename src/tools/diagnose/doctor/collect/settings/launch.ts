@@ -17,6 +17,8 @@ export interface Launch extends Pick<SettingsFacts, 'form' | 'program' | 'image'
   /** The arguments after the name of the program. */
   readonly words: readonly Word[];
   readonly variables: readonly Variable[];
+  /** Files of variables without which systemd does not start it. */
+  readonly missingFiles?: readonly string[];
   /** A name or a number. */
   readonly user?: string | undefined;
   readonly groups?: readonly string[];

@@ -28,11 +28,15 @@ export interface WrittenSettings extends Pick<SettingsFacts, 'file' | 'home'> {
   readonly launch: Launch;
   readonly flags: readonly Setting[];
   /** Words of the command line that belong to no flag. */
-  readonly strayWords: readonly Word[];
+  readonly strayWords: readonly StrayWord[];
   /** The variables that begin with `ETCD_`. */
   readonly variables: readonly Setting[];
   /** If there is a configuration file, etcd ignores all flags and variables. */
   readonly configuration: Configuration | undefined;
+}
+
+interface StrayWord extends Word {
+  readonly follows: Setting | undefined;
 }
 
 interface Configuration {
@@ -94,12 +98,13 @@ async function launchIn(fs: Fs, file: string, text: string): Promise<Launch | un
 
 function flagsIn(words: readonly Word[], knowledge: SettingKnowledge) {
   const flags: Setting[] = [];
-  const strayWords: Word[] = [];
+  const strayWords: StrayWord[] = [];
   for (let at = 0; at < words.length; at++) {
     const word = words[at] as Word;
     const [, name, attached] = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(word.text) ?? [];
     if (name === undefined) {
-      if (!UNRESOLVED.test(word.text) && !/^\d?[<>]/.test(word.text)) strayWords.push(word);
+      if (!UNRESOLVED.test(word.text) && !/^\d?[<>]/.test(word.text))
+        strayWords.push({ ...word, follows: flags.at(-1) });
       continue;
     }
     const next = words[at + 1]?.text;
@@ -183,8 +188,12 @@ export function checkSettings(
       return { kind: 'shadowed', setting: shown(each) };
     }),
   ];
+  for (const path of written.launch.missingFiles ?? []) {
+    const text = `its EnvironmentFile, ${path}, does not exist`;
+    refusals.push({ kind: 'invalid', setting: undefined, text });
+  }
   const [stray] = strayWords;
-  const invalid = stray ? strayRefusal(stray, flags) : invalidValue(written, inForce, knowledge);
+  const invalid = stray ? strayRefusal(stray) : invalidValue(written, inForce, knowledge);
   if (invalid !== undefined) {
     const text = withoutSecrets(invalid.text, secretsOf(written));
     refusals.push({ kind: 'invalid', setting: invalid.setting && shown(invalid.setting), text });
@@ -208,10 +217,12 @@ interface Invalid {
 }
 
 /** The word itself is not shown: it may be part of a password with a space in it. */
-function strayRefusal({ file, line }: Word, flags: readonly Setting[]): Invalid {
-  const setting = flags.findLast((flag) => flag.file === file && flag.line <= line);
-  const text = `a word in line ${line} is not a valid flag; a switch takes its value after "=", and a value with spaces needs quotes`;
-  return { text, setting };
+function strayRefusal({ text, line, follows }: StrayWord): Invalid {
+  const hint =
+    follows?.value === 'true' && /^(true|false)$/.test(text)
+      ? `write ${follows.spelling}=${text}`
+      : 'a switch takes its value after "=", and a value with spaces needs quotes';
+  return { text: `a word in line ${line} is not a valid flag; ${hint}`, setting: follows };
 }
 
 function invalidValue(

@@ -68,8 +68,11 @@ export async function launchOfUnit(
       return { name, value: value.join('='), ...place };
     });
   const unitName = /([^/\\@]*?)(@.*)?(\.service)?$/.exec(file)?.[1] ?? '';
+  const missingFiles: string[] = [];
   for (const { value } of all('EnvironmentFile')) {
     const path = value.replace(/^-/, '').replace(/%[pN]/g, unitName);
+    const isRequired = /^\/[^%*?]*$/.test(value);
+    if (isRequired && (await fs.stat(path)) === undefined) missingFiles.push(path);
     variables.push(...variablesIn(path, await textAt(fs, path)));
   }
   const words = all('ExecStart').slice(-1).flatMap(wordsOf);
@@ -86,6 +89,7 @@ export async function launchOfUnit(
       return variable === undefined ? [] : commandsIn(variable.value ?? '', variable).flat();
     }),
     variables,
+    missingFiles,
     user: all('User').at(-1)?.value,
     groups: [...all('Group'), ...all('SupplementaryGroups')].flatMap(({ value }) =>
       value.split(/\s+/),
