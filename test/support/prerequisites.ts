@@ -80,7 +80,9 @@ function missingOthers(): string[] {
     if (error !== undefined) notes.push(`tests that run ${program}: it is not installed`);
   }
   if (raftScenarios('interaction') === undefined) {
-    notes.push("scenarios of etcd's Raft library: ETCDKIT_RAFT_MODULE is not set");
+    notes.push(
+      "scenarios of etcd's Raft library: test/support/etcd-releases/build downloads them with Go",
+    );
   }
   return notes;
 }
