@@ -226,6 +226,15 @@ export class LocalMember extends MemberState {
     return this.#loop.linearizableRead();
   }
 
+  /**
+   * Like {@link linearizableRead}, but a member without a leader only applies what it knows to be
+   * committed, instead of waiting for a timeout.
+   */
+  catchUp(): Promise<void> {
+    if (this.leaderId === NONE) return this.whenApplied(this.requestTimeoutMillis);
+    return this.linearizableRead();
+  }
+
   /** See {@link Leadership.untilNewLeader}. */
   untilNewLeader<Answer>(call: (signal: AbortSignal) => Promise<Answer>): Promise<Answer> {
     return this.#leadership.untilNewLeader(call);

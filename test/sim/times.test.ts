@@ -296,6 +296,15 @@ describe('a request without a majority', () => {
     }),
   );
 
+  it('is not held up by the check of an unknown token', () =>
+    onCluster(async (scene, [leader, other, last]) => {
+      scene.switchOff('keep', leader, other);
+      await scene.until('the leader is lost', () => running(last).leaderId === 0n);
+      const start = scene.now;
+      await running(last).catchUp();
+      expectBetween(scene.now - start, 0, COMMIT_MILLIS);
+    }));
+
   it('waits 1 s for a leader if it is a renewal', () =>
     onCluster(async (scene, [leader, ...others]) => {
       scene.switchOff('keep', ...others);

@@ -165,8 +165,8 @@ export class MembershipAdmin {
         if (members !== undefined) return members;
       } catch (error) {
         if (!(isRepeated && wasLearner && isEtcdError(error, 'MemberNotLearner'))) throw error;
-        // A leader has carried out an earlier attempt without answering it. This member may not
-        // have applied the promotion yet.
+        // The learner was promoted during this call, as by an attempt that got no answer. This
+        // member may not have applied the promotion yet.
         return cluster
           .members()
           .map((each) => (each.id === id ? { ...each, isLearner: false } : each));

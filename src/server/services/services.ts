@@ -109,7 +109,7 @@ export function newCallers({
     auth: member.auth,
     authorizer: member.authorizer,
     tokens,
-    catchUp: () => member.linearizableRead(),
+    catchUp: () => member.catchUp(),
     trustsCertificates,
   });
 }
