@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { prefixRange } from '../../../src/base/key-range.js';
 import type { Random } from '../../../src/base/platform/random/random.js';
+import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
 import { operation } from '../../../src/client/transactions.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { openStore } from '../../../src/tools/backup/open-store.js';
@@ -33,11 +34,11 @@ interface Pause {
 
 /** Sets the clock back by a day until the test ends. Returns a function that moves it on. */
 function movableClock(): (millis: number) => void {
-  const { now } = Date;
+  const { wallMillis } = nodeClock;
   let offset = -86_400_000;
-  Date.now = () => now() + offset;
+  nodeClock.wallMillis = () => wallMillis() + offset;
   onTestFinished(() => {
-    Date.now = now;
+    nodeClock.wallMillis = wallMillis;
   });
   return (millis) => {
     offset += millis;
@@ -109,7 +110,10 @@ class Life {
   ): Promise<void> {
     for (let left = count; left > 0; left--) {
       if (pass)
-        this.pauses.push({ millis: Date.now() + PAUSE_MILLIS / 2, revision: this.revision });
+        this.pauses.push({
+          millis: nodeClock.wallMillis() + PAUSE_MILLIS / 2,
+          revision: this.revision,
+        });
       pass?.(PAUSE_MILLIS);
       await this.goOn();
       await this.compact();

@@ -1,21 +1,21 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { ClusterSource } from '../../../../src/tools/sources/cluster-source.js';
 import { RevisionChooser } from '../../../../src/tools/sources/time/choose-revision.js';
 import { startBackedUp } from '../../../commands/sources/support.js';
 
 it('a read that takes long after the times have arrived is not taken for a wrong clock', async () => {
   const cluster = await startBackedUp();
-  const { now } = Date;
   let passed = 0;
-  Date.now = () => now() + passed;
+  const clock = vi.spyOn(nodeClock, 'wallMillis').mockImplementation(() => Date.now() + passed);
   onTestFinished(() => {
-    Date.now = now;
+    clock.mockRestore();
     return cluster.stop();
   });
   const good = await cluster.put('/k', 'good');
   passed += 600_000;
   await cluster.put('/k', 'bad');
-  const moment = { millis: Date.now() - 300_000, ageMillis: 300_000 };
+  const moment = { millis: nodeClock.wallMillis() - 300_000, ageMillis: 300_000 };
   const source = new ClusterSource({ client: cluster.client, name: 'cluster' });
   const times = source.times.bind(source);
   source.times = async function* (...request) {
