@@ -1,7 +1,7 @@
 import { suggestionsFor } from './suggestions.js';
 
 /** What to use in place of a name that people often try, by that name. */
-export type Advice = Readonly<Record<string, string>>;
+type Advice = Readonly<Record<string, string>>;
 
 /**
  * Returns a sentence for each property of `given` that is not known. Types catch these in

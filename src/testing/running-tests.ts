@@ -3,7 +3,7 @@ import type { Cluster } from './cluster.js';
 import type { Checkpoint } from './test-state.js';
 
 /** A test as its runner describes it. Only node:test does, and has subtests. */
-export type Test = { readonly fullName?: string } | undefined;
+type Test = { readonly fullName?: string } | undefined;
 
 interface RunningTest {
   readonly test: Test;

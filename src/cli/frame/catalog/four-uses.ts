@@ -1,5 +1,5 @@
 /** A heading of `etcdkit --help`, with the commands and groups of commands below it. */
-export interface Use {
+interface Use {
   readonly heading: string;
   readonly examples: readonly string[];
   readonly commands: readonly string[];

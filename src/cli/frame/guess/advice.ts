@@ -11,7 +11,7 @@ import { type Correction, correctionsOf } from './corrections.js';
 import { readTypedLine } from './typed-line.js';
 
 /** A command line of `etcdkit` that has failed. */
-export interface FailedLine {
+interface FailedLine {
   readonly argv: readonly string[];
   /** Undefined if the line names no command or group. */
   readonly found: FoundCommand | undefined;

@@ -26,7 +26,7 @@ export interface Match {
   readonly rest: readonly string[];
 }
 
-export interface MatchRules {
+interface MatchRules {
   /** Whether the words are those of the command itself, which may be abbreviated. */
   readonly isOwnName: boolean;
   /** The words of all commands and phrases. One of them is not short for another, or misspelt. */
