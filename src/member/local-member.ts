@@ -311,7 +311,7 @@ export class LocalMember extends MemberState {
     this.lessor.demote();
     await this.#snapshots.settle();
     await this.#recording;
-    await this.#historyLearner.settle();
+    await this.#historyLearner.stop();
     try {
       await this.store.close();
     } finally {

@@ -43,6 +43,9 @@ const UNREACHABLE_AFTER_MILLIS = 50;
 /** Time between two blocks of a snapshot, in ms. */
 const SNAPSHOT_BLOCK_MILLIS = 1;
 
+/** Time in which the new id of a history reaches the peers, in ms. */
+const NOTICE_MILLIS = 5;
+
 /** A member on the network. */
 interface Endpoint {
   readonly id: bigint;
@@ -177,6 +180,20 @@ class SimulatedTransport implements PeerTransport {
     this.#connections.set(id, { to: peer, since: this.#process.monotonicMillis() });
     const since = peer.process.monotonicMillis();
     peer.transport.#connections.set(this.#id, { to: self, since });
+  }
+
+  announceHistory(): void {
+    const network = this.#network;
+    for (const id of this.#peers.keys()) {
+      const peer = network.reachable(this.#id, id);
+      // What keeps the notice from a peer also ends the connection to it.
+      if (peer === undefined) this.#connections.delete(id);
+      else {
+        network.scheduler.schedule(NOTICE_MILLIS, peer.process, () => {
+          if (this.#isStarted && !this.#process.isDead) peer.transport.#admits(this);
+        });
+      }
+    }
   }
 
   #admits(peer: SimulatedTransport): boolean {

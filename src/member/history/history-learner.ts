@@ -1,7 +1,8 @@
 import { BOOTSTRAP_TERM } from '../../raft/bootstrap.js';
 import type { MemoryStorage } from '../../raft/memory-storage.js';
-import { EntryType } from '../../raft/types.js';
+import { EntryType, NONE } from '../../raft/types.js';
 import type { Cluster } from '../membership/cluster.js';
+import type { PeerTransport } from '../ports/peer-transport.js';
 import type { History } from './history.js';
 import type { StoredHistory } from './history-file.js';
 import { digest, type HistoryId, NO_RESTORE } from './history-id.js';
@@ -10,7 +11,12 @@ export interface HistoryLearnerOptions {
   readonly history: History;
   readonly storage: Pick<MemoryStorage, 'entries' | 'firstIndex' | 'term'>;
   readonly cluster: Pick<Cluster, 'localMemberId' | 'members'>;
-  readonly member: { readonly leaderId: bigint; readonly term: number };
+  readonly member: {
+    readonly leaderId: bigint;
+    readonly term: number;
+    readonly appliedIndex: number;
+    readonly transport: Pick<PeerTransport, 'announceHistory'>;
+  };
   /** Resolves when the id is durable. */
   readonly saveHistory: (history: StoredHistory) => Promise<void>;
   readonly onFatal: (error: unknown) => void;
@@ -28,6 +34,7 @@ export class HistoryLearner {
 
   constructor(options: HistoryLearnerOptions) {
     this.#options = options;
+    options.history.onAdmitted = (peer) => this.#onHeard(peer);
   }
 
   onApplied(index: number): void {
@@ -56,9 +63,17 @@ export class HistoryLearner {
     }
   }
 
-  /** Waits until the id is saved. Never rejects. */
-  settle(): Promise<void> {
+  /** Learns nothing more, and waits until the id is saved. Never rejects. */
+  stop(): Promise<void> {
+    this.#options.history.onAdmitted = () => {};
     return this.#saving;
+  }
+
+  /** The leader's id may arrive after the last entry, and an idle cluster applies no further one. */
+  #onHeard(peer: bigint): void {
+    const { storage, member } = this.#options;
+    const isCurrent = storage.term(member.appliedIndex) === member.term;
+    if (peer === member.leaderId && peer !== NONE && isCurrent) this.onApplied(member.appliedIndex);
   }
 
   #firstRequest(appliedIndex: number): string | undefined {
@@ -95,9 +110,10 @@ export class HistoryLearner {
   }
 
   #save(id: HistoryId): void {
-    const { history, saveHistory, onFatal } = this.#options;
+    const { history, member, saveHistory, onFatal } = this.#options;
     const own = { ...history.own, id };
     history.own = own;
+    member.transport.announceHistory?.();
     this.#saving = this.#saving.then(() => saveHistory(own)).catch(onFatal);
   }
 }

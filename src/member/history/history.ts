@@ -29,6 +29,8 @@ export class History implements HistoryCheck {
   own: StoredHistory;
   /** Called each time that a peer is refused for its id. */
   onRefused: (peer: bigint, id: HistoryId) => void = () => {};
+  /** Called each time that a peer sends an id that is not refused. */
+  onAdmitted: (peer: bigint) => void = () => {};
   readonly #logger: Logger;
   /** The id that each peer has sent last. It is empty for etcd. */
   readonly #peers = new Map<bigint, HistoryId>();
@@ -61,6 +63,7 @@ export class History implements HistoryCheck {
     this.#remember(peer, id);
     if (!contradict(this.own.id, id)) {
       this.#logged.delete(peer);
+      this.onAdmitted(peer);
       return true;
     }
     if (!this.#logged.has(peer)) this.#logRefusal(peer);

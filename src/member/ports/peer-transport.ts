@@ -32,6 +32,8 @@ export interface PeerTransport {
   sendSnapshot(message: Message, database: SnapshotDatabase): void;
   /** Asks a peer whether it accepts the format `lmdb`. False if it does not answer. */
   acceptsCopy?(id: bigint): Promise<boolean>;
+  /** Sends {@link HistoryCheck.text} to all peers again, because it has changed. */
+  announceHistory?(): void;
   /** Adds a member. Does nothing if it is already known. */
   addPeer(id: bigint, peerUrls: readonly string[]): void;
   /**

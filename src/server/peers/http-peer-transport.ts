@@ -95,6 +95,11 @@ export class HttpPeerTransport implements PeerTransport {
     return this.#peers.get(id)?.acceptsCopy() ?? false;
   }
 
+  announceHistory(): void {
+    if (this.#state !== 'running') return;
+    for (const peer of this.#peers.values()) peer.announceHistory();
+  }
+
   addPeer(id: bigint, peerUrls: readonly string[]): void {
     if (this.#state === 'stopped' || this.#peers.has(id)) return;
     const urls = this.#usableUrls(id, peerUrls);

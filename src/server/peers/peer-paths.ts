@@ -18,6 +18,9 @@ export const CLUSTER_ID_HEADER = 'X-Etcd-Cluster-ID';
 /** Header with the id of the sender's history. etcd ignores it. */
 export const HISTORY_HEADER = 'X-Etcdkit-History';
 
+/** Where a member posts that header alone. Only etcdkit has this path. */
+export const HISTORY_PATH = '/raft/etcdkit/history';
+
 /** Error texts in response bodies. Members identify an error by its text. */
 export const PEER_TEXTS = {
   leaseTimeout: 'waiting for node to catch up its applied index has timed out',

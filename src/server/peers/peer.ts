@@ -4,6 +4,7 @@ import type { SnapshotDatabase } from '../../member/ports/peer-transport.js';
 import { type Message, MessageType, messageTypeName } from '../../raft/types.js';
 import type { Delivery } from './delivery.js';
 import { DropLog } from './drop-log.js';
+import { HistoryNotice } from './history-notice.js';
 import type { PeerContext } from './peer-context.js';
 import { PeerStatus } from './peer-status.js';
 import { Pipeline } from './pipeline.js';
@@ -28,6 +29,7 @@ export class Peer {
   readonly #probers: readonly Prober[];
   readonly #pipeline: Pipeline;
   readonly #snapshots: SnapshotSender;
+  readonly #historyNotice: HistoryNotice;
   readonly #drops: DropLog;
 
   constructor(context: PeerContext, id: bigint, urls: readonly string[], delivery: Delivery) {
@@ -52,6 +54,7 @@ export class Peer {
     ];
     this.#pipeline = new Pipeline(context, id, picker, status);
     this.#snapshots = new SnapshotSender(context, id, picker, status);
+    this.#historyNotice = new HistoryNotice(context, picker);
   }
 
   start(): void {
@@ -87,6 +90,10 @@ export class Peer {
     return this.#snapshots.acceptsCopy();
   }
 
+  announceHistory(): void {
+    this.#historyNotice.send();
+  }
+
   /** Uses `response` as the stream that the peer requested. */
   attach(kind: StreamKind, response: ServerResponse): void {
     this.#writers[kind].attach(response);
@@ -102,6 +109,7 @@ export class Peer {
     this.#writers.message.stop();
     this.#pipeline.stop();
     this.#snapshots.stop();
+    this.#historyNotice.stop();
     this.status.forget();
     logger.info('stopped remote peer', facts);
   }

@@ -17,7 +17,7 @@ import { decodeMessage } from './message-codec.js';
 import type { Peer } from './peer.js';
 import { admitsHistory, type PeerContext } from './peer-context.js';
 import { REFUSALS } from './peer-errors.js';
-import { HISTORY_HEADER, SNAPSHOT_PATHS } from './peer-paths.js';
+import { HISTORY_HEADER, HISTORY_PATH, SNAPSHOT_PATHS } from './peer-paths.js';
 import { areCompatible, MIN_CLUSTER_VERSION, parseVersion } from './peer-version.js';
 import { answerPosted } from './posted-answers.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
@@ -68,6 +68,7 @@ export class RaftEndpoints {
     else if (path === SNAPSHOT_PATHS.bbolt)
       this.#run(request, response, this.#snapshot(request, response, 'bbolt'));
     else if (path === SNAPSHOT_PATHS.lmdb) this.#copy(request, response);
+    else if (path === HISTORY_PATH) this.#historyNotice(request, response);
     else if (path === '/raft/probing') this.#probing(response);
     else if (path.startsWith(STREAM_PREFIX)) this.#stream(request, response, path);
     else replyNotFound(response);
@@ -95,6 +96,11 @@ export class RaftEndpoints {
         this.#open.delete(request);
       });
     this.#open.set(request, done);
+  }
+
+  /** Admitting the request takes note of the id in its header. */
+  #historyNotice(request: IncomingMessage, response: ServerResponse): void {
+    if (this.#admit(request, response)) response.writeHead(204).end();
   }
 
   #probing(response: ServerResponse): void {

@@ -43,9 +43,10 @@ export const PROCEDURES: readonly Procedure[] = [
   {
     title: 'first start, with one member late',
     async run(site, [a, b, c]) {
-      await use(site, [a, b]);
+      site.start([a, b]);
+      await site.put(a, 'early');
       site.start([c]);
-      return ['saved', 'later'];
+      return ['early'];
     },
   },
   {

@@ -62,6 +62,16 @@ describe('the transports of two members', () => {
     expect([one.log.lines.length, other.log.lines.length]).toEqual([1, 1]);
   });
 
+  it('tell each other of an id that has changed since their streams began', async () => {
+    const one = await start(1n, { origin: RESTORED });
+    const other = await start(2n, {});
+    await connectMembers(one, other);
+    one.history.own = { ...one.history.own, id: { origin: RESTORED, firstRequest: FIRST } };
+    one.transport.announceHistory();
+    await until('it has arrived', () => other.history.idOf(one.id)?.firstRequest === FIRST);
+    expect(other.history.refuses(one.id)).toBe(false);
+  });
+
   it('drop the messages of an open stream once their ids contradict', async () => {
     const one = await start(1n, { origin: RESTORED });
     const other = await start(2n, { origin: RESTORED, firstRequest: OTHER });

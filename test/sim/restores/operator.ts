@@ -93,6 +93,9 @@ class Operator {
       await this.#finish(procedure);
       await stopClient();
       await site.settle();
+      // A member that lacks a part of the id would not notice the next procedure.
+      const ids = () => new Set(site.members.map(({ local }) => local?.history.text));
+      if (this.#isFullyIdentified) await site.until('all have one id', () => ids().size === 1);
     }
   }
 

@@ -121,6 +121,22 @@ describe('a member that was left out does not serve', () => {
     ));
 });
 
+it('a member whose snapshot came before the first request learns it from its leader', () =>
+  onUsedCluster(async (site, [a, b, c], saved) => {
+    const next = new Generation('the restore', saved.keys);
+    site.stop(a, b, c);
+    await site.restore(a, saved, next);
+    site.start(a);
+    await site.scheduler.sleep(100);
+    // The leader can commit nothing, and so applies no request, until they have its snapshot.
+    for (const member of [b, c]) site.empty(member, 'existing', next);
+    site.start(b, c);
+    await site.settle();
+    const { text } = running(a).history;
+    expect(text).toMatch(/\/\w+$/);
+    expect([b, c].map((member) => running(member).history.text)).toEqual([text, text]);
+  }));
+
 describe('a restored member', () => {
   it('joins members that were restored with it and send no id', () =>
     onUsedCluster(async (site, [a, b, c], saved) => {
