@@ -29,7 +29,10 @@ export function salvageText(report: SalvageReport, run: SalvageRun): string {
     `Salvaged ${keys} ${keys === 1 ? 'key' : 'keys'} into ${run.to}, up to revision ${revision}. ${conclusionOf(report)}`,
     ...gradeLines(grades),
     ...rightsOf(report),
-    ...section('Damage:', faults),
+    ...section(
+      'Damage:',
+      faults.filter((fault) => !losses.some(({ text }) => text.includes(fault))),
+    ),
     ...section(
       'Losses:',
       losses.flatMap(({ id, text }) => (id === 'keys' ? [] : text)),

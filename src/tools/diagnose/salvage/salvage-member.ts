@@ -56,7 +56,7 @@ export interface SalvageOptions extends MemberPlace, OperationOptions {
 }
 
 export interface SalvageReport
-  extends Omit<SalvagedState, 'view' | 'losses' | 'estimatedKeys' | 'isRevisionKnown'> {
+  extends Omit<SalvagedState, 'view' | 'losses' | 'notes' | 'estimatedKeys' | 'isRevisionKnown'> {
   /** Every key whose last change is at or before this revision is right, unless it is listed. */
   readonly exactRevision: number;
   /** The revision at which the result starts. It is raised if changes may be lost. */
@@ -146,6 +146,7 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
       losses: losses.all,
       faults: [...new Set(found.faults)],
       notes: [
+        ...state.notes,
         ...identity.notes,
         ...(found.mayBeRaised ? [MAY_BE_RAISED] : []),
         ...estimateNotes(estimatedKeys),

@@ -12,7 +12,7 @@ import { type Copy, indexOf } from './copies/copy.js';
 import { memberCopies } from './copies/member-copies.js';
 import { gradeKeys } from './grade-keys.js';
 import type { Confirmers } from './reconcile/merge-buckets.js';
-import { reconcile } from './reconcile/reconcile.js';
+import { type Reconciled, reconcile } from './reconcile/reconcile.js';
 import { noteLaterWrites } from './shared/log-end.js';
 import { type Losses, rangeText } from './shared/losses.js';
 import type { Remains } from './shared/remains.js';
@@ -32,6 +32,8 @@ export interface SalvagedState {
   /** The first entry that names a revision that its key never had, and the keys that depend on such. */
   readonly oddEntry: number | undefined;
   readonly oddKeys: readonly KeyText[];
+  /** What the user should know, although it is no loss. */
+  readonly notes: readonly string[];
   /** Keys from the log whose version and creation revision nothing tells. */
   readonly estimatedKeys: readonly KeyText[];
   /** Whether a database shows which revisions the members had reached. */
@@ -67,7 +69,7 @@ export async function salvageState(
     { revision, index, claimedIndex: Math.max(0, ...own.map(indexOf)) },
     losses,
   );
-  noteNewerBackup(copies, revision, losses);
+  const notes = noteNewerBackup(copies, reconciled, revision, losses);
   if (final.oddEntry !== undefined && losses.hasLostChanges) {
     const text = `entry ${final.oddEntry} leaves it open which revisions the loss affects`;
     losses.addChanges('revisions', text, 0);
@@ -87,6 +89,7 @@ export async function salvageState(
     uncheckedRevision: start.uncheckedRevision,
     oddEntry: final.oddEntry,
     oddKeys: [...final.oddKeys],
+    notes,
     estimatedKeys: reconciled?.estimatedKeys ?? [],
     isRevisionKnown: newest !== undefined && !(isBackup(newest) && newest.doubt),
   };
@@ -119,12 +122,28 @@ async function noteOtherLosses(
   }
 }
 
-/** A backup goes further than the result only if it is of another history, or may be. */
-function noteNewerBackup(copies: readonly Copy[], revision: number, losses: Losses): void {
+/**
+ * A backup goes further than the result only if it is of another history, or may be. That is no loss
+ * if a restore has abandoned that history. Returns a note in that case.
+ */
+function noteNewerBackup(
+  copies: readonly Copy[],
+  reconciled: Reconciled | undefined,
+  revision: number,
+  losses: Losses,
+): string[] {
   const newer = copies.filter(isBackup).findLast((copy) => copy.revision > revision);
-  if (newer === undefined) return;
+  if (newer === undefined) return [];
+  const { newest, disagreements } = reconciled?.merged ?? {};
+  const sharesLoggedRows = disagreements?.isRelated(newer, newest?.provedAfter) === true;
+  if (newer.doubt !== undefined && !sharesLoggedRows) {
+    return [
+      `Revisions ${revision + 1} to ${newer.revision} of ${newer.name} are not used: they seem to be from before a restore of this cluster.`,
+    ];
+  }
   const text = `${newer.name} has changes up to revision ${newer.revision}; "etcdkit backup restore" gives that state`;
   losses.addChanges('later-writes', text, revision);
+  return [];
 }
 
 /** Says from which logs some entries come. */

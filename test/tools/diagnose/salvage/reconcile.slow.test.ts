@@ -283,6 +283,20 @@ describe('a backup', () => {
     });
   });
 
+  it('that goes further is a loss, unless a restore has abandoned its history', async () => {
+    const member = await writeMember(PUTS.slice(0, 2), { isRestored: true });
+    const abandoned = await snapshot([put('x', 'x'), put('y', 'y'), ...PUTS.slice(2)]);
+    expect(await salvage([member], abandoned)).toMatchObject({
+      exitCode: 0,
+      values: 'v1 v2',
+      notes: [expect.stringContaining('from before a restore')],
+    });
+    const { losses } = await salvage([member], await snapshot(PUTS));
+    expect(losses).toEqual([
+      { id: 'later-writes', text: expect.stringContaining('up to revision 7') },
+    ]);
+  });
+
   it('corrects a user, unless the log may have changed it since', async () => {
     const requests = [`user alice ${'salt'.padEnd(29, '.')}digest`, ...PUTS];
     const backup = await snapshot(requests, { applied: 14 });

@@ -46,7 +46,9 @@ export async function backupCopies(
 ): Promise<BackupCopy[]> {
   const { fs, log, onProgress } = remains;
   const source = { name: `the backup ${name}`, witness: BACKUP, origin: 'backup' } as const;
-  const refuse = (phrase: string) => new ToolError('invalid-input', `${source.name} ${phrase}`);
+  const hint = 'name another backup, or leave out --backup';
+  const refuse = (phrase: string) =>
+    new ToolError('invalid-input', `${source.name} ${phrase}`, { hint });
   const examine = async (file: string): Promise<ExaminedDatabase> => {
     const examined = await examineDatabase(fs, await databasePath(fs, file), onProgress);
     if (examined.fault !== undefined) throw refuse(examined.fault);
@@ -58,8 +60,11 @@ export async function backupCopies(
   const doubt = doubtOf(remains, compared, own, name);
   const refusal = doubt === undefined ? refusalOf(remains, compared, own) : undefined;
   if (refusal !== undefined) throw refuse(refusal);
-  if (doubt === undefined && compared.fault)
-    remains.faults.push(`${source.name} ${compared.fault}`);
+  const misfit = doubt === undefined ? compared.agreement?.fault : undefined;
+  if (misfit !== undefined)
+    remains.faults.push(
+      `${source.name} is of another history, or was made from a damaged member: ${misfit}`,
+    );
   const copy = await wholeCopy(view, doubt ? alone : compared, source);
   const full: BackupCopy = {
     ...copy,

@@ -58,11 +58,11 @@ export class Disagreements {
     }
   }
 
-  /** Whether a copy has a row in common with one of another witness. */
-  isRelated(copy: Copy): boolean {
+  /** Whether a copy has a row after a revision in common with one of another witness. */
+  isRelated(copy: Copy, after = 0): boolean {
     return this.#pairs.some(
       ({ sides, agreedUpTo }) =>
-        agreedUpTo > 0 && sides.includes(copy) && sides[0].witness !== sides[1].witness,
+        agreedUpTo > after && sides.includes(copy) && sides[0].witness !== sides[1].witness,
     );
   }
 
