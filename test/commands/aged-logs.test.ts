@@ -170,9 +170,17 @@ describe.each(CASES)('the log of %s (%s)', (server, shape) => {
       );
       return { ...result, texts: texts.sort() };
     };
+    // A revocation by root is logged like an expiry, so it has no user.
+    const isLikeExpiry = (revision: number) =>
+      record.requests.some(
+        (each) =>
+          each.revision === revision && each.kind === 'lease_revoke' && each.user === 'root',
+      );
     const textsOf = (changes: Aged['record']['changes']) =>
       changes
-        .map(({ revision, key, value, user }) => [revision, key, value, user].join(' '))
+        .map(({ revision, key, value, user }) =>
+          [revision, key, value, isLikeExpiry(revision) ? '' : user].join(' '),
+        )
         .sort();
     if (shape !== 'wal-dir') {
       const stored = await history(memberOf(aged));
