@@ -104,7 +104,10 @@ function useRelease(name: string) {
       running.stdout?.on('data', (chunk) => chunk.includes('\n') && running.kill('SIGKILL'));
     }
     const { stdout, stderr, exitCode } = await running;
-    expect(exitCode ?? null, stderr).toBe(recorded.exitCode);
+    // A command that prints one line may end by itself before the kill, here or when it was recorded.
+    expect(recorded.isStopped ? [null, 0] : [recorded.exitCode], stderr).toContain(
+      exitCode ?? null,
+    );
     const fields = printedFields(recorded.isStopped ? (stdout.split('\n')[0] ?? '') : stdout);
     const missing = [...printedFields(recorded.stdout)].filter((field) => !fields.has(field));
     expect(missing, stdout).toEqual([]);
