@@ -72,7 +72,8 @@ async function kubectl(
   const result = await execa('kubectl', args, {
     env,
     extendEnv: false,
-    input: input ?? '',
+    // Even an empty write fails if kubectl has ended before it.
+    ...(input === undefined ? { stdin: 'ignore' as const } : { input }),
     reject: false,
     stripFinalNewline: false,
     timeout: TIMEOUT_MILLIS,
