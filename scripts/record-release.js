@@ -260,7 +260,7 @@ async function recordCommandLines() {
   ];
   for (const [command, help] of globalFlags) {
     const page = await run(command.split(' ')[0], [help]);
-    const words = [...page.matchAll(/^ +(?:-(\w), )?--([\w-]+) (\w*)/gm)]
+    const words = [...page.matchAll(/^ {2,6}(?:-(\w), )?--([\w-]+) ?(\w*)/gm)]
       .filter(([, , flag]) => flag !== 'help')
       .flatMap(([, char, flag, type]) =>
         spellings(flag, char, flag === 'write-out' ? 'json' : FLAG_VALUES[type]),

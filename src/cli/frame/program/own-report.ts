@@ -27,7 +27,7 @@ export async function reportOwn(
   const failedLine = () => ({ argv, found, commands: known.commands, width: textWidth(terminal) });
   if (thrown instanceof UnknownCommandError || thrown instanceof ParseError) {
     const { wrongLineReport } = await import('../guess/advice.js');
-    terminal.error(await wrongLineReport(thrown, failedLine()));
+    terminal.error(asTypedAt(terminal, await wrongLineReport(thrown, failedLine())));
     return ExitCode.Error;
   }
   const error = toolFailure(thrown);
@@ -36,6 +36,11 @@ export async function reportOwn(
   if (error instanceof CommandFailure && error.message === '') return exitCode;
   const { adviceAfterFailure } = await import('../guess/advice.js');
   const advice = await adviceAfterFailure(error, failedLine());
-  if (advice !== '') terminal.error(advice);
+  if (advice !== '') terminal.error(asTypedAt(terminal, advice));
   return exitCode;
+}
+
+/** At the prompt of `batch`, lines are typed without the name of the program. */
+function asTypedAt({ keyboard }: Terminal, advice: string): string {
+  return keyboard === undefined ? advice : advice.replace(/^ {2}etcdkit /gm, '  ');
 }
