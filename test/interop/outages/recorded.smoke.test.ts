@@ -13,6 +13,13 @@ describe("doctor's rules, on recorded facts", () => {
     expect(faultsOf(outage, verdicts), JSON.stringify(verdicts, null, 1)).toEqual([]);
   });
 
+  it('name a downgrade also if the others have lowered their version for the member', () => {
+    const facts = recordedText('downgrade-of-one-member');
+    const lowered = facts.replace(/(cluster_version=\\")3\.5/g, '$13.4');
+    expect(lowered).not.toBe(facts);
+    expect(relevant(diagnose(JSON.parse(lowered)))[0]?.id).toBe('version-step');
+  });
+
   it.each(HARMLESS_EVENTS)('raise no alarm after $name', ({ name }) => {
     expect(relevant(verdictsOf(name))).toEqual([]);
   });

@@ -51,10 +51,11 @@ export const versionStep: SubjectRule = (subject, facts) => {
     const samples = Object.entries(metrics?.last ?? {}).filter(([, value]) => value === 1);
     return labelOf(Object.fromEntries(samples), 'etcd_cluster_version', 'cluster_version') ?? [];
   });
+  // A member judges by its own data, even if its short run has made the others lower their version.
+  const stored = directory?.clusterVersion;
+  const refused = stored !== undefined && minorOf(stored) > minorOf(own) ? stored : undefined;
   // A new cluster calls itself 3.0 until its leader has heard the versions of all members.
-  const cluster = [...reported, directory?.clusterVersion, oldest].find(
-    (each) => each && minorOf(each) > 0,
-  );
+  const cluster = [refused, ...reported, stored, oldest].find((each) => each && minorOf(each) > 0);
   if (cluster === undefined) return [];
   const step = minorOf(own) - minorOf(cluster);
   if (!(step < 0 || step > MAX_MINOR_DIFFERENCE)) return [];
