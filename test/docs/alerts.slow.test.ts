@@ -30,6 +30,9 @@ const RULES = readDocument('docs/examples/backup-alerts.yaml');
 const hasPromtool = !spawnSync('promtool', ['--version']).error;
 const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
 
+/** An idle follower records this often that nothing has changed. */
+const IDLE_MARK_MILLIS = 60_000;
+
 let directory: TempDir;
 let did: Awaited<ReturnType<typeof recordRuns>>;
 
@@ -49,17 +52,19 @@ async function recordRuns(root: string) {
       ...['backup', 'follow', `--to=${store}`, '--interval=200ms', `--metrics-file=${file}`],
       ...up,
     ]);
-    const untilMoves = async (name: string) => {
-      const value = async () => (await readMetricsFile(file)).get(`etcdkit_backup_${name}`) ?? 0;
-      const before = await value();
-      await until(`${name} moves on`, async () => (await value()) > before);
-    };
+    const value = async (name: string) =>
+      (await readMetricsFile(file)).get(`etcdkit_backup_${name}_timestamp_seconds`) ?? 0;
+    const untilAbove = (name: string, least: number) =>
+      until(`${name} moves on`, async () => (await value(name)) > least, 2 * IDLE_MARK_MILLIS);
     const following = async () => {
       const followerStart = await changeBy(file, async () => {
-        await untilMoves('last_success_timestamp_seconds');
-        await untilMoves('restorable_until_timestamp_seconds');
+        await untilAbove('last_success', 0);
+        await untilAbove('restorable_until', 0);
+        await untilAbove('follow_last_success', 0);
       });
-      const idle = await changeBy(file, () => untilMoves('restorable_until_timestamp_seconds'));
+      const idle = await changeBy(file, async () =>
+        untilAbove('restorable_until', await value('restorable_until')),
+      );
       return { followerStart, followerIdle: idle };
     };
     const followed = await following().finally(() => follower.child.kill('SIGKILL'));
