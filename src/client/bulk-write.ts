@@ -21,7 +21,7 @@ const MAX_NESTED_BYTES = 1.4 * 1024 * 1024;
 const WRITE_BYTES = 100;
 
 /** A put or a deletion of one key. */
-export interface GuardedWrite {
+export interface ConditionalWrite {
   readonly key: Buffer;
   /** The new value and lease, or undefined to delete the key. */
   readonly content: { readonly value: Buffer; readonly lease: bigint } | undefined;
@@ -41,7 +41,7 @@ export interface GuardedWrite {
  */
 export type WriteResult = 'written' | 'unchanged' | 'newer' | 'no-lease' | 'too-large';
 
-export interface WriteOutcome<Write extends GuardedWrite = GuardedWrite> {
+export interface WriteOutcome<Write extends ConditionalWrite = ConditionalWrite> {
   readonly write: Write;
   readonly result: WriteResult;
   /** The revision of the cluster at which the result was true; 0 if nothing was sent. */
@@ -75,7 +75,7 @@ export interface BulkWriteOptions {
  * @yields the outcomes in the order of the writes, after each transaction
  * @throws EtcdError, CallError
  */
-export function bulkWrite<Write extends GuardedWrite>(
+export function bulkWrite<Write extends ConditionalWrite>(
   writes: AsyncIterable<readonly Write[]> | Iterable<readonly Write[]>,
   options: BulkWriteOptions,
 ): AsyncGenerator<WriteOutcome<Write>[]> {
@@ -108,7 +108,7 @@ class BulkWriter {
   }
 
   /** @param nests whether a single write may be sent as several would be */
-  async write<Write extends GuardedWrite>(
+  async write<Write extends ConditionalWrite>(
     batch: readonly Write[],
     nests = this.#nests,
   ): Promise<WriteOutcome<Write>[]> {
@@ -131,7 +131,7 @@ class BulkWriter {
   }
 
   /** Writes a key whose nested transaction is too much for the server. */
-  async writeRefused<Write extends GuardedWrite>(
+  async writeRefused<Write extends ConditionalWrite>(
     write: Write,
     refusal: unknown,
   ): Promise<WriteOutcome<Write>[]> {
@@ -144,7 +144,7 @@ class BulkWriter {
     });
   }
 
-  async #sendOne(write: GuardedWrite, nests: boolean): Promise<Sent> {
+  async #sendOne(write: ConditionalWrite, nests: boolean): Promise<Sent> {
     const { isDryRun = false } = this.#options;
     // A nested dry run has the value only once, and so finds out whether it fits.
     if (nests && (isDryRun || sizeOf(write) <= MAX_NESTED_BYTES)) return this.#send([write]);
@@ -155,7 +155,7 @@ class BulkWriter {
       : this.#sendFlat(write, false);
   }
 
-  async #send(writes: readonly GuardedWrite[]): Promise<Sent> {
+  async #send(writes: readonly ConditionalWrite[]): Promise<Sent> {
     const { isDryRun = false } = this.#options;
     const success = writes.map((write) => operationOf(write, isDryRun));
     const failure = isDryRun ? [] : quotaProbe(writes);
@@ -164,7 +164,7 @@ class BulkWriter {
   }
 
   /** Sends the value only once, with one operation in each branch, and compares it here. */
-  async #sendFlat(write: GuardedWrite, isDryRun: boolean): Promise<Sent> {
+  async #sendFlat(write: ConditionalWrite, isDryRun: boolean): Promise<Sent> {
     const { key, content } = write;
     const read = operation.range({ key });
     const { header, succeeded, responses } = await this.#txn({
@@ -191,7 +191,7 @@ class BulkWriter {
   }
 
   /** Returns the write as it is sent, or undefined if its lease is known to be gone. */
-  #withLease(write: GuardedWrite): GuardedWrite | undefined {
+  #withLease(write: ConditionalWrite): ConditionalWrite | undefined {
     const { content } = write;
     if (content === undefined || this.#leases.get(content.lease) !== false) return write;
     if (this.#options.dropsLostLeases !== true) return undefined;
@@ -202,7 +202,7 @@ class BulkWriter {
    * Asks the server which leases of a batch exist. Returns true if any lease is missing.
    * @param again whether to ask again about leases that existed before
    */
-  async #askForLeases(batch: readonly GuardedWrite[], again: boolean): Promise<boolean> {
+  async #askForLeases(batch: readonly ConditionalWrite[], again: boolean): Promise<boolean> {
     const { lease, callOptions, supplyLease } = this.#options;
     const ids = new Set(batch.map(({ content }) => content?.lease ?? 0n));
     const asked = [...ids].filter((ID) => {
@@ -226,12 +226,12 @@ class BulkWriter {
  * Returns a put for the failure branch, which never runs because the transaction has no condition.
  * etcd 3.4 checks its quota and the alarm NOSPACE only for puts that are not nested.
  */
-function quotaProbe(writes: readonly GuardedWrite[]): RequestOp[] {
+function quotaProbe(writes: readonly ConditionalWrite[]): RequestOp[] {
   const key = writes.find(({ content }) => content !== undefined)?.key;
   return key === undefined ? [] : [operation.put({ key })];
 }
 
-function sizeOf({ key, content }: GuardedWrite): number {
+function sizeOf({ key, content }: ConditionalWrite): number {
   // A nested write has its value twice: once in the comparison and once in the put.
   return WRITE_BYTES + 4 * key.length + 2 * (content?.value.length ?? 0);
 }
@@ -240,7 +240,7 @@ function sizeOf({ key, content }: GuardedWrite): number {
  * Returns a nested transaction that does nothing if the key already has the desired content.
  * Otherwise it runs a second nested transaction, which checks the guard and writes.
  */
-function operationOf(write: GuardedWrite, isDryRun: boolean): RequestOp {
+function operationOf(write: ConditionalWrite, isDryRun: boolean): RequestOp {
   const { key, content } = write;
   const isUnchanged = content
     ? [compare(key, 'value', '=', content.value), compare(key, 'lease', '=', content.lease)]
@@ -250,11 +250,11 @@ function operationOf(write: GuardedWrite, isDryRun: boolean): RequestOp {
   return operation.txn({ compare: isUnchanged, failure: [guarded] });
 }
 
-function changeOf({ key, content }: GuardedWrite): RequestOp {
+function changeOf({ key, content }: ConditionalWrite): RequestOp {
   return content ? operation.put({ key, ...content }) : operation.deleteRange({ key });
 }
 
-function guardOf({ key, notAfter, isExact = false }: GuardedWrite): Compare[] {
+function guardOf({ key, notAfter, isExact = false }: ConditionalWrite): Compare[] {
   if (notAfter === undefined) return [];
   if (isExact) return [compare(key, 'modRevision', '=', notAfter)];
   return [compare(key, 'modRevision', '<', notAfter + 1)];

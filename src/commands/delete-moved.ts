@@ -1,11 +1,11 @@
-import { followingClient } from '../cli/cluster/following-client.js';
+import { standbyClient } from '../cli/cluster/standby-client.js';
 import { noArguments } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { agrees } from '../cli/frame/terminal/prompt.js';
-import { followedText } from '../cli/output/follow-text.js';
+import { standbySourceText } from '../cli/output/standby-text.js';
 import { FOLLOW_METHODS } from '../protocol/proto/follow-methods.js';
 
 /** `delete-moved`, which only etcdkit has: the last step of a move. */
@@ -27,10 +27,10 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
     const asJson = this.requireFormat() === 'json';
     const { terminal } = this;
     await this.withSession(async (session) => {
-      const { call, status } = await followingClient(session);
+      const { call, status } = await standbyClient(session);
       const { keys } = await call(FOLLOW_METHODS.deleteAtSource, { dryRun: true });
       if (!asJson)
-        terminal.out(`The source still has ${keysText(keys)}: ${followedText(status)}\n`);
+        terminal.out(`The source still has ${keysText(keys)}: ${standbySourceText(status)}\n`);
       const isWanted =
         !input.flags['dry-run'] &&
         (input.flags.yes || (!asJson && (await agrees(terminal, 'Delete them there?'))));

@@ -1,6 +1,6 @@
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
-import { followingClient } from '../cli/cluster/following-client.js';
+import { standbyClient } from '../cli/cluster/standby-client.js';
 import { badArguments } from '../cli/exit.js';
 import { noArguments } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
@@ -51,7 +51,7 @@ export default class Promote extends ClientCommand<typeof FLAGS> {
     }
     const asJson = this.requireFormat() === 'json';
     await this.withSession(async (session) => {
-      const { call } = await followingClient(session);
+      const { call } = await standbyClient(session);
       const request = { sourceIsLost, quietMillis: Math.ceil(quiet) };
       const done = await call(FOLLOW_METHODS.promote, request).catch((error: unknown) => {
         const isRefused = error instanceof RpcError && error.code !== GrpcCode.Unavailable;

@@ -31,7 +31,7 @@ import { olderBackups } from '../tools/sources/open/stored-history.js';
 import { ALL_KEYS, type SourceRange } from '../tools/sources/source.js';
 import type { SourceState } from '../tools/sources/source-diff.js';
 import { rangeCoverage } from '../tools/write/actions/coverage.js';
-import { planKeyRestore } from '../tools/write/restore-plan.js';
+import { planKeyRestore } from '../tools/write/key-restore-plan.js';
 import { chooseUndeletion } from '../tools/write/undelete-choice.js';
 
 const FLAGS = {

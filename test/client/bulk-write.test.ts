@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { bulkWrite, type GuardedWrite, type WriteResult } from '../../src/client/bulk-write.js';
+import { bulkWrite, type ConditionalWrite, type WriteResult } from '../../src/client/bulk-write.js';
 import { etcdError } from '../../src/protocol/proto/errors.js';
 import type { TxnRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { anyHistory, anyKey, World } from '../tools/sources/world.js';
@@ -21,7 +21,7 @@ const anyWrite = fc.record({
 
 async function outcomesOf(
   world: World,
-  writes: readonly GuardedWrite[],
+  writes: readonly ConditionalWrite[],
   options: { dropsLostLeases?: boolean; kv?: Pick<World['kv'], 'txn'> } = {},
 ): Promise<WriteResult[]> {
   const results: WriteResult[] = [];

@@ -11,7 +11,7 @@ import {
   type KeyPlan,
   type PlannedKey,
   planKeyRestore,
-} from '../../tools/write/restore-plan.js';
+} from '../../tools/write/key-restore-plan.js';
 import type { KeyOutcome, WriteReport } from '../../tools/write/write-report.js';
 import type { Session } from '../frame/connection/session.js';
 import type { Terminal } from '../frame/terminal/terminal.js';

@@ -1,14 +1,14 @@
 import type { PlainObject } from '../../base/plain-value.js';
 import { shownText } from '../../base/shown-key.js';
-import { addTo } from '../../tools/kubernetes/objects/object-set.js';
-import type { RestoreResult } from '../../tools/kubernetes/objects/object-writer.js';
-import { unmetDependencies } from '../../tools/kubernetes/objects/restore-objects.js';
 import {
   CHANGED,
   EXISTS_AGAIN,
   type Finding,
   type RestorePlan,
-} from '../../tools/kubernetes/objects/restore-plan.js';
+} from '../../tools/kubernetes/objects/object-restore-plan.js';
+import { addTo } from '../../tools/kubernetes/objects/object-set.js';
+import type { RestoreResult } from '../../tools/kubernetes/objects/object-writer.js';
+import { unmetDependencies } from '../../tools/kubernetes/objects/restore-objects.js';
 import {
   countsOf,
   MAX_NAMED,

@@ -20,7 +20,6 @@ import {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event_EventType, type KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
-import { followText } from './follow-text.js';
 import { enumName, hexId, leaseId, lineOutput, lines } from './go-text.js';
 import type { Output } from './output.js';
 import {
@@ -32,6 +31,7 @@ import {
   Printer,
   type SplitOutput,
 } from './printer.js';
+import { standbyText } from './standby-text.js';
 
 /** Prints lines of the form `"Name" : value`. */
 export class FieldsPrinter extends Printer {
@@ -143,7 +143,7 @@ export class FieldsPrinter extends Printer {
         field('Endpoint', quoteGo(endpoint)),
         field('DowngradeTargetVersion', quoteGo(status.downgradeInfo?.targetVersion ?? '')),
         field('DowngradeEnabled', status.downgradeInfo?.enabled ?? false),
-        ...(status.follow ? [field('Follow', quoteGo(followText(status.follow)))] : []),
+        ...(status.follow ? [field('Follow', quoteGo(standbyText(status.follow)))] : []),
         '',
       ]),
     );

@@ -14,9 +14,9 @@ import type {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { Event, KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { Rule } from '../etcdctl/auth/access.js';
-import { followRecord } from './follow-text.js';
 import { type Json, JsonObject, jsonBytes } from './go-json.js';
 import { hexId } from './go-text.js';
+import { standbyRecord } from './standby-text.js';
 
 /*
  * Encodes messages the way Go's encoding/json encodes etcd's structs. Fields have the same names
@@ -154,7 +154,7 @@ export function statusJson(status: StatusResponse): string {
     .string('storageVersion', status.storageVersion)
     .number('dbSizeQuota', status.dbSizeQuota)
     .message('downgradeInfo', status.downgradeInfo, downgradeInfoJson)
-    .message('follow', status.follow, (follow) => JSON.stringify(followRecord(follow)))
+    .message('follow', status.follow, (follow) => JSON.stringify(standbyRecord(follow)))
     .toString();
 }
 

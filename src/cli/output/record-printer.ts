@@ -21,7 +21,6 @@ import {
 } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type Event, Event_EventType } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { ByteOptions } from './encoding-flags.js';
-import { followRecord } from './follow-text.js';
 import { type Json, JsonObject } from './go-json.js';
 import { enumName, hexId, leaseId } from './go-text.js';
 import { JsonPrinter } from './json-printer.js';
@@ -41,6 +40,7 @@ import {
   readableResult,
 } from './record-fields.js';
 import { shownKey } from './shown-value.js';
+import { standbyRecord } from './standby-text.js';
 
 /*
  * Converts list items to records for the formats csv, jsonl and yaml. All records of a list have
@@ -286,7 +286,7 @@ function statusRecord({ endpoint, status }: EndpointStatus): PlainObject {
     errors: status.errors,
     downgrade_target_version: downgradeInfo?.targetVersion ?? '',
     downgrade_enabled: downgradeInfo?.enabled ?? false,
-    ...(status.follow === undefined ? {} : { follow: followRecord(status.follow) }),
+    ...(status.follow === undefined ? {} : { follow: standbyRecord(status.follow) }),
   };
 }
 

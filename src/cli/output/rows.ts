@@ -1,9 +1,9 @@
 import { humanizeBytes } from '../../base/go-format.js';
 import type { Member } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
-import { followText } from './follow-text.js';
 import { hexId } from './go-text.js';
 import type { EndpointHashKv, EndpointHealth, EndpointStatus, FileHashKv } from './printer.js';
+import { standbyText } from './standby-text.js';
 
 /** Columns that the formats `simple` and `table` share. */
 export const MEMBER_COLUMNS = [
@@ -71,7 +71,7 @@ export function statusRow({ endpoint, status }: EndpointStatus): string[] {
     status.downgradeInfo?.targetVersion ?? '',
     String(status.downgradeInfo?.enabled ?? false),
     // Only members that run with `--follow` have this column.
-    ...(status.follow === undefined ? [] : [followText(status.follow)]),
+    ...(status.follow === undefined ? [] : [standbyText(status.follow)]),
   ];
 }
 

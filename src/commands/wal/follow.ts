@@ -14,8 +14,8 @@ import { logFailure } from '../../cli/logs/log-failure.js';
 import { SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flags.js';
 import { searchFilter } from '../../tools/logs/entry-search.js';
 import { findLog } from '../../tools/logs/find-log.js';
-import { followLog } from '../../tools/logs/follow-log.js';
 import { damageText } from '../../tools/logs/log-limits.js';
+import { tailLog } from '../../tools/logs/tail-log.js';
 
 const FLAGS = {
   ...SEARCH_FLAGS,
@@ -62,7 +62,7 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
       decoder: '',
     });
     try {
-      await followLog(nodeFs, (await findLog(nodeFs, path)).directory, {
+      await tailLog(nodeFs, (await findLog(nodeFs, path)).directory, {
         from: given.has('start-index') ? Number(flags['start-index']) : undefined,
         clock: nodeClock,
         signal: abortedBySignals(),

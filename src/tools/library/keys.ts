@@ -8,7 +8,7 @@ import { read } from '../read/read.js';
 import { requireSound } from '../sources/completeness.js';
 import { openSource } from '../sources/open/open-source.js';
 import { applyPlan } from '../write/apply-plan.js';
-import { type KeyPlan, planKeyRestore } from '../write/restore-plan.js';
+import { type KeyPlan, planKeyRestore } from '../write/key-restore-plan.js';
 import { exportedError } from './access.js';
 import { partsOf, requireCurrent, type Source, type SourceParts } from './source.js';
 

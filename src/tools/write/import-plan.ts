@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
-import type { GuardedWrite } from '../../client/bulk-write.js';
+import type { ConditionalWrite } from '../../client/bulk-write.js';
 import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { RecordWrite } from './import/record-decoder.js';
 
@@ -59,8 +59,11 @@ export async function planImport(options: ImportOptions): Promise<WritePlan> {
  * - A record with only a `mod_revision` states a condition: it replaces exactly that revision.
  * - A difference applies only to the revision and the value that it names.
  */
-async function* withStrictGuards(batches: Batches, writer: Writer): AsyncGenerator<GuardedWrite[]> {
-  const guarded = async (write: RecordWrite): Promise<GuardedWrite> => {
+async function* withStrictGuards(
+  batches: Batches,
+  writer: Writer,
+): AsyncGenerator<ConditionalWrite[]> {
+  const guarded = async (write: RecordWrite): Promise<ConditionalWrite> => {
     if (write.isCopy || write.notAfter === 0) return { ...write, notAfter: 0 };
     const now = await writer.read(write.key);
     if (now === undefined) return write.isExact ? write : { ...write, notAfter: 0 };

@@ -7,15 +7,15 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../decoding/decode-value.js';
 import type { ApiServer } from '../kubernetes/objects/api-server.js';
 import { type DeletionOptions, refusedDeletions } from '../kubernetes/objects/deletion-check.js';
-import { addTo, ObjectSet } from '../kubernetes/objects/object-set.js';
-import { withStatusOf } from '../kubernetes/objects/object-update.js';
-import { pastObjectsOfRange } from '../kubernetes/objects/past-objects.js';
-import { Registry } from '../kubernetes/objects/registry.js';
 import {
   type PlanOptions,
   planRestore,
   type RestorePlan,
-} from '../kubernetes/objects/restore-plan.js';
+} from '../kubernetes/objects/object-restore-plan.js';
+import { addTo, ObjectSet } from '../kubernetes/objects/object-set.js';
+import { withStatusOf } from '../kubernetes/objects/object-update.js';
+import { pastObjectsOfRange } from '../kubernetes/objects/past-objects.js';
+import { Registry } from '../kubernetes/objects/registry.js';
 import {
   isInert,
   isSameObject,

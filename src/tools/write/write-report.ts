@@ -1,7 +1,7 @@
-import type { GuardedWrite, WriteResult } from '../../client/bulk-write.js';
+import type { ConditionalWrite, WriteResult } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { RestorePlan } from '../kubernetes/objects/object-restore-plan.js';
 import type { RestoreResult } from '../kubernetes/objects/object-writer.js';
-import type { RestorePlan } from '../kubernetes/objects/restore-plan.js';
 
 /** A report names at most this many of the keys that are not as wanted. */
 export const MAX_NAMED_KEYS = 10_000;
@@ -23,7 +23,7 @@ export const REASONS = {
 export type KeyResult = WriteResult | keyof typeof REASONS;
 export type Reasons = Readonly<Partial<Record<KeyResult, string>>>;
 
-export interface PlannedWrite extends GuardedWrite {
+export interface PlannedWrite extends ConditionalWrite {
   /** Whether the rules for Kubernetes objects have been applied, or the user has waived them. */
   readonly isChecked?: boolean | undefined;
   /** Lets a printer describe the change. */

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { etcdError } from '../../../src/protocol/proto/errors.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { AllocationBitmap } from '../../../src/tools/kubernetes/objects/allocation-bitmap.js';
+import { planRestore } from '../../../src/tools/kubernetes/objects/object-restore-plan.js';
 import { ObjectWriter } from '../../../src/tools/kubernetes/objects/object-writer.js';
 import { selectedPastObjects } from '../../../src/tools/kubernetes/objects/past-objects.js';
 import { Registry } from '../../../src/tools/kubernetes/objects/registry.js';
-import { planRestore } from '../../../src/tools/kubernetes/objects/restore-plan.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { type Fields, Scene, WEB } from './scene.js';
 

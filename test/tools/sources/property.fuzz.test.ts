@@ -1,14 +1,18 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { encodeRecord } from '../../../src/cli/output/key-records.js';
-import { bulkWrite, type GuardedWrite, type WriteResult } from '../../../src/client/bulk-write.js';
+import {
+  bulkWrite,
+  type ConditionalWrite,
+  type WriteResult,
+} from '../../../src/client/bulk-write.js';
 import type { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { keyHistory } from '../../../src/tools/sources/key-history.js';
 import { prefixRange } from '../../../src/tools/sources/source.js';
 import { sourceDifferences } from '../../../src/tools/sources/source-diff.js';
 import { applyPlan } from '../../../src/tools/write/apply-plan.js';
 import { decodeRecord } from '../../../src/tools/write/import/json-records.js';
-import { KeyPlan } from '../../../src/tools/write/restore-plan.js';
+import { KeyPlan } from '../../../src/tools/write/key-restore-plan.js';
 import { anyHistory, World } from './world.js';
 
 /** Number of random histories. `ETCDKIT_HISTORIES` overrides it. */
@@ -35,7 +39,7 @@ const stateAt = (world: World, revision: number, prefix: string): State => {
 
 async function resultsOf(
   world: World,
-  batches: AsyncIterable<readonly GuardedWrite[]> | Iterable<readonly GuardedWrite[]>,
+  batches: AsyncIterable<readonly ConditionalWrite[]> | Iterable<readonly ConditionalWrite[]>,
 ): Promise<Map<string, WriteResult>> {
   const results = new Map<string, WriteResult>();
   for await (const outcomes of bulkWrite(batches, { kv: world.kv, lease: world.lease })) {

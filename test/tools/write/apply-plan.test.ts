@@ -9,7 +9,7 @@ import {
   type WritePlan,
   type Writer,
 } from '../../../src/tools/write/apply-plan.js';
-import { planKeyRestore } from '../../../src/tools/write/restore-plan.js';
+import { planKeyRestore } from '../../../src/tools/write/key-restore-plan.js';
 import { Undo } from '../../../src/tools/write/undo.js';
 import { MAX_NAMED_KEYS, WriteReport } from '../../../src/tools/write/write-report.js';
 import { runCommand } from '../../support/run-command.js';

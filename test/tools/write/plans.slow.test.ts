@@ -6,8 +6,11 @@ import { applyPlan, type WritePlan, type Writer } from '../../../src/tools/write
 import { revertWrites } from '../../../src/tools/write/apply-revert.js';
 import { type CopyOptions, planCopy } from '../../../src/tools/write/copy-keys.js';
 import { planImport } from '../../../src/tools/write/import-plan.js';
+import {
+  type KeyRestoreOptions,
+  planKeyRestore,
+} from '../../../src/tools/write/key-restore-plan.js';
 import { lastChange } from '../../../src/tools/write/last-change.js';
-import { type KeyRestoreOptions, planKeyRestore } from '../../../src/tools/write/restore-plan.js';
 import { planRevert, type RevertOptions } from '../../../src/tools/write/revert-plan.js';
 import { WriteReport } from '../../../src/tools/write/write-report.js';
 import { startSite } from './site.js';

@@ -35,11 +35,11 @@ export interface ServerStatus {
   /** What else it reports, except that it has no leader. */
   readonly errors?: readonly string[] | undefined;
   /** Only for a member that runs with `--follow`. */
-  readonly follow?: FollowFacts | undefined;
+  readonly follow?: StandbyFacts | undefined;
 }
 
 /** How far a member has come with the cluster that it follows. */
-interface FollowFacts {
+interface StandbyFacts {
   /** copying, following or promoted */
   readonly phase: string;
   /** The endpoints of that cluster. */

@@ -63,7 +63,7 @@ export async function latestRevision(file: BboltFile): Promise<number> {
  * Returns the revision that a following cluster had reached, or 0 for any other cluster. It is above
  * that of the last row if the source has changed only other keys since.
  */
-export function followedRevision(meta: readonly Row[]): number {
+export function standbyRevision(meta: readonly Row[]): number {
   const row = meta.find(([key]) => key.equals(FOLLOW_STATE_KEY));
   return row === undefined ? 0 : FollowState.decode(row[1]).revision;
 }

@@ -31,7 +31,6 @@ import { placeSnapshot } from './place-snapshot.js';
 import { type RestoreSource, restoreSource } from './restore-source.js';
 import { RestoreError, RestoreTarget, type TakeDirectory } from './restore-target.js';
 import {
-  followedRevision,
   isReplacedBucket,
   latestRevision,
   planChanges,
@@ -40,6 +39,7 @@ import {
   type RowChanges,
   restoredRows,
   type SettingRows,
+  standbyRevision,
   withAllBuckets,
   withAuthDisabled,
 } from './restored-rows.js';
@@ -317,7 +317,7 @@ function planNewCluster(
   const { logger, bumpRevision, cluster } = options;
   logger.info('Trimming membership information from the backend...');
   if (bumpRevision === 0n) return planChanges(meta, cluster, undefined);
-  const latest = Math.max(stored, followedRevision(meta));
+  const latest = Math.max(stored, standbyRevision(meta));
   const bumped = BigInt(latest) + bumpRevision;
   if (bumped > BigInt(Number.MAX_SAFE_INTEGER)) {
     throw new RestoreError(`--bump-revision ${bumpRevision} is too large`);

@@ -4,8 +4,8 @@ import { exceededLimit, Packer, USUAL_LIMITS } from '../../../client/packer.js';
 import { compare, operation } from '../../../client/transactions.js';
 import type { ConditionalPut } from './allocations.js';
 import { WRITTEN_MEANWHILE } from './api-server.js';
+import { type Finding, type Overwrite, REPLACED, type RestorePlan } from './object-restore-plan.js';
 import { directUpdate } from './object-update.js';
-import { type Finding, type Overwrite, REPLACED, type RestorePlan } from './restore-plan.js';
 import {
   isSameObject,
   isSameObjectContent,

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import type { GuardedWrite } from '../../../client/bulk-write.js';
+import type { ConditionalWrite } from '../../../client/bulk-write.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
 import { parseObjectKey } from '../../decoding/object-key.js';
@@ -37,8 +37,8 @@ export class RegistryWrites {
    * Returns the other writes, except those that would replace a bitmap of allocations.
    * @throws RestoreTooLargeError
    */
-  async others(writes: readonly GuardedWrite[]): Promise<GuardedWrite[]> {
-    const others: GuardedWrite[] = [];
+  async others(writes: readonly ConditionalWrite[]): Promise<ConditionalWrite[]> {
+    const others: ConditionalWrite[] = [];
     const paths = new Map<Registry, string[]>();
     for (const write of writes) {
       const key = this.#isKubernetes(write) ? write.key.toString() : undefined;
@@ -85,7 +85,7 @@ export class RegistryWrites {
     }
   }
 
-  #isKubernetes({ key, content }: GuardedWrite): boolean {
+  #isKubernetes({ key, content }: ConditionalWrite): boolean {
     if (content === undefined || (content.lease !== 0n && this.#settings.keepsLeased)) return false;
     return decodeValue(key, content.value) !== undefined && isUtf8(key);
   }

@@ -6,11 +6,11 @@ import { requireKnownKinds } from '../../decoding/selection-matches.js';
 import { selectKeys } from '../../sources/selected-objects.js';
 import type { KeySource, SourceRange } from '../../sources/source.js';
 import { deletedObjects, StateNotFoundError } from './last-deletions.js';
+import { type PlanOptions, planRestore, type RestorePlan } from './object-restore-plan.js';
 import type { RestoreResult } from './object-writer.js';
 import { type PastObjects, pastObjectsOfRange, selectedPastObjects } from './past-objects.js';
 import { Registry } from './registry.js';
 import type { RegistryWrites } from './registry-writes.js';
-import { type PlanOptions, planRestore, type RestorePlan } from './restore-plan.js';
 import {
   hasChanged,
   isRemade,

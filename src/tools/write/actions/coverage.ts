@@ -1,6 +1,6 @@
 import { keyText } from '../../../base/bytes.js';
 import { boundsOf, isWithin } from '../../../base/range-bounds.js';
-import type { RestorePlan } from '../../kubernetes/objects/restore-plan.js';
+import type { RestorePlan } from '../../kubernetes/objects/object-restore-plan.js';
 import { type KeySource, prefixRange, type SourceRange } from '../../sources/source.js';
 import type { SourceState } from '../../sources/source-diff.js';
 import type { RevertPlan } from '../revert-plan.js';

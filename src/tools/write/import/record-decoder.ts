@@ -5,7 +5,7 @@ import {
   type PlainValue,
 } from '../../../base/plain-value.js';
 import { shownText } from '../../../base/shown-key.js';
-import type { GuardedWrite } from '../../../client/bulk-write.js';
+import type { ConditionalWrite } from '../../../client/bulk-write.js';
 import {
   bytesOf,
   isBase64,
@@ -27,7 +27,7 @@ export interface RecordOptions {
 }
 
 /** A write with the guard that is right for the cluster from which the file comes. */
-export interface RecordWrite extends GuardedWrite {
+export interface RecordWrite extends ConditionalWrite {
   /** Whether the record is a copy of a stored key, with the revisions of whichever cluster. */
   readonly isCopy?: boolean | undefined;
   /** For a difference: the value that is replaced or deleted. */
@@ -304,7 +304,7 @@ function contentOf(
   record: PlainObject,
   encoding: string,
   leaseBase: 10 | 16,
-): GuardedWrite['content'] {
+): ConditionalWrite['content'] {
   if (isPlainObject(record.value) && 'mod_revision' in record) {
     throw new RecordError(
       'its value is a decoded object, from which the stored bytes cannot be rebuilt; export it with -w jsonl',

@@ -2,22 +2,22 @@ import { shownKey } from '../../base/shown-key.js';
 import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** Says which keys a member follows, and where. */
-export function followedText({ prefixes, endpoints }: FollowStatus): string {
+export function standbySourceText({ prefixes, endpoints }: FollowStatus): string {
   const keys =
     prefixes.length === 0 ? 'all keys' : prefixes.map((each) => shownKey(each)).join(' ');
   return `${keys} of ${shownKey(Buffer.from(endpoints.join(' ')))}`;
 }
 
 /** Says how far a member that runs with `--follow` has come. */
-export function followText(status: FollowStatus): string {
+export function standbyText(status: FollowStatus): string {
   const { phase, lagRevisions, lagMillis, savedCopies } = status;
-  const text = `${shownKey(Buffer.from(phase))}: ${followedText(status)}`;
+  const text = `${shownKey(Buffer.from(phase))}: ${standbySourceText(status)}`;
   const lag = `; lag ${lagRevisions} revisions / ${(lagMillis / 1000).toFixed(3)} s`;
   const saved = savedCopies.map((path) => `; saved copy ${shownKey(Buffer.from(path))}`).join('');
   return `${text}${phase === 'promoted' ? '' : lag}${saved}`;
 }
 
-export function followRecord(status: FollowStatus) {
+export function standbyRecord(status: FollowStatus) {
   return {
     phase: status.phase,
     endpoints: status.endpoints,

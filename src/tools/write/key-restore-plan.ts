@@ -1,5 +1,5 @@
 import { differenceOf, joinKeys, type KeyPair } from '../../base/key-join.js';
-import type { GuardedWrite } from '../../client/bulk-write.js';
+import type { ConditionalWrite } from '../../client/bulk-write.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import { BITMAPS } from '../kubernetes/objects/allocation-bitmap.js';
@@ -132,7 +132,7 @@ export class KeyPlan implements WritePlan {
 
   async *#batches(taken: RegistryWrites): AsyncGenerator<PlanBatch> {
     for await (const keys of this.keys()) {
-      const wanted: GuardedWrite[] = [];
+      const wanted: ConditionalWrite[] = [];
       const leftOut: KeyOutcome[] = [];
       for (const { kind, key, stored, current, isWritten } of keys) {
         const content = stored && { value: stored.value, lease: stored.lease };

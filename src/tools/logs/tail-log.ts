@@ -23,7 +23,7 @@ const DAMAGE_MILLIS = 2_000;
 /** Number of bytes before the known end by which the log is recognized. */
 const TAIL_BYTES = 4096;
 
-export interface FollowOptions {
+export interface TailOptions {
   /** Index of the first entry to read. If undefined, only entries written from now on are read. */
   readonly from: number | undefined;
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
@@ -57,7 +57,7 @@ type Visitor = (
  * replace them.
  * @throws WalError if the log ends with damage, or was removed or replaced; ErrnoException
  */
-export async function followLog(fs: Fs, directory: string, options: FollowOptions): Promise<void> {
+export async function tailLog(fs: Fs, directory: string, options: TailOptions): Promise<void> {
   const { from, clock, signal, take, onDamage, onPause } = options;
   const all = await listSegments(fs, directory, silentLogger);
   const wanted = from ?? Number.POSITIVE_INFINITY;
@@ -127,7 +127,7 @@ async function readBehind(
   directory: string,
   end: End,
   visit: Visitor,
-  onDamage: FollowOptions['onDamage'],
+  onDamage: TailOptions['onDamage'],
 ): Promise<End> {
   const segments = await segmentsFrom(fs, directory, end.segment);
   const isNew = (name: string, offset: number) => name !== end.segment.name || offset >= end.offset;

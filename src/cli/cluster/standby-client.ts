@@ -8,7 +8,7 @@ import { callFailure, type Session } from '../frame/connection/session.js';
 const PROBE_MILLIS = 1000;
 
 /** A member that runs with `--follow`. */
-export interface FollowingClient {
+export interface StandbyClient {
   readonly status: FollowStatus;
   /**
    * Makes a call whose time grows with the data. It has no deadline, but fails when the member
@@ -24,7 +24,7 @@ export interface FollowingClient {
  * Connects to the first endpoint that answers.
  * @throws CommandFailure if that member does not run with `--follow`
  */
-export async function followingClient(session: Session): Promise<FollowingClient> {
+export async function standbyClient(session: Session): Promise<StandbyClient> {
   const { endpoint, status, errors } = await Promise.any(
     session.endpoints.map(async (each) => {
       const { maintenance } = await session.client([each]);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
-import { followLog } from '../../../src/tools/logs/follow-log.js';
+import { tailLog } from '../../../src/tools/logs/tail-log.js';
 import {
   createWriter,
   entries,
@@ -36,7 +36,7 @@ async function follow(
   const controller = new AbortController();
   const rest = [...steps];
   const found: string[] = [];
-  await followLog(fs, WAL, {
+  await tailLog(fs, WAL, {
     from,
     clock: fastClock(),
     signal: controller.signal,
@@ -123,7 +123,7 @@ describe('following a log', () => {
     await putFile(fs, path, damaged);
     const controller = new AbortController();
     const events: (number | string)[] = [];
-    await followLog(fs, WAL, {
+    await tailLog(fs, WAL, {
       from: 1,
       clock: fastClock(),
       signal: controller.signal,
