@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
-import { boundsOf, isOneKey, overlap } from '../../base/range-bounds.js';
+import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
 import type { TimeEvidence } from '../../base/time-span.js';
 import { ToolError } from '../../base/tool-error.js';
 import { etcdError } from '../../protocol/proto/errors.js';
@@ -11,7 +11,7 @@ import type { MemberLog } from '../replay/outcomes/member-log.js';
 import type { LoggedSource, UnsortedSource } from './abilities.js';
 import type { Shortfall } from './completeness.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
-import type { Doubt } from './logged-rows.js';
+import type { Uncertainty } from './logged-rows.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
@@ -31,33 +31,43 @@ export interface LogSourceOptions extends DatabaseSourceOptions {
   readonly dataDirectory: string | undefined;
 }
 
-/** The keys at revisions that only the log has. */
-interface Past {
+/** The compacted revisions, rebuilt from the log in a temporary database. */
+interface RebuiltHistory {
   readonly source: DatabaseSource;
-  readonly doubts: readonly Doubt[];
-  /** Revision of its last row. */
+  readonly uncertainties: readonly Uncertainty[];
+  /** The revision of the last row in that database. */
   readonly revision: number;
 }
 
 /**
- * A member's database together with its log. The log tells who made each change and, once
- * {@link extend} was called, has changes that the database has compacted away. It is read only when
- * one of these is needed.
+ * Reads keys and their history from a member's database together with its write-ahead log. The log
+ * adds two things. It tells who made each change, and when. And it may still have changes that the
+ * database has compacted, which become readable once {@link extend} has been called. Reading a log
+ * is slow, so that happens only when one of these is needed.
+ *
+ * If the database is at revision 450 and compacted up to 400, and the log begins at revision 100,
+ * the states 100 to 399 are rebuilt from the log (`logged-rows.ts`), and the later ones are read
+ * from the database.
  */
 export class LogSource implements LoggedSource, UnsortedSource {
   readonly kind = 'database';
   readonly name: string;
   readonly #options: LogSourceOptions;
   readonly #stored: DatabaseSource | undefined;
+  /** Lines for the user about what the answers so far may lack. */
   readonly #missing = new Set<string>();
+  /**
+   * A line for the user about a limit of the log that does not make the answer count as incomplete.
+   */
   #caveat: string | undefined;
-  readonly #built: Promise<Past>[] = [];
+  /** Every history that was rebuilt, to be closed. It is rebuilt anew when the scope is lifted. */
+  readonly #allRebuilt: Promise<RebuiltHistory>[] = [];
   #scope: SourceRange;
   #log: Promise<MemberLog> | undefined;
-  #past: Promise<Past> | undefined;
+  #rebuilt: Promise<RebuiltHistory> | undefined;
   #leases: Promise<ReadonlyMap<bigint, number>> | undefined;
   /** The revisions that are read from the log: from `first` on, and before `end`. */
-  #span: { readonly first: number; readonly end: number } | undefined;
+  #logRange: { readonly first: number; readonly end: number } | undefined;
 
   /** @param stored the member's database, which this source closes */
   constructor(options: LogSourceOptions, stored: DatabaseSource | undefined) {
@@ -77,7 +87,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
     const log = await this.#openLog();
     const { beginsEmpty, firstClearRevision } = await log.outcomes();
     const first = beginsEmpty ? 0 : firstClearRevision;
-    if (first < end) this.#span = { first, end };
+    if (first < end) this.#logRange = { first, end };
     if (this.#stored !== undefined || beginsEmpty) return;
     const start = `the log does not begin with the first entry of its cluster`;
     throw new ToolError('failed', `${this.name}: ${start}, and the database is missing`, {
@@ -98,10 +108,11 @@ export class LogSource implements LoggedSource, UnsortedSource {
 
   async revisions(): Promise<SourceRevisions> {
     const stored = await this.#stored?.revisions();
-    const current = stored?.current ?? (await this.#openPast()).revision;
-    // A running member may have compacted more since, which leaves a hole.
-    const isJoined = stored === undefined || stored.compacted === this.#span?.end;
-    return { current, compacted: (isJoined ? this.#span?.first : stored?.compacted) ?? 0 };
+    const current = stored?.current ?? (await this.#openRebuilt()).revision;
+    // A running member may have compacted further since `extend`. The revisions from the log then
+    // no longer reach those of the database, and are not offered.
+    const isJoined = stored === undefined || stored.compacted === this.#logRange?.end;
+    return { current, compacted: (isJoined ? this.#logRange?.first : stored?.compacted) ?? 0 };
   }
 
   async identity(): Promise<SourceIdentity> {
@@ -111,17 +122,17 @@ export class LogSource implements LoggedSource, UnsortedSource {
   }
 
   async doubts(range: SourceRange, revision: number): Promise<boolean> {
-    if (this.#span === undefined || revision >= this.#span.end) return false;
+    if (this.#logRange === undefined || revision >= this.#logRange.end) return false;
     const keys = boundsOf(range);
-    return (await this.#openPast()).doubts.some(
-      (doubt) => doubt.from <= revision && revision < doubt.until && overlap(doubt.keys, keys),
-    );
+    const { uncertainties } = await this.#openRebuilt();
+    return uncertainties.some((uncertainty) => affectsState(uncertainty, keys, revision));
   }
 
   async page(request: PageRequest): Promise<KeyPage> {
-    // `history` reads single keys for the value before a change, which may well precede the log.
+    // `history` reads single keys to show the value before a change. That value is often older than
+    // the log, which does not make the list of changes incomplete, so it is not reported.
     const isLookUp = request.range.rangeEnd.length === 0;
-    const [source, revision] = await this.#at(
+    const [source, revision] = await this.#sourceAt(
       request.revision,
       isLookUp ? undefined : request.range,
     );
@@ -130,57 +141,46 @@ export class LogSource implements LoggedSource, UnsortedSource {
   }
 
   async pageSoFar(request: PageRequest): Promise<KeyPage> {
-    return (await this.#at(undefined, undefined))[0].pageSoFar(request);
+    return (await this.#sourceAt(undefined, undefined))[0].pageSoFar(request);
   }
 
   async count(range: SourceRange, wanted?: number): Promise<number> {
-    const [source, revision] = await this.#at(wanted, range);
+    const [source, revision] = await this.#sourceAt(wanted, range);
     return source.count(range, revision);
   }
 
   async *summaries(range: SourceRange, wanted?: number): AsyncGenerator<LiveEntry> {
-    const [source, revision] = await this.#at(wanted, range);
+    const [source, revision] = await this.#sourceAt(wanted, range);
     yield* source.summaries(range, revision);
   }
 
   async fetch(entries: readonly LiveEntry[], wanted: number): Promise<KeyValue[]> {
-    const [source, revision = wanted] = await this.#at(wanted, undefined);
+    const [source, revision = wanted] = await this.#sourceAt(wanted, undefined);
     return source.fetch(entries, revision);
   }
 
   async *changes(request: ChangesRequest): AsyncGenerator<readonly SourceChange[]> {
     const { range, from = 0, to = Number.POSITIVE_INFINITY } = request;
-    const span = this.#span;
-    if (span !== undefined && from <= span.end) {
-      if (from > 0 && from <= span.first) throw etcdError('Compacted');
-      const { source, doubts } = await this.#openPast();
-      const [first, last] = [Math.max(from, span.first + 1), Math.min(to, span.end)];
-      const keys = boundsOf(range);
-      const isUnsure = ({ lastChange = -1, ...doubt }: Doubt): boolean =>
-        lastChange >= first && doubt.from <= last && overlap(doubt.keys, keys);
-      await this.#tell(doubts.filter(isUnsure));
-      for (const doubt of doubts) {
-        const isDeletion = doubt.lastChange === undefined && !isOneKey(doubt.keys);
-        if (!isDeletion || doubt.until < first || doubt.until > last || !overlap(doubt.keys, keys))
-          continue;
-        const line = `the log begins after revision ${span.first}, and does not name older keys that were deleted with a range or a lease`;
-        // A lease may have had any key, and the leases of Kubernetes' events end all the time.
-        if (request.acceptsLoss || doubt.keys.start === '') this.#caveat = line;
-        else this.#missing.add(line);
-      }
+    const logRange = this.#logRange;
+    if (logRange !== undefined && from <= logRange.end) {
+      if (from > 0 && from <= logRange.first) throw etcdError('Compacted');
+      const { source, uncertainties } = await this.#openRebuilt();
+      const [first, last] = [Math.max(from, logRange.first + 1), Math.min(to, logRange.end)];
+      const wanted = { keys: boundsOf(range), first, last };
+      await this.#reportUncertainties(uncertainties.filter((each) => affectsChanges(each, wanted)));
+      const deletions = uncertainties.filter((each) => isDeletionOfUnnamedKeys(each, wanted));
+      this.#reportUnnamedKeys(deletions, logRange.first, request);
       yield* source.changes({ range, from: first, to: last });
-      if (to <= span.end) return;
+      if (to <= logRange.end) return;
     }
-    const rest = span === undefined ? request : { ...request, from: Math.max(from, span.end + 1) };
+    const rest =
+      logRange === undefined ? request : { ...request, from: Math.max(from, logRange.end + 1) };
     yield* this.#stored?.changes(rest) ?? [];
   }
 
   async origins(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>> {
     const { loggedOrigins } = await import('./logged-writes.js');
-    const log = await this.#openLog().catch((error: unknown) => {
-      if (!isSystemError(error)) throw error;
-      this.#missing.add(`no times and users, because the log cannot be read: ${error.message}`);
-    });
+    const log = await this.#openLogIfReadable();
     if (log === undefined) return new Map();
     const { faults } = log.limits();
     for (const line of faults) this.#missing.add(line);
@@ -192,10 +192,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
     const { loggedTimes, recordedTimes } = await import('./logged-times.js');
     const { fs, dataDirectory } = this.#options;
     if (dataDirectory !== undefined) yield await recordedTimes(fs, dataDirectory);
-    const log = await this.#openLog().catch((error: unknown) => {
-      if (!isSystemError(error)) throw error;
-      this.#missing.add(`no times and users, because the log cannot be read: ${error.message}`);
-    });
+    const log = await this.#openLogIfReadable();
     if (log !== undefined) {
       const outcomes = await log.outcomes();
       const { decoding } = request;
@@ -210,7 +207,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
 
   async leaseSeconds(id: bigint): Promise<number | undefined> {
     const stored = await this.#stored?.leaseSeconds(id);
-    if (stored !== undefined || this.#span === undefined) return stored;
+    if (stored !== undefined || this.#logRange === undefined) return stored;
     const { loggedLeases } = await import('./logged-writes.js');
     this.#leases ??= this.#openLog().then(loggedLeases);
     return (await this.#leases).get(id);
@@ -220,50 +217,82 @@ export class LogSource implements LoggedSource, UnsortedSource {
     this.#stored?.liftScope();
     if (this.#scope === ALL_KEYS) return;
     this.#scope = ALL_KEYS;
-    this.#past = undefined;
+    this.#rebuilt = undefined;
   }
 
   async close(): Promise<void> {
-    // The callers of the reads that failed have had their errors.
-    for (const past of this.#built) await (await past.catch(() => undefined))?.source.close();
+    // If opening the log or rebuilding has failed, the read that needed it has thrown that error.
+    for (const rebuilt of this.#allRebuilt)
+      await (await rebuilt.catch(() => undefined))?.source.close();
     await (await this.#log?.catch(() => undefined))?.close();
     await this.#stored?.close();
   }
 
   /**
-   * Returns where to read a revision, and which one to ask for.
-   * @param range the keys of which the user is told if some may be missing
+   * Returns the database that has a revision (the member's or the rebuilt one), and the revision to
+   * ask it for.
+   * @param range if given, the user is told when keys of this range may be wrong or missing
    */
-  async #at(
+  async #sourceAt(
     revision: number | undefined,
     range: SourceRange | undefined,
   ): Promise<[DatabaseSource, number | undefined]> {
-    const span = this.#span;
+    const logRange = this.#logRange;
     const wanted = revision ?? Number.MAX_SAFE_INTEGER;
-    if (span === undefined || wanted >= span.end) return [this.#stored as DatabaseSource, revision];
-    if (wanted < span.first) throw etcdError('Compacted');
-    const past = await this.#openPast();
-    if (this.#stored === undefined && (revision ?? 0) > past.revision) throw etcdError('FutureRev');
+    if (logRange === undefined || wanted >= logRange.end)
+      return [this.#stored as DatabaseSource, revision];
+    if (wanted < logRange.first) throw etcdError('Compacted');
+    const rebuilt = await this.#openRebuilt();
+    if (this.#stored === undefined && (revision ?? 0) > rebuilt.revision)
+      throw etcdError('FutureRev');
     if (range !== undefined) {
       const keys = boundsOf(range);
-      const isUnsure = (doubt: Doubt): boolean =>
-        doubt.from <= wanted && wanted < doubt.until && overlap(doubt.keys, keys);
-      await this.#tell(past.doubts.filter(isUnsure));
+      await this.#reportUncertainties(
+        rebuilt.uncertainties.filter((uncertainty) => affectsState(uncertainty, keys, wanted)),
+      );
     }
-    return [past.source, Math.min(wanted, past.revision)];
+    return [rebuilt.source, Math.min(wanted, rebuilt.revision)];
   }
 
-  async #tell(doubts: readonly Doubt[]): Promise<void> {
-    if (doubts.some(({ lastChange }) => lastChange === undefined)) {
-      const start = `the log begins after revision ${this.#span?.first}`;
+  /** Adds a line to the shortfalls for each kind of uncertainty that affects an answer. */
+  async #reportUncertainties(uncertainties: readonly Uncertainty[]): Promise<void> {
+    if (uncertainties.some(({ lastChange }) => lastChange === undefined)) {
+      const start = `the log begins after revision ${this.#logRange?.first}`;
       this.#missing.add(`${start}: keys that were written before and changed since may be missing`);
     }
-    const unsure = doubts.find(({ lastChange }) => lastChange !== undefined);
+    const unsure = uncertainties.find(({ lastChange }) => lastChange !== undefined);
     if (unsure === undefined) return;
     for (const line of (await this.#openLog()).limits().faults) this.#missing.add(line);
     this.#missing.add(
       `from revision ${unsure.from} on, the log does not show every change for certain; "wal grep" shows its entries`,
     );
+  }
+
+  /** Tells the user that a list of changes may lack the deletions of keys older than the log. */
+  #reportUnnamedKeys(
+    deletions: readonly Uncertainty[],
+    logStart: number,
+    { acceptsLoss }: ChangesRequest,
+  ): void {
+    const line = `the log begins after revision ${logStart}, and does not name older keys that were deleted with a range or a lease`;
+    for (const { keys } of deletions) {
+      // The end of a lease may have deleted any key, and the leases of Kubernetes' events end all
+      // the time. If that counted as a loss, no answer about such a cluster would be complete.
+      const mayBeAnyKey = keys.start === '';
+      if (acceptsLoss || mayBeAnyKey) this.#caveat = line;
+      else this.#missing.add(line);
+    }
+  }
+
+  /** Opens the log for times and users, which an answer can do without. */
+  async #openLogIfReadable(): Promise<MemberLog | undefined> {
+    try {
+      return await this.#openLog();
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      this.#missing.add(`no times and users, because the log cannot be read: ${error.message}`);
+      return undefined;
+    }
   }
 
   #openLog(): Promise<MemberLog> {
@@ -274,36 +303,70 @@ export class LogSource implements LoggedSource, UnsortedSource {
     return this.#log;
   }
 
-  #openPast(): Promise<Past> {
-    if (this.#past === undefined) {
-      this.#past = this.#buildPast(join(this.#options.temporary, `log-${this.#built.length}`));
-      this.#built.push(this.#past);
+  #openRebuilt(): Promise<RebuiltHistory> {
+    if (this.#rebuilt === undefined) {
+      this.#rebuilt = this.#rebuild(
+        join(this.#options.temporary, `log-${this.#allRebuilt.length}`),
+      );
+      this.#allRebuilt.push(this.#rebuilt);
     }
-    return this.#past;
+    return this.#rebuilt;
   }
 
-  async #buildPast(directory: string): Promise<Past> {
+  async #rebuild(directory: string): Promise<RebuiltHistory> {
     const { fs } = this.#options;
     const scope = this.#scope;
     const log = await this.#openLog();
     const outcomes = await log.outcomes();
     const { outline } = log.reader;
-    const end = this.#span?.end ?? 0;
+    const end = this.#logRange?.end ?? 0;
     await fs.makeDirectory(directory, { mode: 0o700 });
     const reachesDatabase = this.#stored === undefined || outcomes.revisions.last.high >= end;
     const { writeLoggedRows } = await import('./logged-rows.js');
     const stored = this.#stored && { source: this.#stored, revision: end };
     let built = await writeLoggedRows({ fs, directory, outcomes, scope, stored });
     const isWhole = outcomes.beginsEmpty && isComplete(outline) && outline.gaps.length === 0;
-    // The state machine itself has no limit on keys, and applies what a follower has copied.
-    if (built.doubts.length > 0 && isWhole && reachesDatabase) {
+    // A log that is whole from the first entry on can be applied with the server's own code, which
+    // leaves nothing uncertain. Unlike `writeLoggedRows`, that code has no limit on the number of
+    // keys, and it also applies the entries in which a standby has copied its source.
+    if (built.uncertainties.length > 0 && isWhole && reachesDatabase) {
       const { writeHistory } = await import('../replay/state/replayed-file.js');
       const path = join(directory, 'replayed');
-      if (await writeHistory({ fs, path }, log.reader, log.facts)) built = { path, doubts: [] };
+      if (await writeHistory({ fs, path }, log.reader, log.facts))
+        built = { path, uncertainties: [] };
     }
     if (stored === undefined) for (const line of log.limits().faults) this.#missing.add(line);
-    const { path, doubts } = built;
+    const { path, uncertainties } = built;
     const source = await DatabaseSource.open({ fs, path, scope, temporary: directory });
-    return { source, doubts, revision: (await source.revisions()).current };
+    return { source, uncertainties, revision: (await source.revisions()).current };
   }
+}
+
+/** The changes that a caller has asked for: those of some keys, from `first` to `last`. */
+interface WantedChanges {
+  readonly keys: RangeBounds;
+  readonly first: number;
+  readonly last: number;
+}
+
+/** Whether some of these keys may be wrong or missing in the state of a revision. */
+function affectsState(uncertainty: Uncertainty, keys: RangeBounds, revision: number): boolean {
+  const { from, until } = uncertainty;
+  return from <= revision && revision < until && overlap(uncertainty.keys, keys);
+}
+
+/** Whether the uncertainty is about a change that may be among the wanted ones. */
+function affectsChanges({ keys, from, lastChange }: Uncertainty, wanted: WantedChanges): boolean {
+  if (lastChange === undefined) return false;
+  return lastChange >= wanted.first && from <= wanted.last && overlap(keys, wanted.keys);
+}
+
+/**
+ * Whether one of the wanted changes deleted a range or ended a lease, and may thereby have removed
+ * keys that are older than the log. The log does not have the names of such keys.
+ */
+function isDeletionOfUnnamedKeys(uncertainty: Uncertainty, wanted: WantedChanges): boolean {
+  const { keys, until: deletedAt, lastChange } = uncertainty;
+  if (lastChange !== undefined || isOneKey(keys)) return false;
+  return deletedAt >= wanted.first && deletedAt <= wanted.last && overlap(keys, wanted.keys);
 }

@@ -14,17 +14,36 @@ import type { Bounds } from '../replay/outcomes/outcome.js';
 import { keysOf, type Put } from '../replay/outcomes/writes.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
 
-/** Of more doubts than this, each further one widens the last to all keys. */
-const MAX_DOUBTS = 100_000;
+/*
+ * Rebuilds compacted history from a member's write-ahead log, for `log-source.ts`. A compaction
+ * removes old values from the database, but the requests that wrote them may still be in the log.
+ * This file turns those requests into the rows of a temporary database, which is then read like any
+ * other.
+ *
+ * The log often lacks its beginning, and it has requests but not their results. Wherever the rows
+ * may therefore be wrong or missing, an {@link Uncertainty} is recorded, so that the user is told.
+ */
+
+/** Beyond this number of uncertainties, a single last one covers all keys and all revisions. */
+const MAX_UNCERTAINTIES = 100_000;
 const EVERY_KEY: RangeBounds = { start: '', end: undefined };
 
-/** Keys that may be wrong or missing at some revisions. */
-export interface Doubt {
+/**
+ * Says that some keys may be wrong or missing in the rebuilt states of a range of revisions. There
+ * are two kinds:
+ * - An older value is missing. If the log begins at revision 100 and first overwrites `/a` at 140,
+ *   the value of `/a` before 140 is lost. `lastChange` is undefined.
+ * - A change is uncertain: the log does not show whether a write took place, or at which revision.
+ */
+export interface Uncertainty {
   readonly keys: RangeBounds;
+  /** The first revision at which the keys may be wrong. */
   readonly from: number;
-  /** The first revision at which they are right again. */
+  /** The first revision at which the keys are right again; infinite if there is none. */
   until: number;
-  /** The last revision whose changes are in doubt; undefined if only older values are missing. */
+  /**
+   * The last revision that an uncertain change may have; undefined if an older value is missing.
+   */
   readonly lastChange: number | undefined;
 }
 
@@ -34,7 +53,10 @@ export interface LoggedRowsOptions {
   readonly directory: string;
   readonly outcomes: LogOutcomes;
   readonly scope: SourceRange;
-  /** The member's database and its compacted revision. Later changes are left out. */
+  /**
+   * The member's database, and the revision up to which it is compacted. Changes after that
+   * revision are left out, because the database still has them.
+   */
   readonly stored: { readonly source: KeySource; readonly revision: number } | undefined;
 }
 
@@ -44,12 +66,13 @@ export interface LoggedRowsOptions {
  */
 export async function writeLoggedRows(
   options: LoggedRowsOptions,
-): Promise<{ readonly path: string; readonly doubts: readonly Doubt[] }> {
+): Promise<{ readonly path: string; readonly uncertainties: readonly Uncertainty[] }> {
   const { fs, directory, outcomes, scope, stored } = options;
   const backend = await LmdbBackend.open({ fs, clock: nodeClock, directory, noSync: true });
   try {
     const rows = new LoggedRows(backend, boundsOf(scope), outcomes.beginsEmpty);
     const last = stored?.revision ?? Number.POSITIVE_INFINITY;
+    // The keys that have survived the compaction come from the database, and the rest from the log.
     const pages = stored ? keyPages(stored.source, { range: scope, revision: last }) : [];
     for await (const { keyValues } of pages) {
       for (const keyValue of keyValues) rows.keep(keyValue, outcomes.revisions.first.low);
@@ -62,8 +85,9 @@ export async function writeLoggedRows(
       },
       gap: (before, after) => rows.gap({ low: before.low + 1, high: after.high }),
     });
+    // The log may end before the revision at which the database's own history begins.
     if (stored) rows.gap({ low: outcomes.revisions.last.low + 1, high: last });
-    return { path: join(directory, LMDB_FILE_NAME), doubts: rows.doubts };
+    return { path: join(directory, LMDB_FILE_NAME), uncertainties: rows.uncertainties };
   } finally {
     await backend.close();
   }
@@ -71,49 +95,71 @@ export async function writeLoggedRows(
 
 /** A key as the log has left it. */
 interface KeyState extends Pick<KeyValue, 'createRevision' | 'version' | 'lease'> {
-  /** The key of its row; undefined if it is deleted. */
+  /** The key of its row in the temporary database; undefined if the key is deleted. */
   readonly row: Buffer | undefined;
 }
 
 const DELETED: KeyState = { createRevision: 0, version: 0, lease: 0n, row: undefined };
 
+/**
+ * Applies the writes of a log in order, and adds a row to the database for each change of a key.
+ */
 class LoggedRows {
-  readonly doubts: Doubt[] = [];
+  readonly uncertainties: Uncertainty[] = [];
   readonly #backend: LmdbBackend;
   readonly #scope: RangeBounds;
   readonly #keys = new SortedRows<KeyState>();
+  /** The keys that are attached to each lease. */
   readonly #leased = new Map<bigint, Set<KeyText>>();
-  /** The rows of the member's database that the log has made too. */
-  readonly #kept = new Map<KeyText, KeyState & { readonly revision: number }>();
-  /** Doubts about single keys, which the next write of the key ends. */
-  readonly #open = new Map<KeyText, Doubt>();
-  /** Whether a key that the log has not written does not exist. */
-  #isComplete: boolean;
-  /** The revision that created the last key that was kept, which may be the only one in the scope. */
+  /**
+   * The keys that have survived the compaction, if the log has the put that last wrote them. That
+   * put must not add a second row.
+   */
+  readonly #survivors = new Map<KeyText, KeyState & { readonly revision: number }>();
+  /** The uncertainties about single keys that last until the key is next written. */
+  readonly #untilNextWrite = new Map<KeyText, Uncertainty>();
+  /**
+   * Whether every key that exists is in `#keys`. That holds if the log begins with the empty store,
+   * and has shown every change since.
+   */
+  #knowsAllKeys: boolean;
+  /**
+   * The create revision of the last key that was added by {@link keep}. It is only used if the
+   * scope is a single key.
+   */
   #existsSince = Number.POSITIVE_INFINITY;
-  #rows = 0;
+  #rowCount = 0;
 
   constructor(backend: LmdbBackend, scope: RangeBounds, beginsEmpty: boolean) {
     this.#backend = backend;
     this.#scope = scope;
-    this.#isComplete = beginsEmpty;
+    this.#knowsAllKeys = beginsEmpty;
   }
 
-  /** Adds a key that has not changed between its mod revision and the compaction. */
+  /**
+   * Adds a key from the member's database, as it was at the compacted revision.
+   * @param firstRevision the revision of the store where the log begins
+   */
   keep(keyValue: KeyValue, firstRevision: number): void {
     const { key, modRevision: revision, createRevision, version, lease } = keyValue;
     const row = this.#add(revision, KeyValue.encode(keyValue).finish());
     this.#existsSince = createRevision;
     if (revision <= firstRevision) return;
-    this.#kept.set(keyText(key), { revision, createRevision, version, lease, row });
+    this.#survivors.set(keyText(key), { revision, createRevision, version, lease, row });
   }
 
+  /** Notes that the log lacks the entries of these revisions, which may have changed any key. */
   gap(revisions: Bounds): void {
     if (revisions.low > revisions.high) return;
-    this.#isComplete = false;
-    this.#doubt(EVERY_KEY, revisions.low, Number.POSITIVE_INFINITY, revisions.high);
+    this.#knowsAllKeys = false;
+    this.#addUncertainty(EVERY_KEY, revisions.low, Number.POSITIVE_INFINITY, revisions.high);
   }
 
+  /**
+   * Applies the writes of one request.
+   * @param changesKeys whether the request is known to have changed at least one key
+   * @param revision the lowest and the highest revision that the request can have made
+   */
   take(writes: readonly Write[], changesKeys: boolean, revision: Bounds): void {
     const { low, high } = revision;
     for (const write of writes) {
@@ -121,12 +167,12 @@ class LoggedRows {
         write.kind === 'revoke' ? EVERY_KEY : keysOf(write.kind === 'put' ? write.put : write);
       if (!overlap(keys, this.#scope)) continue;
       if (!write.isCertain || high === Number.POSITIVE_INFINITY) {
-        this.#isComplete = false;
-        this.#doubt(keys, low, Number.POSITIVE_INFINITY, high);
+        this.#knowsAllKeys = false;
+        this.#addUncertainty(keys, low, Number.POSITIVE_INFINITY, high);
         continue;
       }
       // The change is placed at the last revision that it can have.
-      if (low < high) this.#doubt(keys, low, high, high);
+      if (low < high) this.#addUncertainty(keys, low, high, high);
       if (write.kind === 'put') this.#put(write.put, revision);
       else if (write.kind === 'revoke') this.#revoke(write, high);
       else this.#delete(keys, high, changesKeys && writes.length === 1);
@@ -136,11 +182,12 @@ class LoggedRows {
   #put(request: Put, { low, high: revision }: Bounds): void {
     const key = keyText(request.key);
     const before = this.#stateBefore(key, revision);
-    const kept = this.#kept.get(key);
-    if (kept !== undefined && kept.revision >= low && kept.revision <= revision) {
-      this.#set(key, kept, revision);
+    const survivor = this.#survivors.get(key);
+    if (survivor !== undefined && survivor.revision >= low && survivor.revision <= revision) {
+      this.#set(key, survivor, revision);
       return;
     }
+    // A put without a value keeps the old one (`--ignore-value`), which must then be known.
     const old = before?.row && this.#backend.get('key', before.row);
     if (request.value === undefined && old === undefined) return;
     const value = request.value ?? valueBytesOf(old ?? EMPTY_BYTES);
@@ -153,15 +200,17 @@ class LoggedRows {
     this.#set(key, { createRevision, version, lease, row }, revision);
   }
 
-  /** @param isHit whether the deletion is known to have removed a key */
-  #delete(range: RangeBounds, revision: number, isHit: boolean): void {
+  /** @param hasRemovedKey whether the deletion is known to have removed a key */
+  #delete(range: RangeBounds, revision: number, hasRemovedKey: boolean): void {
     const { start, end } = range;
     if (isOneKey(range)) {
       const before = this.#stateBefore(start, revision);
-      if (before === undefined ? isHit : before.row !== undefined) this.#remove(start, revision);
+      if (before === undefined ? hasRemovedKey : before.row !== undefined)
+        this.#remove(start, revision);
       return;
     }
-    if (this.#mayHaveOlderKeys(revision)) this.#doubt(range, 0, revision, undefined);
+    // The range may have had keys from before the log, whose names are lost.
+    if (this.#mayHaveOlderKeys(revision)) this.#addUncertainty(range, 0, revision, undefined);
     const found: KeyText[] = [];
     for (const cursor = this.#keys.cursor(start); cursor.key !== undefined; cursor.advance()) {
       if (end !== undefined && cursor.key >= end) break;
@@ -170,16 +219,16 @@ class LoggedRows {
     for (const key of found) this.#remove(key, revision);
   }
 
-  /** Whether the scope may have a key before a revision of which nothing is known. */
+  /** Whether the scope may have had keys before a revision that the log has never named. */
   #mayHaveOlderKeys(revision: number): boolean {
-    if (this.#isComplete) return false;
+    if (this.#knowsAllKeys) return false;
     if (!isOneKey(this.#scope)) return true;
     return this.#keys.get(this.#scope.start) === undefined && this.#existsSince >= revision;
   }
 
   #revoke({ lease, isComplete }: Write & { kind: 'revoke' }, revision: number): void {
     if (!isComplete && this.#mayHaveOlderKeys(revision))
-      this.#doubt(EVERY_KEY, 0, revision, undefined);
+      this.#addUncertainty(EVERY_KEY, 0, revision, undefined);
     for (const key of [...(this.#leased.get(lease) ?? [])].sort()) this.#remove(key, revision);
     this.#leased.delete(lease);
   }
@@ -189,12 +238,15 @@ class LoggedRows {
     this.#set(key, DELETED, revision);
   }
 
-  /** Returns undefined if the key may be older than the log. Its value before is then lost. */
+  /**
+   * Returns the state of a key before it is written at a revision. If the key may be older than the
+   * log, its earlier value is lost: an uncertainty is recorded, and the result is undefined.
+   */
   #stateBefore(key: KeyText, revision: number): KeyState | undefined {
-    const state = this.#keys.get(key) ?? (this.#isComplete ? DELETED : undefined);
-    const isCreated = this.#kept.get(key)?.createRevision === revision;
+    const state = this.#keys.get(key) ?? (this.#knowsAllKeys ? DELETED : undefined);
+    const isCreated = this.#survivors.get(key)?.createRevision === revision;
     if (state !== undefined || isCreated) return state ?? DELETED;
-    this.#doubt({ start: key, end: `${key}\0` }, 0, revision, undefined);
+    this.#addUncertainty({ start: key, end: `${key}\0` }, 0, revision, undefined);
     return undefined;
   }
 
@@ -204,28 +256,40 @@ class LoggedRows {
     if (state.lease !== 0n) {
       this.#leased.set(state.lease, (this.#leased.get(state.lease) ?? new Set()).add(key));
     }
-    const doubt = this.#open.get(key);
-    if (doubt === undefined) return;
-    doubt.until = revision;
-    this.#open.delete(key);
+    const uncertainty = this.#untilNextWrite.get(key);
+    if (uncertainty === undefined) return;
+    uncertainty.until = revision;
+    this.#untilNextWrite.delete(key);
   }
 
   #add(revision: number, value: Uint8Array, isTombstone = false): Buffer {
-    const row = encodeRevisionKey(revision, this.#rows++, isTombstone);
+    const row = encodeRevisionKey(revision, this.#rowCount++, isTombstone);
     this.#backend.put('key', row, value);
     return row;
   }
 
-  #doubt(keys: RangeBounds, from: number, until: number, lastChange: number | undefined): void {
-    const isOpen = until === Number.POSITIVE_INFINITY && isOneKey(keys);
-    const isFollowing = isOpen && this.#open.has(keys.start);
-    const doubt = { keys, from, until: isFollowing ? from : until, lastChange };
-    if (this.doubts.length < MAX_DOUBTS) {
-      this.doubts.push(doubt);
-      if (isOpen && !isFollowing) this.#open.set(keys.start, doubt);
+  #addUncertainty(
+    keys: RangeBounds,
+    from: number,
+    until: number,
+    lastChange: number | undefined,
+  ): void {
+    const endsAtNextWrite = until === Number.POSITIVE_INFINITY && isOneKey(keys);
+    // An earlier uncertainty covers the key's states until its next write. The new one then covers
+    // no state, and only records that there is another uncertain change.
+    const isAlreadyUncertain = endsAtNextWrite && this.#untilNextWrite.has(keys.start);
+    const uncertainty = { keys, from, until: isAlreadyUncertain ? from : until, lastChange };
+    if (this.uncertainties.length < MAX_UNCERTAINTIES) {
+      this.uncertainties.push(uncertainty);
+      if (endsAtNextWrite && !isAlreadyUncertain) this.#untilNextWrite.set(keys.start, uncertainty);
       return;
     }
     const always = Number.POSITIVE_INFINITY;
-    this.doubts[MAX_DOUBTS] = { keys: EVERY_KEY, from: 0, until: always, lastChange: always };
+    this.uncertainties[MAX_UNCERTAINTIES] = {
+      keys: EVERY_KEY,
+      from: 0,
+      until: always,
+      lastChange: always,
+    };
   }
 }

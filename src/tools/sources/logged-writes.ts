@@ -7,6 +7,12 @@ import type { MemberLog } from '../replay/outcomes/member-log.js';
 import { forEachWrite, keysOf } from '../replay/outcomes/writes.js';
 import type { RequestOrigin, SourceRange } from './source.js';
 
+/*
+ * Reads two things from a member's write-ahead log that its database does not keep: which request
+ * made a revision (for the user and the time that `history` shows), and the TTLs of leases that
+ * have ended since. `log-source.ts` loads this file when one of them is asked for.
+ */
+
 /** Maximum number of origins, and of leases, that are kept. The latest ones are kept. */
 const MAX_KEPT = 300_000;
 
@@ -37,7 +43,8 @@ export async function loggedOrigins(
     });
     if (!isWanted) return;
     const { id, header } = decodeInternalRaftRequest(entry.data);
-    // A leader revokes an expired lease in the name of root, so that name tells nothing.
+    // The leader revokes an expired lease in the name of root. A revocation by root therefore does
+    // not show that a person did it, and no user is reported.
     const mayBeExpiry = endedLease !== undefined && header?.username === 'root';
     origins.add(revision, {
       index: entry.index,
@@ -62,6 +69,7 @@ export async function loggedLeases(log: MemberLog): Promise<Map<bigint, number>>
   return leases.map;
 }
 
+/** A map that drops its oldest entries, many at a time, and keeps at least {@link MAX_KEPT}. */
 class LatestEntries<Key, Value> {
   map = new Map<Key, Value>();
 

@@ -8,19 +8,27 @@ import { type Moment, timeText } from './moment.js';
 import { readTimeline } from './read-timeline.js';
 import { isExact, type TimeBounds, type Timeline } from './timeline.js';
 
-/** No state is chosen by an estimate whose bounds are further from the time than this, in ms. */
-const MAX_DOUBT_MILLIS = 60_000;
-/** A cluster's clock that differs from this machine's by more is reported, in ms. */
+/*
+ * Turns a time that the user has named (`--time`, `--since`, `--until`) into a revision. The times
+ * of revisions are often only estimates (see `timeline.ts`), so the answer is a range of revisions.
+ * A listing can include the whole range. A command that reads or restores one state needs a single
+ * revision, and is refused if the estimate is too rough.
+ */
+
+/** How far the chosen state may be from the time that the user has named, in ms. */
+const MAX_ESTIMATE_ERROR_MILLIS = 60_000;
+/** The user is told if the cluster's clock differs from this machine's by more than this, in ms. */
 const MAX_SKEW_MILLIS = 5000;
 
 /** What is known about the revision that was current at a time. */
 export interface RevisionChoice {
+  /** The time that was asked for, in ms since 1970. */
   readonly millis: number;
-  /** The revisions up to this one had been made by then; 0 if that is known of none. */
+  /** The last revision that was certainly made by that time; 0 if none is known to be that old. */
   readonly low: number;
-  /** The revisions after this one had not. */
+  /** The last revision that may have been made by that time. */
   readonly high: number;
-  /** Says which revisions are in doubt, with the bounds of their times. */
+  /** If `low` and `high` differ, a sentence about when the revisions between them were made. */
   readonly estimate: string | undefined;
 }
 
@@ -38,11 +46,12 @@ export function boundsText(bounds: TimeBounds): string {
 /** Finds the revisions of the times that a user names, in one source. */
 export class RevisionChooser {
   readonly timeline: Timeline;
-  /** What the user should know about the clocks. Choices may add to it. */
+  /** What the user should know about the clocks. Each choice of a revision may add a note. */
   readonly notes = new Set<string>();
   readonly #name: string;
   readonly #unit: string;
   readonly #compacted: number;
+  /** How far the cluster's clock is ahead of this machine's; 0 if the difference is small. */
   readonly #skewMillis: number;
 
   /**
@@ -63,8 +72,9 @@ export class RevisionChooser {
   }
 
   /**
-   * @param moments the times that will be asked for. If one is compacted, the revisions since then
-   *   are made readable, as far as logs and backups have them.
+   * @param moments the times that will be asked for. If the cluster has compacted the revision of
+   *   one of them, the source is first extended back to that revision, as far as logs and backups
+   *   reach.
    */
   static async of(
     source: KeySource,
@@ -87,11 +97,12 @@ export class RevisionChooser {
   }
 
   /**
-   * Returns the bounds of the revision at a time, however wide they are.
+   * Returns the range of revisions that may have been current at a time, however wide it is.
    * @throws ToolError if the source has no times, or the time is in the future
    */
   around(moment: Moment): RevisionChoice {
     const { timeline } = this;
+    // An age such as "10m" is counted back from the present time on the cluster's clock.
     const millis = moment.millis + (moment.ageMillis === undefined ? 0 : this.#skewMillis);
     const now = nodeClock.wallMillis() + this.#skewMillis;
     if (millis > now + EXACT_MILLIS) {
@@ -103,8 +114,8 @@ export class RevisionChooser {
     // Revision 1 is the empty store, which is older than any time.
     const low = Math.max(found.low, Math.min(1, found.high));
     const { high } = found;
-    if (low < high && timeline.evidence.length === 0) throw this.#noTimes();
-    if (timeline.hasDoubts(low + 1)) this.notes.add(this.#setBack());
+    if (low < high && timeline.evidence.length === 0) throw this.#noTimesError();
+    if (timeline.hasContradictedTime(low + 1)) this.notes.add(this.#clockSetBackText());
     if (low >= high) return { millis, low, high, estimate: undefined };
     const which =
       low + 1 === high ? `${this.#unit} ${high} was` : `${this.#unit}s ${low + 1} to ${high} were`;
@@ -114,8 +125,9 @@ export class RevisionChooser {
   }
 
   /**
-   * Like {@link around}, for reading or restoring the keys as they were. That is the state `low`.
-   * @throws ToolError also if that state is compacted, or the estimate is too rough
+   * Like {@link around}, for a caller that reads or restores the keys as they were at a time. The
+   * caller uses the revision `low`.
+   * @throws ToolError also if that revision is compacted, or the estimate is too rough
    */
   state(moment: Moment): RevisionChoice {
     const choice = this.around(moment);
@@ -133,20 +145,22 @@ export class RevisionChooser {
       low + 1,
       high,
     );
+    // The newest revisions of a source often have no upper bound, because nothing was recorded
+    // after them. Only their lower bound is judged then.
     const end = high === this.timeline.current ? millis : notAfter;
-    if (low >= high || Math.max(millis - notBefore, end - millis) <= MAX_DOUBT_MILLIS)
-      return choice;
-    const message = this.timeline.hasDoubts(low + 1, high)
-      ? `${time} is ambiguous: ${this.#setBack()}; it may mean any ${this.#unit} from ${low} to ${high}`
+    const errorMillis = Math.max(millis - notBefore, end - millis);
+    if (low >= high || errorMillis <= MAX_ESTIMATE_ERROR_MILLIS) return choice;
+    const message = this.timeline.hasContradictedTime(low + 1, high)
+      ? `${time} is ambiguous: ${this.#clockSetBackText()}; it may mean any ${this.#unit} from ${low} to ${high}`
       : `${this.#name}: the revision of ${time} is not known: ${estimate}`;
     throw new ToolError('failed', message, { hint });
   }
 
-  #setBack(): string {
+  #clockSetBackText(): string {
     return `the clock was set back before ${this.#unit} ${this.timeline.setBackAt}, so the times before or after it are wrong`;
   }
 
-  #noTimes(): ToolError {
+  #noTimesError(): ToolError {
     const reasons = this.timeline.notes.map((note) => `: ${note}`).join('');
     return new ToolError('failed', `${this.#name} has no times for its ${this.#unit}s${reasons}`, {
       hint: 'etcd keeps none; "etcdkit backup follow" records them from then on, as does a member that runs etcdkit. Name its backups with --from, or once with "etcdkit context set --backups". "etcdkit history --fields" lists the changes by revision',

@@ -1,6 +1,13 @@
 import { safeJsonString } from '../../../base/plain-value.js';
 import { ToolError } from '../../../base/tool-error.js';
 
+/*
+ * Parses the times that users give to `--time`, `--since` and `--until`, and prints times in a form
+ * that can be typed back in. People paste these from logs and from other programs, so many forms
+ * are accepted: ages ("10m", "2 days ago"), seconds since 1970, and dates with a time of day and a
+ * zone.
+ */
+
 const HOUR_MILLIS = 60 * 60 * 1000;
 const DAY_MILLIS = 24 * HOUR_MILLIS;
 const YEAR_MILLIS = 365.25 * DAY_MILLIS;
@@ -23,24 +30,34 @@ const COUNTS = 'one two three four five six seven eight nine ten';
 const MONTHS =
   'january february march april may june july august september october november december';
 const WEEKDAYS = 'sunday monday tuesday wednesday thursday friday saturday';
-/** Hours east of Greenwich. Of several, the local zone's counts; without it `?` allows none. */
+/**
+ * Abbreviations of time zones, with their hours east of Greenwich. Some name several zones, such as
+ * "cst" (America and China). If the local zone is one of them, it is meant; otherwise the first one
+ * is. A `?` in the first place means that there is no default, and the time is refused.
+ */
 const ZONES =
   ' z:0 ut:0 utc:0 gmt:0 wet:0 west:1 bst:1 cet:1 cest:2 eet:2 eest:3 msk:3 sast:2 ist:?,5.5 hkt:8 jst:9 kst:9 awst:8 acst:9.5 acdt:10.5 aest:10 aedt:11 nzst:12 nzdt:13 ast:-4 adt:-3 est:-5 edt:-4 cst:-6,8 cdt:-5 mst:-7 mdt:-6 pst:-8,8 pdt:-7 akst:-9 akdt:-8 hst:-10';
 
-/** Returns a zone's distance from UTC at a time. */
+/** A time zone: returns its offset from UTC at a time, in ms. */
 type Zone = (millis: number) => number;
 /** Removes the first match from the text that is being read, and returns its groups. */
 type Take = (pattern: RegExp) => (string | undefined)[];
 
 /** A time that a user has named. */
 export interface Moment {
-  /** Since 1970, by this machine's clock. */
+  /** In ms since 1970, by this machine's clock. */
   readonly millis: number;
-  /** Set for a time such as `10m`, which is better counted back from the cluster's own clock. */
+  /**
+   * Set if the user gave an age, such as `10m`. If the cluster's clock differs from this machine's,
+   * the age is counted back from the cluster's clock.
+   */
   readonly ageMillis?: number | undefined;
 }
 
-/** Whether a text is meant as a time, even a wrong one. A number is not: it may be a revision. */
+/**
+ * Whether the user means a time by this text, even an invalid one such as `25:00`. A plain number
+ * does not count, because it may be a revision.
+ */
 export function isMoment(text: string): boolean {
   if (/^(\d{4}-\d\d-\d\d[T ])?\d\d?:\d\d(?!\d)/.test(text)) return true;
   return !/^\d+$/.test(text) && readMoment(text, 0) !== undefined;
@@ -61,7 +78,10 @@ export function parseMoment(text: string, name: string, nowMillis: number): Mome
   throw new ToolError('invalid-argument', `invalid ${name} ${safeJsonString(text)}: ${read}`);
 }
 
-/** Returns a string with the reason if the text has a known form, but not exactly one meaning. */
+/**
+ * Returns the time, or undefined if the text has no known form. If it has a known form but not
+ * exactly one meaning, returns the reason as a string.
+ */
 function readMoment(typed: string, now: number): Moment | string | undefined {
   if (typed.length > MAX_TEXT_LENGTH) return undefined;
   if (/^\d+ ?M\b/.test(typed)) return 'M can mean minutes or months; write min or months';
@@ -76,8 +96,12 @@ function readMoment(typed: string, now: number): Moment | string | undefined {
   return typeof millis === 'number' ? { millis } : millis;
 }
 
-/** `1d12h`, `-10min`, `2.days.ago`, `an hour ago`, `last week`; `+5min` is in the future. */
+/**
+ * Reads an age and returns it in ms: `1d12h`, `-10min`, `2.days.ago`, `an hour ago`, `last week`. A
+ * time in the future, such as `+5min`, has a negative age.
+ */
 function readAge(text: string): number | undefined {
+  // Counts in words become digits: "an hour" becomes "1 hour", and "two days" becomes "2 days".
   const counted = text.replace(/\b[a-z]+(?=[ .])/g, (word) =>
     /^(an?|last)$/.test(word) ? '1' : String(COUNTS.split(' ').indexOf(word) + 1 || word),
   );
@@ -91,26 +115,25 @@ function readAge(text: string): number | undefined {
   return (rest === '+' && text[0] === '+') || rest === 'left' ? -age : undefined;
 }
 
-/** Seconds since 1970, or milli- or microseconds. Without `@` only a number near the present. */
+/**
+ * Reads seconds, milliseconds or microseconds since 1970. Without a leading `@` the number must be
+ * within three years of the present, so that a revision is not taken for a time.
+ */
 function readEpoch(text: string, now: number): number | undefined {
   const [, at, digits] = /^(@)?(\d{1,10}(?:\.\d+)?|\d{13}|\d{16})(?: [+-]\d{4})?$/.exec(text) ?? [];
   const millis = Math.round(Number(digits?.replace(/^\d{10}(?=\d)/, '$&.')) * 1000);
   return at || Math.abs(now - millis) < 3 * YEAR_MILLIS ? millis : undefined;
 }
 
-/** A day, a time of the day and a zone, in any order. */
+/**
+ * Reads a day, a time of day and a zone, in any order. Each part is removed from the text once it
+ * has been recognized, and what remains must be the day. Returns ms since 1970, or else what
+ * {@link readMoment} returns for a text that it cannot use.
+ */
 function readCalendar(text: string, now: number): number | string | undefined {
   if (mayBePeriod(text))
     return 'it can mean a period or a zone; give a period as --since and --until, and a zone as -0500';
-  let rest = text
-    // What Go and JavaScript print after the zone.
-    .replace(/ m=[+-][\d.]+$|(?<=[+-]\d{4}) \(.*\)$/, '')
-    .replace(/ \((.*)\)$/, ' $1')
-    .replace(/^(\d{4})-?(\d\d)-?(\d\d)t(\d\d)-?(\d\d)-?(\d\d)/, '$1-$2-$3 $4:$5:$6')
-    .replace(/(-\d\d?)t(?=\d)|(\/\d{4}):/, '$1$2 ')
-    .replace(/\bnoon\b/, '12:00')
-    .replace(/\bmidnight\b/, '0:00')
-    .replace(/(?<=^| )\d\d?(?= ?[ap]m\b)/, '$&:00');
+  let rest = normalizeCalendarText(text);
   const take: Take = (pattern) => {
     const groups = pattern.exec(rest)?.slice(1) ?? [];
     rest = rest.replace(pattern, ' ').replace(/[ ,]+/g, ' ').trim();
@@ -127,17 +150,48 @@ function readCalendar(text: string, now: number): number | string | undefined {
   const today = Math.floor((now + zone(now)) / DAY_MILLIS) * DAY_MILLIS;
   const day = rest === '' && hour !== undefined ? today : readDay(rest, today);
   if (typeof day !== 'number') return day;
-  const asUtc = day + clock;
-  const near = [-DAY_MILLIS, DAY_MILLIS].map((shift) => asUtc - zone(asUtc + shift));
-  const [first, other = first] = near.filter((reading) => reading + zone(reading) === asUtc);
+  return resolveInZone(day + clock, zone, hour !== undefined);
+}
+
+/** Rewrites the forms that other programs print, so that the time of day stands apart as `H:MM`. */
+function normalizeCalendarText(text: string): string {
+  return (
+    text
+      // Go prints its monotonic clock after the zone, and JavaScript the zone's name.
+      .replace(/ m=[+-][\d.]+$|(?<=[+-]\d{4}) \(.*\)$/, '')
+      .replace(/ \((.*)\)$/, ' $1')
+      .replace(/^(\d{4})-?(\d\d)-?(\d\d)t(\d\d)-?(\d\d)-?(\d\d)/, '$1-$2-$3 $4:$5:$6')
+      .replace(/(-\d\d?)t(?=\d)|(\/\d{4}):/, '$1$2 ')
+      .replace(/\bnoon\b/, '12:00')
+      .replace(/\bmidnight\b/, '0:00')
+      .replace(/(?<=^| )\d\d?(?= ?[ap]m\b)/, '$&:00')
+  );
+}
+
+/**
+ * Returns the moment at which the clocks of a zone show a date and time. When the clocks change for
+ * daylight saving, a time may be skipped or occur twice; the reason is then returned as a string.
+ * @param asUtc the date and time in ms since 1970, as if the zone were UTC
+ */
+function resolveInZone(
+  asUtc: number,
+  zone: Zone,
+  hasTimeOfDay: boolean,
+): number | string | undefined {
+  // The zone's offset is either that of the day before or that of the day after.
+  const candidates = [-DAY_MILLIS, DAY_MILLIS].map((shift) => asUtc - zone(asUtc + shift));
+  const [first, other = first] = candidates.filter((moment) => moment + zone(moment) === asUtc);
   // A day has a start even where the clocks change at midnight.
-  if (hour === undefined) return first ?? near[0];
+  if (!hasTimeOfDay) return first ?? candidates[0];
   if (first === undefined) return 'the clocks of this time zone skip that time';
   if (other === undefined || first === other) return first;
   return `this time zone has it twice; write ${timeText(first)} or ${timeText(other)}`;
 }
 
-/** `9:00-10:00`. Beside a year it is a timestamp with its zone. */
+/**
+ * Whether a text such as `9:00-10:00` may mean a period, and not 9:00 in the zone -10:00. A text
+ * with a year is always taken for a timestamp with its zone.
+ */
 function mayBePeriod(text: string): boolean {
   const [, first, second] = /(?:^| )(\d\d?):[\d:]+-(\d\d?)/.exec(text) ?? [];
   return Number(first) <= Number(second) && !/\d{4}/.test(text);
@@ -171,7 +225,10 @@ function zoneNamed(timeZone: string): Zone | undefined {
   }
 }
 
-/** Days are given and returned as their start in UTC. */
+/**
+ * Reads a day such as `yesterday`, `last friday` or `fri jan 30`. Both `today` and the result are
+ * the start of a day in ms since 1970, as if the zone were UTC.
+ */
 function readDay(text: string, today: number): number | string | undefined {
   const near = ['yesterday', 'today', 'tomorrow'].indexOf(text);
   if (near >= 0) return today + (near - 1) * DAY_MILLIS;
@@ -185,7 +242,11 @@ function readDay(text: string, today: number): number | string | undefined {
   return daysSince === 0 ? day : 'that date is another day of the week';
 }
 
-/** A date without a year is the latest one; a log of another zone may have tomorrow's. */
+/**
+ * Reads a date, unless it can mean two days, as `01/02/2026` can. A date without a year is the
+ * latest such day up to tomorrow, because a log that was written in another zone may already have
+ * tomorrow's date.
+ */
 function readDate(text: string, today: number): number | undefined {
   const thisYear = new Date(today + DAY_MILLIS).getUTCFullYear();
   const readings = [
@@ -194,7 +255,7 @@ function readDate(text: string, today: number): number | undefined {
     /^(?<month>\d\d?)[-/.](?<day>\d\d?)[-/.](?<year>\d{4})$/,
     /^(?<month>[a-z]+) (?<day>\d\d?)(st|nd|rd|th)?( (?<year>\d{4}))?$/,
     /^(?<day>\d\d?)(st|nd|rd|th)?[-/ ](?<month>[a-z]+)([-/ ](?<year>\d{4}))?$/,
-    // Kubernetes' logs: I0131
+    // A line of Kubernetes' logs begins with its severity, the month and the day: I0131.
     /^[iwef](?<month>\d\d)(?<day>\d\d)$/,
   ].flatMap((pattern) => {
     const { year, month, day } = pattern.exec(text)?.groups ?? {};
@@ -207,7 +268,7 @@ function readDate(text: string, today: number): number | undefined {
   return new Set(readings).size === 1 ? readings[0] : undefined;
 }
 
-/** Finds a name by three or more of its letters. */
+/** Returns the position of the name that begins with a word of three or more letters, or -1. */
 function indexIn(names: string, word = ''): number {
   return names.split(' ').findIndex((name) => word.length >= 3 && name.startsWith(word));
 }

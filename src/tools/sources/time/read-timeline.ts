@@ -3,8 +3,9 @@ import type { KeySource, TimesRequest } from '../source.js';
 import { isExact, Timeline } from './timeline.js';
 
 /**
- * Finds out when the revisions of a source were made. The best witness is asked first, and each
- * further one only about the revisions that are still vague.
+ * Finds out when the revisions of a source were made. A source yields its best evidence first.
+ * Further evidence can be costly to read, so it is read only while some revision lacks an exact
+ * time, and it is used only where it agrees with what is known already.
  */
 export async function readTimeline(
   source: KeySource,
@@ -16,12 +17,12 @@ export async function readTimeline(
   let timeline = new Timeline(used, current);
   for await (const evidence of source.times(revisions, request)) {
     const known = timeline;
-    const isNews = ({ first, last, notBefore, notAfter }: TimeSpan): boolean => {
+    const addsDetail = ({ first, last, notBefore, notAfter }: TimeSpan): boolean => {
       const [start, end] = [known.boundsOf(first), known.boundsOf(last)];
       if (isExact(start) && isExact(end)) return false;
       return notBefore <= (start.notAfter ?? notBefore) && notAfter >= (end.notBefore ?? 0);
     };
-    used.push({ ...evidence, spans: evidence.spans.filter(isNews) });
+    used.push({ ...evidence, spans: evidence.spans.filter(addsDetail) });
     timeline = new Timeline(used, current);
     if (timeline.isExactAfter(Math.max(1, compacted))) break;
   }

@@ -4,18 +4,29 @@ import { type SourceState, stateOf } from '../source-diff.js';
 import type { RevisionChoice, RevisionChooser } from './choose-revision.js';
 import { type Moment, timeText } from './moment.js';
 
-/** A state that the user has chosen, divided between opening a source and reading it. */
+/*
+ * The entry point for operations that take a time, such as `ls --time` or `revert --since`.
+ * `choose-revision.ts` finds the revision; this file also tells the user when that revision is an
+ * estimate, or when a clock is wrong. The code for times is loaded only if a time was named.
+ */
+
+/**
+ * The state of the keys that the user has asked for, by a revision or a time. One part of the
+ * choice is needed to open the source, and the other part is resolved once the source is open.
+ */
 export interface WantedState {
-  /** For `openSource`. */
+  /** What `openSource` needs to know, for example to choose among backups. */
   readonly state: RecoveryTarget;
-  /** The time, unless it chooses among backups. */
+  /**
+   * The time to look up in the open source. Not set if the time is only used to choose a backup.
+   */
   readonly moment?: Moment | undefined;
 }
 
 export interface TimeOptions extends TimesRequest {
-  /** Gets lines for the user: which times are estimates, and what is wrong with the clocks. */
+  /** Receives lines for the user: which times are estimates, and what is wrong with the clocks. */
   readonly onNotice?: ((line: string) => void) | undefined;
-  /** Whether the caller writes, and so always says which revision it has chosen. */
+  /** Whether the caller changes keys. The user is then told the revision even if it is exact. */
   readonly writes?: boolean | undefined;
 }
 
@@ -34,8 +45,8 @@ export async function chosenStateOf(
 }
 
 /**
- * Returns the revision that the user has chosen, or undefined for the current one, which then takes
- * no request.
+ * Returns the revision that the user has chosen. Returns undefined if the user wants the current
+ * state, which saves a request to the cluster.
  * @throws ToolError
  */
 export async function pastRevision(
@@ -61,6 +72,7 @@ export async function firstRevision(
 export class TimeReport {
   readonly chooser: RevisionChooser;
   readonly #options: TimeOptions;
+  /** The lines that the user has been given, so that none is repeated. */
   readonly #told = new Set<string>();
 
   private constructor(chooser: RevisionChooser, options: TimeOptions) {
@@ -87,7 +99,11 @@ export class TimeReport {
     return low;
   }
 
-  /** Returns the bounds of the revision at one end of a listing, which includes all in doubt. */
+  /**
+   * Returns the revisions that may have been current at the start or the end of a period. The
+   * caller lists all revisions that may lie within the period, and the user is told so.
+   * @param flag the flag that named the time, for the message
+   */
   around(moment: Moment, flag: string): RevisionChoice {
     const choice = this.#choose(() => this.chooser.around(moment));
     const { millis, estimate } = choice;
@@ -100,6 +116,7 @@ export class TimeReport {
     for (const note of this.chooser.notes) this.#tell(`Warning: ${note}`);
   }
 
+  /** Makes a choice, and passes on the notes about the clocks even if the choice is refused. */
   #choose(choose: () => RevisionChoice): RevisionChoice {
     try {
       return choose();

@@ -7,6 +7,16 @@ import {
   type TimeSpan,
 } from '../../../base/time-span.js';
 
+/*
+ * etcd does not store when a revision was made, yet users name states by time ("--since 10m"). The
+ * times therefore come from evidence, such as the times that an etcdkit member or a backup has
+ * recorded, or the renewal times in Kubernetes' Leases. Each kind of evidence gives bounds for some
+ * revisions. This file combines them into bounds for every revision.
+ *
+ * Revisions are made in order, so a bound also holds for the neighbours. If revision 100 was made
+ * at 12:00:00 and revision 110 at 12:00:10, revision 105 was made between these two times.
+ */
+
 export type { TimeBounds };
 
 /** Whether a time is known to a second. Otherwise it is an estimate, or unknown. */
@@ -14,7 +24,11 @@ export function isExact({ notBefore, notAfter, isDoubtful }: TimeBounds): boolea
   return !isDoubtful && (notAfter ?? Number.POSITIVE_INFINITY) - (notBefore ?? 0) <= EXACT_MILLIS;
 }
 
-/** Returns what two witnesses tell together. An exact one counts most, and then the first. */
+/**
+ * Combines two sets of bounds for the time of one revision into their intersection. If they
+ * contradict each other, exact bounds win over an estimate, and otherwise `known` wins. Bounds that
+ * are marked as doubtful keep that mark.
+ */
 export function narrowed(known: TimeBounds, more: TimeBounds | undefined): TimeBounds {
   if (more === undefined || isExact(known)) return known;
   if (known.isDoubtful) return isExact(more) ? { ...more, isDoubtful: true } : known;
@@ -27,29 +41,34 @@ export function narrowed(known: TimeBounds, more: TimeBounds | undefined): TimeB
   };
 }
 
-interface Mark {
+/** A lower or an upper bound for the time of a revision. */
+interface Bound {
   readonly revision: number;
   readonly millis: number;
 }
 
-/** Turns revisions into times and back. */
+/** Says when a revision was made, and which revision was current at a time. */
 export class Timeline {
-  /** The names of the witnesses. Empty if the source has no times. */
+  /** The names of the evidence that has times, for messages. Empty if the source has no times. */
   readonly evidence: readonly string[];
+  /** What the user should know about the clocks, one sentence each. */
   readonly notes: readonly string[];
   /** The present time by the clock of a running cluster, if it tells that. */
   readonly nowMillis: number | undefined;
-  /** How far that clock is ahead of this machine's. */
+  /** How far the cluster's clock is ahead of this machine's. */
   readonly clockOffsetMillis: number;
   /** The last revision before which the clock was set back, or 0. */
   readonly setBackAt: number = 0;
   readonly current: number;
-  /** Revisions from each mark on are not before its time. Both lists ascend in both fields. */
-  readonly #lower: readonly Mark[];
-  /** Revisions up to each mark are not after its time. */
-  readonly #upper: readonly Mark[];
-  /** The spans that others contradict, in order. */
-  readonly #doubtful: TimeSpan[] = [];
+  /**
+   * Each bound says that its revision, and every later one, was made at its time or later. This
+   * list and the next are sorted by revision, and thereby also by time.
+   */
+  readonly #lower: readonly Bound[];
+  /** Each bound says that its revision, and every earlier one, was made at its time or earlier. */
+  readonly #upper: readonly Bound[];
+  /** The spans whose times contradict those of other revisions, sorted by revision. */
+  readonly #contradicted: TimeSpan[] = [];
 
   /**
    * @param current the last revision; what the evidence says about later ones is ignored
@@ -69,8 +88,8 @@ export class Timeline {
     this.evidence = evidence.filter(({ spans }) => spans.some(isUseful)).map(({ name }) => name);
     const spans = evidence.flatMap((each) => each.spans).filter(({ first }) => first <= current);
     spans.sort((a, b) => a.first - b.first);
-    const lowerOf = (span: TimeSpan): Mark => ({ revision: span.first, millis: span.notBefore });
-    const upperOf = ({ last, notAfter }: TimeSpan): Mark => ({
+    const lowerOf = (span: TimeSpan): Bound => ({ revision: span.first, millis: span.notBefore });
+    const upperOf = ({ last, notAfter }: TimeSpan): Bound => ({
       revision: Math.min(last, current),
       millis: notAfter,
     });
@@ -78,50 +97,57 @@ export class Timeline {
     uppers.push({ revision: current, millis: this.nowMillis ?? Number.POSITIVE_INFINITY });
     uppers.sort((a, b) => a.revision - b.revision || b.millis - a.millis);
 
-    // If two readings exclude each other, the clock was ahead at the first or behind at the second.
-    // Neither counts, unless the first is still in the future and so is known to be the wrong one.
+    // Two recorded times contradict each other if the later revision has the earlier time, such as
+    // revision 100 at 12:05 and revision 110 at 12:00. The clock was then ahead at revision 100 or
+    // behind at revision 110. We cannot tell which, so neither time is used as a bound. The
+    // exception is a time that is still in the future: it must be the wrong one, so the other one
+    // is used.
     const now = Math.max(localMillis, this.nowMillis ?? 0) + EXACT_MILLIS;
     const floors = tightestLower(spans.map(lowerOf).filter(({ millis }) => millis <= now));
     const ceilings = tightestUpper(uppers);
-    const mayBeBehind = ({ revision, millis }: Mark): boolean =>
+    const mayBeBehind = ({ revision, millis }: Bound): boolean =>
       millis + EXACT_MILLIS < (lowerAt(floors, revision)?.millis ?? 0);
-    this.#upper = tightestUpper(uppers.filter((mark) => !mayBeBehind(mark)));
-    const lowers: Mark[] = [];
+    this.#upper = tightestUpper(uppers.filter((bound) => !mayBeBehind(bound)));
+    const lowers: Bound[] = [];
     for (const span of spans) {
       const { revision, millis } = upperAt(ceilings, span.first) ?? lowerOf(span);
       const mayBeAhead = span.notBefore > millis + EXACT_MILLIS;
       if (mayBeAhead) this.setBackAt = Math.max(this.setBackAt, revision);
       else lowers.push({ revision: span.first, millis: Math.min(span.notBefore, millis) });
-      if (mayBeAhead || mayBeBehind(upperOf(span))) this.#doubtful.push(span);
+      if (mayBeAhead || mayBeBehind(upperOf(span))) this.#contradicted.push(span);
     }
     this.#lower = tightestLower(lowers);
   }
 
-  /** Returns the time of a revision. A doubtful one is returned as it was recorded. */
+  /**
+   * Returns when a revision was made. If its recorded time contradicts another one, that time is
+   * returned as it was recorded, and marked as doubtful.
+   */
   boundsOf(revision: number): TimeBounds {
-    const span = this.#doubtfulSpanIn(revision, revision);
+    const span = this.#contradictedSpanIn(revision, revision);
     if (span === undefined) return this.certainBoundsOf(revision, revision);
     const notAfter = Number.isFinite(span.notAfter) ? span.notAfter : undefined;
     return { notBefore: span.notBefore || undefined, notAfter, isDoubtful: true };
   }
 
-  /** Returns when some revisions were made, by the readings that nothing contradicts. */
+  /** Returns when a range of revisions was made, using only the times that nothing contradicts. */
   certainBoundsOf(first: number, last: number): TimeBounds {
     const notBefore = lowerAt(this.#lower, first)?.millis;
     return { notBefore, notAfter: upperAt(this.#upper, last)?.millis };
   }
 
-  /** Whether the recorded time of one of these revisions is doubtful. */
-  hasDoubts(first: number, last: number = this.current): boolean {
-    return first <= last && this.#doubtfulSpanIn(first, last) !== undefined;
+  /** Whether the recorded time of any of these revisions contradicts that of another revision. */
+  hasContradictedTime(first: number, last: number = this.current): boolean {
+    return first <= last && this.#contradictedSpanIn(first, last) !== undefined;
   }
 
   /**
-   * Returns the bounds of the revision that was current at a time: those up to `low` had been made,
-   * and those after `high` had not. `low` is 0 if no revision is known to be that old.
+   * Returns the range in which the revision lies that was current at a time. The revisions up to
+   * `low` had been made by then, and those after `high` had not. `low` is 0 if no revision is known
+   * to be that old.
    */
   revisionsAt(millis: number): { readonly low: number; readonly high: number } {
-    const isLater = (mark: Mark): boolean => mark.millis > millis;
+    const isLater = (bound: Bound): boolean => bound.millis > millis;
     const low = this.#upper[firstIndex(this.#upper, isLater) - 1]?.revision ?? 0;
     const later = this.#lower[firstIndex(this.#lower, isLater)]?.revision ?? this.current + 1;
     return { low, high: later - 1 };
@@ -129,37 +155,41 @@ export class Timeline {
 
   /** Whether the time of each revision after this one is known to a second. */
   isExactAfter(revision: number): boolean {
-    // The bounds are widest just before a lower one rises.
-    const ends = [...this.#lower.map((mark) => mark.revision - 1), this.current];
+    // Among the revisions that share a lower bound, the last one has the latest upper bound, and so
+    // the least exact time. It is enough to check that one.
+    const ends = [...this.#lower.map((bound) => bound.revision - 1), this.current];
     return ends.every((end) => end <= revision || isExact(this.boundsOf(end)));
   }
 
-  #doubtfulSpanIn(first: number, last: number): TimeSpan | undefined {
-    const span = this.#doubtful[firstIndex(this.#doubtful, (each) => each.first > last) - 1];
+  #contradictedSpanIn(first: number, last: number): TimeSpan | undefined {
+    const span =
+      this.#contradicted[firstIndex(this.#contradicted, (each) => each.first > last) - 1];
     return span !== undefined && span.last >= first ? span : undefined;
   }
 }
 
-/** Leaves out the lower bounds that follow from earlier ones. The marks ascend by revision. */
-function tightestLower(marks: readonly Mark[]): Mark[] {
-  const kept: Mark[] = [];
-  for (const mark of marks) if (mark.millis > (kept.at(-1)?.millis ?? 0)) kept.push(mark);
+/** Leaves out the lower bounds that follow from earlier ones. The bounds ascend by revision. */
+function tightestLower(bounds: readonly Bound[]): Bound[] {
+  const kept: Bound[] = [];
+  for (const bound of bounds) if (bound.millis > (kept.at(-1)?.millis ?? 0)) kept.push(bound);
   return kept;
 }
 
-/** Leaves out the upper bounds that follow from later ones. The marks ascend by revision. */
-function tightestUpper(marks: readonly Mark[]): Mark[] {
-  const kept: Mark[] = [];
-  for (const mark of marks.toReversed()) {
-    if (mark.millis < (kept.at(-1)?.millis ?? Number.POSITIVE_INFINITY)) kept.push(mark);
+/** Leaves out the upper bounds that follow from later ones. The bounds ascend by revision. */
+function tightestUpper(bounds: readonly Bound[]): Bound[] {
+  const kept: Bound[] = [];
+  for (const bound of bounds.toReversed()) {
+    if (bound.millis < (kept.at(-1)?.millis ?? Number.POSITIVE_INFINITY)) kept.push(bound);
   }
   return kept.reverse();
 }
 
-function lowerAt(marks: readonly Mark[], revision: number): Mark | undefined {
-  return marks[firstIndex(marks, (mark) => mark.revision > revision) - 1];
+/** Returns the lower bound that holds for a revision: the last one at or before the revision. */
+function lowerAt(bounds: readonly Bound[], revision: number): Bound | undefined {
+  return bounds[firstIndex(bounds, (bound) => bound.revision > revision) - 1];
 }
 
-function upperAt(marks: readonly Mark[], revision: number): Mark | undefined {
-  return marks[firstIndex(marks, (mark) => mark.revision >= revision)];
+/** Returns the upper bound that holds for a revision: the first one at or after the revision. */
+function upperAt(bounds: readonly Bound[], revision: number): Bound | undefined {
+  return bounds[firstIndex(bounds, (bound) => bound.revision >= revision)];
 }
