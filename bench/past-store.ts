@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, linkSync, rmSync, statSync } from 'node:fs';
 import { nodeFs } from '../src/base/platform/files/node-fs.js';
-import { KeyValue } from '../src/protocol/proto/gen/mvccpb/kv.js';
-import { encodeTombstone } from '../src/protocol/proto/hot/key-value.js';
+import { encodeKeyValue, encodeTombstone } from '../src/protocol/proto/hot/key-value.js';
 import type { Row } from '../src/storage/backend/backend.js';
 import { type StreamedBucket, streamBboltFile } from '../src/storage/bbolt/stream-file.js';
 import { encodeRevisionKey } from '../src/storage/mvcc/revision-key.js';
@@ -26,16 +25,22 @@ const NAMESPACES = 20;
 const NODES = 50;
 /** Of this many changes one is of a ConfigMap, and the others renew Leases. */
 export const CHANGES_PER_OBJECT = 10;
-/** A follower merges its files to this size and beyond. */
-const FILE_MILLIS = 160_000;
+/** A backup follower merges its newest files into files of this period, and those into larger ones. */
+const SMALL_FILE_MILLIS = 160_000;
+/** A backup follower stops merging a file just below 8 MiB of records. */
+const LARGE_FILE_BYTES = 8 * 1024 * 1024 - 128 * 1024;
 const FIELDS = 40;
 const BATCH_ROWS = 500;
+const NO_LEASES = new Set<bigint>();
+const NO_TTLS = new Map<bigint, number>();
 
 interface SimulatedKey {
   readonly path: string;
   readonly createRevision: number;
   modRevision: number;
   version: number;
+  /** The row of the present version. Every full backup needs it again. */
+  row?: Row;
 }
 
 interface Life {
@@ -114,27 +119,31 @@ export class SimulatedCluster {
         onUnindexed: onUntidy,
       });
       let end: Position = { revision: this.revision, hash: undefined };
-      const dayEnd = this.millisOf(this.revision) + DAY_MILLIS;
-      const goesOn = () => this.revision < last && this.millisOf(this.revision) < dayEnd;
-      for (let bytes = 0; bytes <= manifest.file.bytes && goesOn(); ) {
+      const dayEnd = this.revision + Math.ceil(this.#changes / this.#life.days);
+      const chainEnd = Math.min(last, dayEnd);
+      // Writing a large file at once gives what merging gives, and compresses each change only once.
+      // The changes that do not fill a large file are left in small ones, as at the end of a day.
+      let largeRevisions = 0;
+      for (let bytes = 0; bytes <= manifest.file.bytes && this.revision < chainEnd; ) {
         const open = new OpenSegment(end, this.millisOf(this.revision));
-        const due = open.untilMillis + FILE_MILLIS;
-        while (open.untilMillis < due && this.revision < last) {
-          const rows = [this.#change()];
-          const millis = this.millisOf(this.revision);
-          const part = {
-            revision: this.revision,
-            rows,
-            leases: new Set<bigint>(),
-            isComplete: true,
-          };
-          open.add(part, { millis, sinceMillis: millis }, new Map(), false);
-        }
+        const isLarge = chainEnd - this.revision > largeRevisions;
+        const due = open.untilMillis + SMALL_FILE_MILLIS;
+        const isFull = () =>
+          isLarge ? open.buffer.bytes >= LARGE_FILE_BYTES : open.untilMillis >= due;
+        while (!isFull() && this.revision < chainEnd) this.#addChange(open);
+        if (isLarge) largeRevisions = this.revision - end.revision;
         bytes += (await writer.publish(open, end.hash)).bytes - (await writer.tidy());
         end = open.end;
       }
       await writer.finish();
     }
+  }
+
+  #addChange(open: OpenSegment): void {
+    const rows = [this.#change()];
+    const millis = this.millisOf(this.revision);
+    const part = { revision: this.revision, rows, leases: NO_LEASES, isComplete: true };
+    open.add(part, { millis, sinceMillis: millis }, NO_TTLS, false);
   }
 
   /** Writes a snapshot of the present state, without any history. */
@@ -163,7 +172,7 @@ export class SimulatedCluster {
       .concat(this.#doomed ?? [])
       .sort((a, b) => a.modRevision - b.modRevision);
     for (let at = 0; at < keys.length; at += BATCH_ROWS)
-      yield keys.slice(at, at + BATCH_ROWS).map((key) => this.#rowOf(key));
+      yield keys.slice(at, at + BATCH_ROWS).map((key) => (key.row ??= this.#rowOf(key)));
   }
 
   /** Returns the namespace of the object that a revision changes. */
@@ -195,31 +204,26 @@ export class SimulatedCluster {
     const key = this.#keyOf(revision);
     key.modRevision = revision;
     key.version++;
-    return this.#rowOf(key);
+    key.row = this.#rowOf(key);
+    return key.row;
   }
 
-  #rowOf({ path, ...facts }: SimulatedKey): Row {
-    const [directory, ...names] = path.split('/');
-    const [name, namespace] = names.reverse();
-    const metadata = { name, namespace, uid: `${facts.createRevision}` };
-    const renewTime = new Date(this.millisOf(facts.modRevision)).toISOString();
-    const object =
-      directory === 'leases'
-        ? {
-            apiVersion: 'coordination.k8s.io/v1',
-            kind: 'Lease',
-            metadata,
-            spec: { holderIdentity: name, leaseDurationSeconds: 40, renewTime },
-          }
-        : {
-            apiVersion: 'v1',
-            kind: namespace ? 'ConfigMap' : 'Namespace',
-            metadata,
-            data: { release: `${facts.version}`, settings: settingsOf(path) },
-          };
-    const [key, value] = [Buffer.from(`/registry/${path}`), Buffer.from(JSON.stringify(object))];
-    const encoded = KeyValue.encode({ ...facts, key, value, lease: 0n }).finish();
-    return [encodeRevisionKey(facts.modRevision, 0), Buffer.from(encoded)];
+  #rowOf(simulated: SimulatedKey): Row {
+    const { path, createRevision, modRevision, version } = simulated;
+    const key = Buffer.from(`/registry/${path}`);
+    const value = path.startsWith('leases/') ? this.#leaseOf(simulated) : objectOf(simulated);
+    const keyValue = { key, createRevision, modRevision, version, value, lease: 0n };
+    return [encodeRevisionKey(modRevision, 0), encodeKeyValue(keyValue)];
+  }
+
+  /** Most changes renew a Lease, so its JSON is written without `JSON.stringify`, which is slow. */
+  #leaseOf({ path, createRevision, modRevision }: SimulatedKey): Buffer {
+    const name = path.slice(path.lastIndexOf('/') + 1);
+    const renewTime = new Date(this.millisOf(modRevision)).toISOString();
+    const metadata = `{"name":"${name}","namespace":"kube-node-lease","uid":"${createRevision}"}`;
+    const spec = `{"holderIdentity":"${name}","leaseDurationSeconds":40,"renewTime":"${renewTime}"}`;
+    const json = `{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":${metadata},"spec":${spec}}`;
+    return Buffer.from(json, 'latin1');
   }
 
   async #backUp(store: BackupStore, clusterId: string): Promise<Manifest> {
@@ -257,6 +261,18 @@ export class SimulatedCluster {
     rmSync(path);
     return manifest;
   }
+}
+
+/** Returns the value of a ConfigMap or a Namespace. */
+function objectOf({ path, createRevision, version }: SimulatedKey): Buffer {
+  const [name, namespace] = path.split('/').slice(1).reverse();
+  const object = {
+    apiVersion: 'v1',
+    kind: namespace ? 'ConfigMap' : 'Namespace',
+    metadata: { name, namespace, uid: `${createRevision}` },
+    data: { release: `${version}`, settings: settingsOf(path) },
+  };
+  return Buffer.from(JSON.stringify(object));
 }
 
 function placeOf(revision: number, millis: number) {
