@@ -4,7 +4,7 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
-import { hasDoubts, isJoined } from '../sources/abilities.js';
+import { isJoined, isUncertainAt } from '../sources/abilities.js';
 import { UnknownValueError } from '../sources/gaps.js';
 import { selectedObjects, selectKeys } from '../sources/selected-objects.js';
 import { eachKey, type KeySource, type SourceRange } from '../sources/source.js';
@@ -96,7 +96,7 @@ async function* keysOf(
   if (source.kind !== 'cluster') await stateOf(source, revision);
   const range = { key: request.key, rangeEnd: request.rangeEnd };
   if (selection === undefined) {
-    if (range.rangeEnd.length === 0 && (await hasDoubts(source, range, revision)))
+    if (range.rangeEnd.length === 0 && (await isUncertainAt(source, range, revision)))
       throw new UnknownValueError(source, range.key, revision);
     return yield* eachKey(source, { range, revision });
   }

@@ -39,7 +39,7 @@ interface ExtensibleSource extends KeySource {
 /** A member's files with their write-ahead log. */
 export interface LoggedSource extends ExtensibleSource {
   /** Whether some keys of a state may be missing or wrong. */
-  doubts(range: SourceRange, revision: number): Promise<boolean>;
+  isUncertain(range: SourceRange, revision: number): Promise<boolean>;
 }
 
 /** Several places, joined by revision. It may have gaps. */
@@ -70,7 +70,7 @@ export function isExtensible(source: object): source is ExtensibleSource {
 }
 
 export function hasLog(source: object): source is LoggedSource {
-  return 'doubts' in source;
+  return 'isUncertain' in source;
 }
 
 export function isJoined(source: object): source is JoinedSource {
@@ -91,12 +91,12 @@ export async function originsOf(
 }
 
 /** Whether a log leaves it open what some keys were at a revision. */
-export async function hasDoubts(
+export async function isUncertainAt(
   source: KeySource,
   range: SourceRange,
   revision: number,
 ): Promise<boolean> {
-  return hasLog(source) && source.doubts(range, revision);
+  return hasLog(source) && source.isUncertain(range, revision);
 }
 
 /** Divides revisions by their places. A single source has no parts. */

@@ -121,7 +121,7 @@ export class LogSource implements LoggedSource, UnsortedSource {
     return clusterId === 0n ? {} : { clusterId, members: [memberId] };
   }
 
-  async doubts(range: SourceRange, revision: number): Promise<boolean> {
+  async isUncertain(range: SourceRange, revision: number): Promise<boolean> {
     if (this.#logRange === undefined || revision >= this.#logRange.end) return false;
     const keys = boundsOf(range);
     const { uncertainties } = await this.#openRebuilt();

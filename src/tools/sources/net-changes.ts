@@ -3,7 +3,7 @@ import { joinKeys } from '../../base/key-join.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { hasDoubts } from './abilities.js';
+import { isUncertainAt } from './abilities.js';
 import { narrowPages } from './narrow-pages.js';
 import {
   deletionOf,
@@ -70,7 +70,7 @@ export async function* netChanges(
   for await (const { key, before, after } of pairs) {
     const isOdd = contradicts(before, after, early.revision);
     // A log may lack a key that is older than itself.
-    if ((isOdd || after === undefined) && (await isDoubted([early, late], key))) continue;
+    if ((isOdd || after === undefined) && (await isUncertainIn([early, late], key))) continue;
     if (isOdd)
       throw new OtherHistoryError(early.source.name, late.source.name, differenceText(key));
     found.add(key, after?.modRevision ?? gap.to);
@@ -95,10 +95,10 @@ export function differenceText(key: Buffer): string {
   return `they disagree about ${shownKey(key)}`;
 }
 
-export async function isDoubted(states: readonly SourceState[], key: Buffer): Promise<boolean> {
+export async function isUncertainIn(states: readonly SourceState[], key: Buffer): Promise<boolean> {
   const range = { key, rangeEnd: Buffer.alloc(0) };
   for (const { source, revision } of states)
-    if (await hasDoubts(source, range, revision)) return true;
+    if (await isUncertainAt(source, range, revision)) return true;
   return false;
 }
 

@@ -23,7 +23,7 @@ const LACKS = /has a gap at|compacted|do not have revision/;
 
 /** How it says that it cannot tell the revision of a time. */
 const LACKS_TIME = /is not known|has no times/;
-/** The clock jumps by this much between pieces, which no load can blur. */
+/** The clock jumps by this much between extents, which no load can blur. */
 const PAUSE_MILLIS = 600_000;
 
 /** A time in the middle of a pause, and the revision of then. */
@@ -45,11 +45,11 @@ function movableClock(): (millis: number) => void {
   };
 }
 
-/** The life of a cluster up to a restore, and the pieces that it leaves behind. */
+/** The life of a cluster up to a restore, and the extents that it leaves behind. */
 class Life {
   /** By revision. */
   readonly states: State[];
-  readonly pieces = new Map<string, Reach[]>();
+  readonly extents = new Map<string, Reach[]>();
   readonly pauses: Pause[] = [];
   cluster: BackedUp;
   compacted = 0;
@@ -103,7 +103,7 @@ class Life {
     this.compacted = revision;
   }
 
-  async leavePieces(
+  async leaveExtents(
     stores: readonly string[],
     count: number,
     pass?: (millis: number) => void,
@@ -129,9 +129,9 @@ class Life {
   }
 
   async snapshot(): Promise<string> {
-    const path = `${this.#directory}-${this.pieces.size}.db`;
+    const path = `${this.#directory}-${this.extents.size}.db`;
     await this.cluster.save(path);
-    this.pieces.set(path, [[this.compacted, this.revision]]);
+    this.extents.set(path, [[this.compacted, this.revision]]);
     return path;
   }
 
@@ -161,29 +161,29 @@ class Life {
     const reaches = (await readInventory(await openStore(store))).chains
       .filter(({ manifest }) => !this.#inherited.has(manifest.name))
       .map(({ manifest, end }): Reach => [Math.max(0, manifest.compactRevision), end.revision]);
-    this.pieces.set(store, reaches);
+    this.extents.set(store, reaches);
     return reaches;
   }
 
   async #copyDirectory(): Promise<void> {
-    const path = `${this.#directory}-${this.pieces.size}.etcd`;
+    const path = `${this.#directory}-${this.extents.size}.etcd`;
     await this.cluster.stop();
     await cp(this.#directory, path, { recursive: true });
     this.cluster = await startMember(this.#directory);
     const hasLog = this.#isFirst && this.pick([true, true, false]);
     if (!hasLog) await rm(join(path, 'member', 'wal'), { recursive: true });
-    this.pieces.set(path, [[hasLog ? 0 : this.compacted, this.revision]]);
+    this.extents.set(path, [[hasLog ? 0 : this.compacted, this.revision]]);
   }
 
-  /** Chooses some of the pieces, in any order. */
+  /** Chooses some of the extents, in any order. */
   choose(isLive: boolean): { names: string[]; model: Knowledge } {
-    const all = [...this.pieces.keys()];
+    const all = [...this.extents.keys()];
     const names = [...new Set(Array.from({ length: this.pick([2, 3, 6]) }, () => this.pick(all)))];
     return { names, model: this.knowledge(names, isLive) };
   }
 
   knowledge(names: readonly string[], isLive: boolean): Knowledge {
-    const reaches = names.flatMap((name) => this.pieces.get(name) ?? []);
+    const reaches = names.flatMap((name) => this.extents.get(name) ?? []);
     if (isLive) reaches.push([this.compacted, this.revision]);
     return new Knowledge(this.states, reaches);
   }
@@ -403,7 +403,7 @@ async function checkWrites(life: Life, run: Run): Promise<void> {
 /** Returns how many times the context has turned into states. */
 async function checkLife(life: Life, run: Run, stores: readonly string[]): Promise<number> {
   const { endpoints } = life.cluster;
-  const backups = stores.filter((store) => life.pieces.has(store));
+  const backups = stores.filter((store) => life.extents.has(store));
   for (const store of backups) await indexAll(store);
   for (const isLive of [false, true]) {
     const { names, model } = life.choose(isLive);
@@ -415,7 +415,7 @@ async function checkLife(life: Life, run: Run, stores: readonly string[]): Promi
     if (!isLive) await checkTimes(life, (line) => run(`${line} ${fromWords(names)}`), model);
     if (life.pauses.length > 0) await checkPage(life, names, model);
   }
-  const directory = [...life.pieces.keys()].findLast((name) => name.endsWith('.etcd')) ?? '';
+  const directory = [...life.extents.keys()].findLast((name) => name.endsWith('.etcd')) ?? '';
   const flags = stores.map((store) => `--backups=${store}`).join(' ');
   await output(run(`context set prod ${endpoints} ${flags} --data-dir=${directory}`));
   const model = life.knowledge([...backups, directory], true);
@@ -432,7 +432,7 @@ async function checkLife(life: Life, run: Run, stores: readonly string[]): Promi
 }
 
 it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
-  'any pieces of a history give its answers, or name what they lack: seed %i',
+  'any extents of a history give its answers, or name what they lack: seed %i',
   async (seed) => {
     const random = seededRandom(seed);
     // Times and the page are costly, so every third seed has them.
@@ -441,19 +441,19 @@ it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
     const stores = [join(home, 'one'), join(home, 'two')];
     const first = new Life(random, await startMember(join(home, 'data')), join(home, 'data'));
     await first.write('put');
-    await first.leavePieces(stores, 3, pass);
+    await first.leaveExtents(stores, 3, pass);
     const fork = {
       path: await first.snapshot(),
       revision: first.revision,
       compacted: first.compacted,
     };
     await first.write('put');
-    await first.leavePieces(stores, 3, pass);
+    await first.leaveExtents(stores, 3, pass);
     for (const store of stores) await first.backUp(store);
     await first.goOn();
     await first.compact();
     const found = await checkLife(first, run, stores);
-    // Refusing every time is no answer. The pieces of this seed have times.
+    // Refusing every time is no answer. The extents of this seed have times.
     if (seed === 1) expect(found).toBeGreaterThan(0);
     await checkWrites(first, run);
 
@@ -468,12 +468,12 @@ it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
     const reached = first.revision + second.pick([-3, 0, 5]);
     while (second.revision < reached) await second.write();
     await second.compact();
-    for (const [name, reaches] of first.pieces) {
+    for (const [name, reaches] of first.extents) {
       if (reaches.every(([, last]) => last <= fork.revision)) continue;
       const line = `revert --rev=${second.revision} --yes --from=${name} ${second.cluster.endpoints}`;
       expect((await run(line)).stderr, name).toContain('are not one history');
     }
-    await second.leavePieces(stores, 4, pass);
+    await second.leaveExtents(stores, 4, pass);
     await second.goOn();
     await second.compact();
     await checkLife(second, run, stores);

@@ -18,8 +18,8 @@ import { indexedFile } from '../../../src/tools/backup/segments/segment-index.js
 import { SegmentReader } from '../../../src/tools/backup/segments/segment-store.js';
 import { SegmentWriter } from '../../../src/tools/backup/segments/segment-writer.js';
 import type { BackupStore } from '../../../src/tools/backup/store.js';
-import type { Piece } from '../../../src/tools/sources/history/piece.js';
-import { storedPieces } from '../../../src/tools/sources/history/stored-pieces.js';
+import type { Extent } from '../../../src/tools/sources/history/extent.js';
+import { storedExtents } from '../../../src/tools/sources/history/stored-extents.js';
 import {
   ALL_KEYS,
   type ChangesRequest,
@@ -132,7 +132,7 @@ async function copyOfStore(): Promise<string> {
 /** Runs `work` with a new reader of a store, and returns the files that it has fetched. */
 async function reading(
   directory: string,
-  work: (source: KeySource, changes: Piece) => Promise<void>,
+  work: (source: KeySource, changes: Extent) => Promise<void>,
   scope = ALL_KEYS,
 ): Promise<string[]> {
   const plain = await openStore(directory);
@@ -152,8 +152,8 @@ async function reading(
     indexFiles: new Set(files.map(({ name }) => name)),
     temporaryDirectory: () => tempDir(),
   };
-  const group = storedPieces(chains, access, scope);
-  const changes = group.pieces.at(-1) ?? expect.unreachable();
+  const group = storedExtents(chains, access, scope);
+  const changes = group.extents.at(-1) ?? expect.unreachable();
   await work(changes.source, changes).finally(() => group.close());
   return fetched;
 }

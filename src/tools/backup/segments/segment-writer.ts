@@ -29,7 +29,7 @@ interface SegmentWriterOptions {
 }
 
 /** A published segment with its records. */
-interface Piece {
+interface HeldSegment {
   readonly segment: Segment;
   readonly previousHash: number | undefined;
   readonly parts: readonly Buffer[];
@@ -46,8 +46,8 @@ interface Piece {
 export class SegmentWriter {
   readonly #options: SegmentWriterOptions;
   /** Consecutive segments that may still be merged. */
-  #pieces: Piece[] = [];
-  #newest: Piece | undefined;
+  #mergeable: HeldSegment[] = [];
+  #newest: HeldSegment | undefined;
   #idleFile: string | undefined;
 
   constructor(options: SegmentWriterOptions) {
@@ -85,27 +85,27 @@ export class SegmentWriter {
     this.#idleFile = isEmptySegment(segment) ? segment.file : undefined;
     if (idle !== undefined && idle !== segment.file) await this.#remove([idle]);
     if (isEmptySegment(segment)) return 0;
-    const isFull = sumOf(this.#pieces) + bytes > MERGED_BYTES;
-    const merging = this.#pieces.splice(isFull ? 0 : this.#firstToMerge());
+    const isFull = sumOf(this.#mergeable) + bytes > MERGED_BYTES;
+    const merging = this.#mergeable.splice(isFull ? 0 : this.#firstToMerge());
     const merged = merging.length > 1 ? await this.#merge(merging) : undefined;
-    if (merged !== undefined && !isFull) this.#pieces.push(merged);
-    else if (merging.length > 0) this.#pieces = [];
+    if (merged !== undefined && !isFull) this.#mergeable.push(merged);
+    else if (merging.length > 0) this.#mergeable = [];
     // The copy frees the unused rest of the buffer.
     if (bytes <= MERGED_BYTES)
-      this.#pieces.push({ ...newest, parts: [Buffer.concat(newest.parts)] });
+      this.#mergeable.push({ ...newest, parts: [Buffer.concat(newest.parts)] });
     else await this.#index(newest);
     const final = isFull ? (merged ?? (merging.length === 1 ? merging[0] : undefined)) : undefined;
     if (final !== undefined) await this.#index(final);
-    return merged ? sumOf(merging.map((piece) => piece.segment)) - merged.segment.bytes : 0;
+    return merged ? sumOf(merging.map((each) => each.segment)) - merged.segment.bytes : 0;
   }
 
   /** Call it after the last segment. Writes the indexes of those that were still to be merged. */
   async finish(): Promise<void> {
-    for (const piece of this.#pieces.splice(0)) if (!(await this.#index(piece))) return;
+    for (const each of this.#mergeable.splice(0)) if (!(await this.#index(each))) return;
   }
 
   /** Only a segment that is not merged again gets an index. Returns false if the store fails. */
-  async #index({ segment, previousHash, parts }: Piece): Promise<boolean> {
+  async #index({ segment, previousHash, parts }: HeldSegment): Promise<boolean> {
     const { store, keys, onUnindexed } = this.#options;
     try {
       await publishIndex(
@@ -123,28 +123,28 @@ export class SegmentWriter {
 
   /** A full level is merged, together with the higher ones that this would fill. */
   #firstToMerge(): number {
-    let first = this.#pieces.length;
+    let first = this.#mergeable.length;
     for (let level = 0, count = MERGED_FILES; ; level++, count = MERGED_FILES - 1) {
-      if (this.#pieces[first - count]?.level !== level) return first;
+      if (this.#mergeable[first - count]?.level !== level) return first;
       first -= count;
     }
   }
 
   /** Returns undefined if the store has refused the merged file. */
-  async #merge(pieces: readonly Piece[]): Promise<Piece | undefined> {
-    const [{ previousHash, level, segment: first }] = pieces as [Piece];
-    const { end, untilMillis, isBehind } = (pieces.at(-1) as Piece).segment;
+  async #merge(held: readonly HeldSegment[]): Promise<HeldSegment | undefined> {
+    const [{ previousHash, level, segment: first }] = held as [HeldSegment];
+    const { end, untilMillis, isBehind } = (held.at(-1) as HeldSegment).segment;
     const facts = { firstRevision: first.firstRevision, end, untilMillis, isBehind };
-    const parts = pieces.flatMap((piece) => piece.parts);
+    const parts = held.flatMap((each) => each.parts);
     const hash = createHash('sha256');
     const segment = await this.#write(facts, previousHash, parts, hash).catch(this.#report);
     if (segment === undefined) return undefined;
-    const areRemoved = await this.#remove(pieces.map((piece) => piece.segment.file));
+    const areRemoved = await this.#remove(held.map((each) => each.segment.file));
     if (!areRemoved && segment.isEncrypted) {
       const checksum = checksumFile(segment, hash.digest('hex'));
       await writeStored(this.#options.store, checksum).catch(this.#report);
     }
-    return { segment, previousHash, parts, bytes: sumOf(pieces), level: level + 1 };
+    return { segment, previousHash, parts, bytes: sumOf(held), level: level + 1 };
   }
 
   /** Returns true if all are gone. A store that refuses the first is not asked for the others. */

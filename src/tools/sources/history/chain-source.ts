@@ -233,7 +233,7 @@ export class ChainSource implements KeySource {
     this.#cache.scope = EVERY_KEY;
   }
 
-  /** Yields nothing: the backups of a store are dated together, in `stored-pieces.ts`. */
+  /** Yields nothing: the backups of a store are dated together, in `stored-extents.ts`. */
   async *times(): AsyncGenerator<TimeEvidence> {}
 
   /** A damaged backup fails its hash, and is not read at all. */

@@ -5,7 +5,7 @@ import { CompactedError } from '../../../client/errors.js';
 import { etcdError, isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
-import { hasDoubts, type JoinedSource, originsOf } from '../abilities.js';
+import { isUncertainAt, type JoinedSource, originsOf } from '../abilities.js';
 import { Completeness, type Shortfall } from '../completeness.js';
 import {
   clipped,
@@ -33,22 +33,22 @@ import {
   type SourceRevisions,
   type TimesRequest,
 } from '../source.js';
-import { type JoinOptions, KnownPieces } from './known-pieces.js';
-import { lastOf, type Piece, pieceAt, type Stretch } from './piece.js';
+import { type AssignedRange, type Extent, extentAt, lastOf } from './extent.js';
+import { type JoinOptions, KnownExtents } from './known-extents.js';
 
 /** All that some places know of one cluster, joined by revision. See DESIGN.md. */
 export class JoinedHistory implements JoinedSource {
   readonly kind: KeySource['kind'];
   readonly name: string;
   readonly #cluster: KeySource | undefined;
-  readonly #known: KnownPieces;
+  readonly #known: KnownExtents;
   readonly #onProgress: JoinOptions['onProgress'];
 
   private constructor(options: JoinOptions) {
     this.kind = options.cluster === undefined ? 'database' : 'cluster';
     this.name = options.name;
     this.#cluster = options.cluster;
-    this.#known = new KnownPieces(options);
+    this.#known = new KnownExtents(options);
     this.#onProgress = options.onProgress;
   }
 
@@ -90,20 +90,20 @@ export class JoinedHistory implements JoinedSource {
   }
 
   parts(from: number, to: number): HistoryPart[] {
-    return clipped(this.#known.stretches, from, to).map(({ piece, ...span }) => ({
+    return clipped(this.#known.ranges, from, to).map(({ extent, ...span }) => ({
       ...span,
-      isGap: piece === undefined,
-      isLive: piece?.kind === 'cluster',
+      isGap: extent === undefined,
+      isLive: extent?.kind === 'cluster',
     }));
   }
 
   async counts({ from, to }: RevisionSpan): Promise<CountedChanges[]> {
     const counted: CountedChanges[] = [];
-    for (const { piece, ...span } of clipped(this.#known.stretches, from, to)) {
+    for (const { extent, ...span } of clipped(this.#known.ranges, from, to)) {
       try {
-        counted.push(...((await piece?.counts?.(span)) ?? []));
+        counted.push(...((await extent?.counts?.(span)) ?? []));
       } catch (error) {
-        await this.#replace(piece, error);
+        await this.#replace(extent, error);
       }
     }
     return counted;
@@ -111,7 +111,7 @@ export class JoinedHistory implements JoinedSource {
 
   async at(revision: number | undefined): Promise<KeySource> {
     if (revision === undefined && this.#cluster !== undefined) return this.#cluster;
-    return (await this.#pieceAt(revision)).source;
+    return (await this.#extentAt(revision)).source;
   }
 
   async page(request: PageRequest): Promise<KeyPage> {
@@ -163,19 +163,19 @@ export class JoinedHistory implements JoinedSource {
     );
     const tracked = { ...request, onStoredBytes: this.#tracker(progress.next, to) };
     for (;;) {
-      const stretch = known.stretches.find((each) => each.to >= progress.next);
-      const [span] = stretch ? clipped([stretch], progress.next, to) : [];
+      const assigned = known.ranges.find((each) => each.to >= progress.next);
+      const [span] = assigned ? clipped([assigned], progress.next, to) : [];
       // Another read may have found a backup unreadable.
       const isLost = progress.next <= to && span?.from !== progress.next;
       if (isLost && !acceptsLoss) throw etcdError('Compacted');
-      if (stretch === undefined || span === undefined) return;
-      const reading = { piece: stretch.piece };
+      if (assigned === undefined || span === undefined) return;
+      const reading = { extent: assigned.extent };
       try {
-        for await (const changes of this.#changesIn(stretch, span, tracked, reading))
+        for await (const changes of this.#changesIn(assigned, span, tracked, reading))
           yield progress.fresh(changes);
         progress.moveTo(span.to + 1);
       } catch (error) {
-        await this.#replace(reading.piece, error);
+        await this.#replace(reading.extent, error);
         progress.rewind();
         await known.reach(progress.next - 1);
         const parts = this.parts(progress.next, span.to);
@@ -218,10 +218,10 @@ export class JoinedHistory implements JoinedSource {
     // Stored changes bring their times along, so only the others need them from here.
     const listed = request.listed ?? (request.moments ? undefined : {});
     const asked = { ...request, listed: listed && { ...listed, after: compacted } };
-    const isFollowed = ({ pieces }: { readonly pieces: readonly Piece[] }): number =>
-      Number(pieces.some(({ kind }) => kind === 'stored changes'));
+    const isFollowed = ({ extents }: { readonly extents: readonly Extent[] }): number =>
+      Number(extents.some(({ kind }) => kind === 'stored changes'));
     // A place of which nothing could be read may be of another history.
-    const usable = known.open.filter(({ pieces }) => pieces.length > 0);
+    const usable = known.open.filter(({ extents }) => extents.length > 0);
     for (const { place, group } of usable.toSorted((a, b) => isFollowed(b) - isFollowed(a))) {
       try {
         yield* group.times(asked);
@@ -245,8 +245,8 @@ export class JoinedHistory implements JoinedSource {
     const onProgress = this.#onProgress;
     if (onProgress === undefined) return undefined;
     let [done, total] = [0, 0];
-    for (const { piece, ...span } of clipped(this.#known.stretches, from, to))
-      total += piece?.storedBytes?.(span) ?? 0;
+    for (const { extent, ...span } of clipped(this.#known.ranges, from, to))
+      total += extent?.storedBytes?.(span) ?? 0;
     return (bytes) => {
       done += bytes;
       if (bytes > 0) onProgress(Math.min(done, total), total);
@@ -254,39 +254,39 @@ export class JoinedHistory implements JoinedSource {
   }
 
   /** @throws GapError, EtcdError Compacted or FutureRev */
-  async #pieceAt(wanted: number | undefined): Promise<Piece> {
+  async #extentAt(wanted: number | undefined): Promise<Extent> {
     const known = this.#known;
     if (known.all.length === 0) await known.refresh();
     const revision = wanted ?? lastOf(known.all);
     if (known.live !== undefined && revision >= known.live.first) return known.live;
-    const near = pieceAt(known.all, revision);
+    const near = extentAt(known.all, revision);
     if (near !== undefined && near.kind !== 'log') return near;
     await known.reach(revision);
-    const piece = pieceAt(known.all, revision);
-    if (piece !== undefined) return piece;
+    const extent = extentAt(known.all, revision);
+    if (extent !== undefined) return extent;
     const gap = gapAround(known.revisions, revision);
     if (gap !== undefined) throw new GapError(revision, gap);
     throw etcdError(revision > known.revisions.current ? 'FutureRev' : 'Compacted');
   }
 
-  async #reading<T>(revision: number, read: (piece: Piece) => Promise<T>): Promise<T> {
+  async #reading<T>(revision: number, read: (extent: Extent) => Promise<T>): Promise<T> {
     for (;;) {
-      const piece = await this.#pieceAt(revision);
+      const extent = await this.#extentAt(revision);
       try {
-        return await read(piece);
+        return await read(extent);
       } catch (error) {
-        await this.#replace(piece, error);
+        await this.#replace(extent, error);
       }
     }
   }
 
-  /** @throws the error of a read, unless the pieces have changed so that it is worth repeating */
-  async #replace(piece: Piece | undefined, error: unknown): Promise<void> {
-    if (piece === undefined || error instanceof UnknownValueError) throw error;
-    if (piece.source !== this.#cluster) return this.#known.lose(piece, error);
+  /** @throws the error of a read, unless the extents have changed so that it is worth repeating */
+  async #replace(extent: Extent | undefined, error: unknown): Promise<void> {
+    if (extent === undefined || error instanceof UnknownValueError) throw error;
+    if (extent.source !== this.#cluster) return this.#known.lose(extent, error);
     if (!isEtcdError(error, 'Compacted') && !(error instanceof CompactedError)) throw error;
     await this.#known.refresh();
-    if (this.#known.live?.first === piece.first) throw error;
+    if (this.#known.live?.first === extent.first) throw error;
   }
 
   /** Returns a key that the cluster has had since a compacted revision. That needs no backup. */
@@ -306,16 +306,22 @@ export class JoinedHistory implements JoinedSource {
   }
 
   #keyAt(key: Buffer, revision: number): Promise<KeyValue | undefined> {
-    return this.#reading(revision, async (piece) => {
-      const isDoubted = await hasDoubts(piece.source, { key, rangeEnd: EMPTY_BYTES }, revision);
-      return isDoubted ? this.#olderThan(piece, key, revision) : keyAt(piece.source, key, revision);
+    return this.#reading(revision, async (extent) => {
+      const isUnknown = await isUncertainAt(
+        extent.source,
+        { key, rangeEnd: EMPTY_BYTES },
+        revision,
+      );
+      return isUnknown
+        ? this.#olderThan(extent, key, revision)
+        : keyAt(extent.source, key, revision);
     });
   }
 
   /** Takes a key that a log has not seen written from a backup that ends within the log. */
-  async #olderThan(log: Piece, key: Buffer, revision: number): Promise<KeyValue | undefined> {
+  async #olderThan(log: Extent, key: Buffer, revision: number): Promise<KeyValue | undefined> {
     const earlier = this.#known.all.filter(({ kind, last }) => kind !== 'log' && last < revision);
-    const backup = pieceAt(earlier, lastOf(earlier));
+    const backup = extentAt(earlier, lastOf(earlier));
     if (backup !== undefined && backup.last >= log.first) {
       const request = {
         range: { key, rangeEnd: EMPTY_BYTES },
@@ -332,27 +338,27 @@ export class JoinedHistory implements JoinedSource {
     throw new UnknownValueError(log.source, key, revision);
   }
 
-  /** @param reading gets the piece that a failure is due to */
+  /** @param reading gets the extent that a failure is due to */
   async *#changesIn(
-    stretch: Stretch,
+    assigned: AssignedRange,
     { from, to }: RevisionSpan,
     request: ChangesRequest,
-    reading: { piece: Piece | undefined },
+    reading: { extent: Extent | undefined },
   ): AsyncGenerator<readonly SourceChange[]> {
     const { range } = request;
-    if (stretch.piece !== undefined)
-      return yield* stretch.piece.source.changes({ ...request, from, to });
+    if (assigned.extent !== undefined)
+      return yield* assigned.extent.source.changes({ ...request, from, to });
     const open = async (revision: number) => {
-      reading.piece = await this.#pieceAt(revision);
-      const { source } = reading.piece;
+      reading.extent = await this.#extentAt(revision);
+      const { source } = reading.extent;
       await source.page({ range, revision, limit: 1, keysOnly: true });
       return { source, revision };
     };
-    yield* netChanges(await open(stretch.from - 1), await open(stretch.to), range, { from, to });
+    yield* netChanges(await open(assigned.from - 1), await open(assigned.to), range, { from, to });
   }
 }
 
-/** How far the changes have been yielded, so that another piece can take over within a revision. */
+/** How far the changes have been yielded, so that another extent can take over within a revision. */
 class Progress {
   /** The first revision that may have further changes. */
   next: number;

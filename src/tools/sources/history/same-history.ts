@@ -3,7 +3,7 @@ import { joinKeys } from '../../../base/key-join.js';
 import { errorFromReason, errorText } from '../../../client/errors.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import { contradicts, differenceText, isDoubted, keysOf } from '../net-changes.js';
+import { contradicts, differenceText, isUncertainIn, keysOf } from '../net-changes.js';
 import {
   ALL_KEYS,
   keyAt,
@@ -12,25 +12,25 @@ import {
   type SourceRange,
 } from '../source.js';
 import type { SourceState } from '../source-diff.js';
-import { lastOf, type Piece, pieceAt } from './piece.js';
+import { type Extent, extentAt, lastOf } from './extent.js';
 
 /** Number of revisions, and of keys, whose values are compared. The newest ones are taken. */
 const SAMPLE = 32;
 
 /**
- * Returns why two groups of pieces cannot be one history. A restored cluster may have the id and
+ * Returns why two groups of extents cannot be one history. A restored cluster may have the id and
  * the revisions that it had before, so the keys are compared where the older group ends.
  * @param scope the keys to compare if the user may not read all
  */
 export async function disagreement(
-  one: readonly Piece[],
-  other: readonly Piece[],
+  one: readonly Extent[],
+  other: readonly Extent[],
   scope: SourceRange,
 ): Promise<string | undefined> {
   const [older, newer] = lastOf(one) < lastOf(other) ? [one, other] : [other, one];
   const end = lastOf(older);
   const next = newer.filter(({ first }) => first > end).sort((a, b) => a.first - b.first)[0];
-  const [early, late] = [pieceAt(older, end), pieceAt(newer, end) ?? next];
+  const [early, late] = [extentAt(older, end), extentAt(newer, end) ?? next];
   if (early === undefined || late === undefined) return undefined;
   const [before, after] = [await early.source.identity(), await late.source.identity()];
   const hasIds = before.clusterId !== undefined && after.clusterId !== undefined;
@@ -73,7 +73,7 @@ function hasNewLog(one: SourceIdentity, other: SourceIdentity): boolean {
 }
 
 async function lastChanges(
-  { source, first, last }: Piece,
+  { source, first, last }: Extent,
   range: SourceRange,
 ): Promise<SourceChange[]> {
   const found = new Map<KeyText, SourceChange>();
@@ -104,7 +104,7 @@ async function differingChange(
     const isSame = isDelete
       ? other === undefined
       : other?.value.equals(keyValue.value) && !contradicts(keyValue, other, revision);
-    if (!isSame && !(await isDoubted([state], keyValue.key))) return keyValue.key;
+    if (!isSame && !(await isUncertainIn([state], keyValue.key))) return keyValue.key;
   }
   return undefined;
 }
@@ -123,7 +123,7 @@ async function differingKey(
   for await (const { key, before, after } of pairs) {
     const isLost = after === undefined && early.revision === late.revision;
     const isOdd = isLost || contradicts(before, after, early.revision);
-    if (isOdd && !(await isDoubted([early, late], key))) return key;
+    if (isOdd && !(await isUncertainIn([early, late], key))) return key;
     if (after === undefined || after.modRevision !== before?.modRevision) continue;
     if (shared.push(after) > 2 * SAMPLE) shared = newest(shared);
   }

@@ -14,7 +14,7 @@ import type { RecoveredSnapshot, UnpackSettings } from '../../backup/restore/rec
 import type { DecodeOptions } from '../../decoding/decode-value.js';
 import type { DatabaseSourceOptions } from '../database-source.js';
 import { isEndpoint } from '../endpoint-text.js';
-import type { PieceGroup, Place } from '../history/piece.js';
+import type { ExtentGroup, Place } from '../history/extent.js';
 import { ALL_KEYS, type KeySource } from '../source.js';
 import { needsUnpacking, requireNoBackups } from './source-kind.js';
 
@@ -297,8 +297,8 @@ class OpenedSource implements Source {
     { location, walDirectory }: { location: string; walDirectory: string | undefined },
     clusterId: bigint | undefined,
     { scope = ALL_KEYS, onProgress }: KeysOptions,
-  ): Promise<PieceGroup> {
-    const { piecesOfSource, piecesOfStore } = await import('./places.js');
+  ): Promise<ExtentGroup> {
+    const { extentsOfSource, extentsOfStore } = await import('./places.js');
     const { others: _, past: __, state, ...shared } = this.#request;
     const backups = this.#backups ?? (await backupsAt(location));
     if (backups !== undefined) {
@@ -314,7 +314,7 @@ class OpenedSource implements Source {
         temporaryDirectory: () => this.temporaryDirectory(),
       };
       return unpacking(shared, (settings) =>
-        piecesOfStore(backups, { ...settings, ...chosen, ...access }),
+        extentsOfStore(backups, { ...settings, ...chosen, ...access }),
       );
     }
     const log = (await nodeFs.stat(location))?.isDirectory ? walDirectory : undefined;
@@ -328,7 +328,7 @@ class OpenedSource implements Source {
       readsChanges: false,
     });
     try {
-      return await piecesOfSource(await source.keys({ scope, onProgress }), () => source.close());
+      return await extentsOfSource(await source.keys({ scope, onProgress }), () => source.close());
     } catch (error) {
       await source.close();
       throw source.named(error);

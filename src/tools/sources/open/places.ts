@@ -8,8 +8,8 @@ import { lineageOf } from '../../backup/segments/history-plan.js';
 import { planRecovery } from '../../backup/segments/recovery-plan.js';
 import { indexedFile } from '../../backup/segments/segment-index.js';
 import type { StoreAccess } from '../history/chain-rows.js';
-import { type PieceGroup, pieceOf } from '../history/piece.js';
-import { storedPieces } from '../history/stored-pieces.js';
+import { type ExtentGroup, extentOf } from '../history/extent.js';
+import { storedExtents } from '../history/stored-extents.js';
 import type { KeySource, SourceRange, TimesRequest } from '../source.js';
 import { storeShortfalls } from './store-shortfalls.js';
 
@@ -25,13 +25,13 @@ interface StoreRequest extends Omit<StoreAccess, 'store'> {
 }
 
 /**
- * Returns the pieces of the latest history in a store.
+ * Returns the extents of the latest history in a store.
  * @throws ToolError, StoreError
  */
-export async function piecesOfStore(
+export async function extentsOfStore(
   targets: readonly BackupTarget[],
   { location, scope, clusterId, revision, timeMillis, ...access }: StoreRequest,
-): Promise<PieceGroup> {
+): Promise<ExtentGroup> {
   const all = targets[0]?.inventory?.chains ?? [];
   const own = all.filter(({ manifest }) => manifest.clusterId === clusterId?.toString(16));
   const chains = own.length > 0 ? own : await storedChains(location, targets, { timeMillis });
@@ -54,16 +54,16 @@ export async function piecesOfStore(
   const shortfalls = storeShortfalls(targets, last, { revision, timeMillis });
   const names = targets[0]?.inventory?.files.map(({ name }) => name) ?? [];
   const indexFiles = new Set(names.filter(indexedFile));
-  const group = storedPieces(
+  const group = storedExtents(
     await withoutOtherKeys(lineage, new KeyTrial(store, access.keys)),
     { ...access, store, indexFiles },
     scope,
   );
   const end = plan?.revision ?? Number.POSITIVE_INFINITY;
-  const pieces = group.pieces.flatMap((piece) =>
-    piece.first > end ? [] : { ...piece, last: Math.min(piece.last, end) },
+  const extents = group.extents.flatMap((extent) =>
+    extent.first > end ? [] : { ...extent, last: Math.min(extent.last, end) },
   );
-  return { ...group, pieces, shortfalls };
+  return { ...group, extents, shortfalls };
 }
 
 /** Leaves out each backup for another key whose revisions the other backups have, too. */
@@ -89,13 +89,13 @@ async function withoutOtherKeys(
   return chains.filter((chain) => !locked.has(chain) || !isCovered(chain));
 }
 
-/** Returns a file, a data directory or another member as one piece. */
-export async function piecesOfSource(
+/** Returns a file, a data directory or another member as one extent. */
+export async function extentsOfSource(
   source: KeySource,
   close: () => Promise<void>,
-): Promise<PieceGroup> {
+): Promise<ExtentGroup> {
   return {
-    pieces: [await pieceOf(source)],
+    extents: [await extentOf(source)],
     shortfalls: [],
     async *times(request) {
       yield* source.times(await source.revisions(), request);
@@ -117,7 +117,7 @@ export async function timesOfBackup(
     chains.find(({ manifest }) => manifest.name === backup),
   ];
   if (store === undefined || last === undefined) return undefined;
-  const group = storedPieces(lineageOf(chains, last), { ...access, store }, scope);
+  const group = storedExtents(lineageOf(chains, last), { ...access, store }, scope);
   try {
     // What follows comes from Kubernetes' Leases, which the unpacked state has too.
     for await (const evidence of group.times({ listed: {}, ...request })) return evidence;

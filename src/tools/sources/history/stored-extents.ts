@@ -3,7 +3,7 @@ import { type Chain, completeMillis } from '../../backup/segments/chain.js';
 import type { CountedChanges, RevisionSpan, SourceRange, TimesRequest } from '../source.js';
 import type { StoreAccess } from './chain-rows.js';
 import { ChainSource, RowCache, storedBytes } from './chain-source.js';
-import type { Piece, PieceGroup } from './piece.js';
+import type { Extent, ExtentGroup } from './extent.js';
 
 /**
  * Limits of the stored changes that are read only to date the cluster's own. The newest are read;
@@ -12,21 +12,21 @@ import type { Piece, PieceGroup } from './piece.js';
 const DATED = { chains: 2, files: 200, revisions: 20_000 };
 
 /**
- * Returns the pieces of a row of backups. Nothing is read.
+ * Returns the extents of a row of backups. Nothing is read.
  * @param chains of one history, oldest first
  */
-export function storedPieces(
+export function storedExtents(
   chains: readonly Chain[],
   access: StoreAccess,
   scope: SourceRange,
-): PieceGroup {
+): ExtentGroup {
   const cache = new RowCache(access, scope);
   const sources = chains.map((chain) => new ChainSource(chain, cache));
-  const pieces = sources.flatMap((source): Piece[] => {
+  const extents = sources.flatMap((source): Extent[] => {
     const { revision, compactRevision } = source.chain.manifest;
     const [first, last] = [Math.max(0, compactRevision), source.chain.end.revision];
     const full = { kind: 'full backup', source, first, last: revision } as const;
-    const changes: Piece = {
+    const changes: Extent = {
       kind: 'stored changes',
       source,
       first: revision,
@@ -38,7 +38,7 @@ export function storedPieces(
     return last > revision ? [full, changes] : [full];
   });
   return {
-    pieces,
+    extents,
     shortfalls: [],
     times: (request) => storedTimes(sources, request),
     close: () => cache.close(),

@@ -6,7 +6,7 @@ import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { openStore } from '../../../src/tools/backup/open-store.js';
 import { OpenSegment } from '../../../src/tools/backup/segments/open-segment.js';
 import { SegmentWriter } from '../../../src/tools/backup/segments/segment-writer.js';
-import { storedPieces } from '../../../src/tools/sources/history/stored-pieces.js';
+import { storedExtents } from '../../../src/tools/sources/history/stored-extents.js';
 import { ALL_KEYS, keyAt } from '../../../src/tools/sources/source.js';
 import { startBackedUp } from '../../commands/sources/support.js';
 import { seededRandom } from '../../support/seeded-random.js';
@@ -65,8 +65,8 @@ it('a long row of stored changes has each key at each revision, in any order of 
   const truth = (at: number, revision: number) =>
     versions[at]?.findLast(([made]) => made <= revision)?.[1];
   for (let round = 0; round < 12; round++) {
-    const group = storedPieces(chains, { store, temporaryDirectory: () => tempDir() }, ALL_KEYS);
-    const [{ source } = expect.unreachable()] = group.pieces;
+    const group = storedExtents(chains, { store, temporaryDirectory: () => tempDir() }, ALL_KEYS);
+    const [{ source } = expect.unreachable()] = group.extents;
     const check = async (at: number, revision: number): Promise<void> => {
       const found = await keyAt(source, Buffer.from(`/${at}`), revision);
       expect(found, `/${at} at ${revision}`).toEqual(truth(at, revision));

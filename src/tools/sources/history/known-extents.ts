@@ -6,18 +6,18 @@ import { extendTo } from '../abilities.js';
 import { OtherHistoryError } from '../net-changes.js';
 import type { KeySource, SourceRange, SourceRevisions } from '../source.js';
 import {
+  type AssignedRange,
+  assignRanges,
+  type Extent,
+  type ExtentGroup,
+  extentAt,
+  extentOf,
   lastOf,
-  type Piece,
-  type PieceGroup,
   type Place,
-  pieceAt,
-  pieceOf,
-  type Stretch,
-  stretchesOf,
-} from './piece.js';
+} from './extent.js';
 import { disagreement } from './same-history.js';
 
-/** A place of which this many pieces could not be read is given up. */
+/** A place of which this many extents could not be read is given up. */
 const MAX_LOSSES = 4;
 
 export interface JoinOptions {
@@ -34,21 +34,21 @@ export interface JoinOptions {
 
 interface OpenPlace {
   readonly place: Place;
-  readonly group: PieceGroup;
+  readonly group: ExtentGroup;
   /** Those of the group that can be read. */
-  pieces: readonly Piece[];
+  extents: readonly Extent[];
   losses: number;
 }
 
 type Refutation = [OpenPlace, OtherHistoryError];
 
-/** The pieces of one history that have been found so far. */
-export class KnownPieces {
-  all: readonly Piece[] = [];
-  stretches: readonly Stretch[] = [];
+/** The extents of one history that have been found so far. */
+export class KnownExtents {
+  all: readonly Extent[] = [];
+  ranges: readonly AssignedRange[] = [];
   open: readonly OpenPlace[] = [];
   /** What the cluster had when it was last asked. */
-  live: Piece | undefined;
+  live: Extent | undefined;
   readonly #options: JoinOptions;
   readonly #tried = new Set<Place>();
   readonly #extended = new Set<KeySource>();
@@ -67,8 +67,8 @@ export class KnownPieces {
 
   get revisions(): SourceRevisions {
     const current = this.live?.last ?? lastOf(this.all);
-    const gaps = this.stretches.flatMap(({ from, to, piece }) => (piece ? [] : { from, to }));
-    return { current, compacted: (this.stretches[0]?.from ?? current + 1) - 1, gaps };
+    const gaps = this.ranges.flatMap(({ from, to, extent }) => (extent ? [] : { from, to }));
+    return { current, compacted: (this.ranges[0]?.from ?? current + 1) - 1, gaps };
   }
 
   get sources(): KeySource[] {
@@ -81,7 +81,7 @@ export class KnownPieces {
     await this.#askCluster();
     if (before === undefined || this.live === undefined || open.length === 0) return;
     const { first, last } = this.live;
-    const reached = lastOf(open.flatMap(({ pieces }) => pieces));
+    const reached = lastOf(open.flatMap(({ extents }) => extents));
     if (last >= before.last && first <= Math.max(reached, before.first)) return;
     await this.#inTurn(async () => {
       if (this.open[0] !== open[0]) return;
@@ -113,14 +113,14 @@ export class KnownPieces {
 
   /**
    * Goes on without what could not be read, with a warning.
-   * @throws the error, if the user has named the piece's place, or the error is not the piece's
+   * @throws the error, if the user has named the extent's place, or the error is not the extent's
    */
-  lose(piece: Piece, error: unknown): void {
+  lose(extent: Extent, error: unknown): void {
     const isOwner = ({ group }: OpenPlace): boolean =>
-      group.pieces.some(({ source }) => source === piece.source);
+      group.extents.some(({ source }) => source === extent.source);
     const owner = this.open.find(isOwner);
     if (owner === undefined) throw error;
-    this.#drop(owner, piece, error);
+    this.#drop(owner, extent, error);
     this.#arrange();
   }
 
@@ -160,7 +160,7 @@ export class KnownPieces {
     const { cluster } = this.#options;
     if (cluster === undefined) return;
     const question = ++this.#asked;
-    const live = await pieceOf(cluster);
+    const live = await extentOf(cluster);
     if (question < this.#answered) return;
     [this.live, this.#answered] = [live, question];
     this.#arrange();
@@ -168,14 +168,14 @@ export class KnownPieces {
 
   async #open(place: Place): Promise<void> {
     const identity = await (this.#options.cluster ?? this.all[0]?.source)?.identity();
-    let group: PieceGroup | undefined;
+    let group: ExtentGroup | undefined;
     let refuted: Refutation[] = [];
     try {
       group = await place.open(identity?.clusterId);
       // The cluster is asked last, so that no place of its own history is ahead of it.
       await this.#askCluster();
-      const opened = { place, group, pieces: group.pieces, losses: 0 };
-      for (const { source } of this.#isLifted ? group.pieces : []) source.liftScope();
+      const opened = { place, group, extents: group.extents, losses: 0 };
+      for (const { source } of this.#isLifted ? group.extents : []) source.liftScope();
       refuted = await this.#requireSameHistory(opened);
       this.open = [...this.open, opened];
       for (const { text } of this.live ? group.shortfalls : []) this.#tell(`Warning: ${text}`);
@@ -204,12 +204,12 @@ export class KnownPieces {
     const { name } = opened.place;
     const misfit = live && (await this.#compare(opened, [live]));
     if (live && misfit) throw new OtherHistoryError(name, live.source.name, misfit);
-    const isProven = ({ pieces }: OpenPlace): boolean =>
-      live !== undefined && lastOf(pieces) >= live.first;
+    const isProven = ({ extents }: OpenPlace): boolean =>
+      live !== undefined && lastOf(extents) >= live.first;
     const refuted: Refutation[] = [];
     for (const other of this.open) {
       if (isProven(opened) && isProven(other)) continue;
-      const reason = await this.#compare(opened, other.pieces);
+      const reason = await this.#compare(opened, other.extents);
       if (reason === undefined) continue;
       const error = new OtherHistoryError(name, other.place.name, reason);
       if (!isProven(opened)) throw error;
@@ -218,13 +218,13 @@ export class KnownPieces {
     return refuted;
   }
 
-  /** If the newest piece of the place cannot be read, the one before it is compared. */
-  async #compare(opened: OpenPlace, others: readonly Piece[]): Promise<string | undefined> {
+  /** If the newest extent of the place cannot be read, the one before it is compared. */
+  async #compare(opened: OpenPlace, others: readonly Extent[]): Promise<string | undefined> {
     for (;;) {
-      const newest = pieceAt(opened.pieces, lastOf(opened.pieces));
+      const newest = extentAt(opened.extents, lastOf(opened.extents));
       if (newest === undefined) return undefined;
       try {
-        return await disagreement(others, opened.pieces, this.#options.scope);
+        return await disagreement(others, opened.extents, this.#options.scope);
       } catch (error) {
         // The key of the backups is missing or wrong.
         if (error instanceof ToolError && error.kind === 'invalid-input') throw error;
@@ -233,32 +233,32 @@ export class KnownPieces {
     }
   }
 
-  #drop(owner: OpenPlace, piece: Piece, error: unknown): void {
+  #drop(owner: OpenPlace, extent: Extent, error: unknown): void {
     if (error instanceof OtherHistoryError) throw error;
     this.warn(owner.place, error, `a part of ${owner.place.name} is left out`);
     // Several reads may have failed at the same time.
-    if (!owner.pieces.includes(piece)) return;
+    if (!owner.extents.includes(extent)) return;
     const cause = error instanceof ToolError ? error.cause : undefined;
     const isOfFile = cause instanceof SegmentDamage || cause instanceof SegmentRefusal;
     const sound = isOfFile ? cause.segment.firstRevision - 1 : -1;
-    owner.pieces = owner.pieces.flatMap((each) => {
-      if (each.source !== piece.source) return each;
+    owner.extents = owner.extents.flatMap((each) => {
+      if (each.source !== extent.source) return each;
       if (isOfFile) each.cutAt?.(sound);
       return each.first > sound ? [] : { ...each, last: Math.min(each.last, sound) };
     });
     if (++owner.losses < MAX_LOSSES) return;
-    owner.pieces = [];
+    owner.extents = [];
     this.warn(owner.place, error, `all of ${owner.place.name} is left out`);
   }
 
   async #readLogs(revision: number): Promise<void> {
     for (const owner of this.open) {
-      const source = owner.pieces.find(({ kind }) => kind === 'log')?.source;
+      const source = owner.extents.find(({ kind }) => kind === 'log')?.source;
       if (source === undefined || this.#extended.has(source) || this.#isWhole(revision)) continue;
       this.#extended.add(source);
       try {
         await extendTo(source);
-        owner.pieces = [await pieceOf(source)];
+        owner.extents = [await extentOf(source)];
       } catch (error) {
         this.warn(owner.place, error, `the log of ${owner.place.name} is left out`);
       }
@@ -267,8 +267,8 @@ export class KnownPieces {
   }
 
   #arrange(): void {
-    this.all = [...(this.live ? [this.live] : []), ...this.open.flatMap(({ pieces }) => pieces)];
-    this.stretches = stretchesOf(this.all);
+    this.all = [...(this.live ? [this.live] : []), ...this.open.flatMap(({ extents }) => extents)];
+    this.ranges = assignRanges(this.all);
   }
 
   #inTurn(work: () => Promise<void>): Promise<void> {

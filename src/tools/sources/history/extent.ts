@@ -3,11 +3,11 @@ import { hasLog } from '../abilities.js';
 import type { Shortfall } from '../completeness.js';
 import type { CountedChanges, KeySource, RevisionSpan, TimesRequest } from '../source.js';
 
-/** The kinds of pieces, the best first. A log comes last, because it may leave doubts. */
+/** The kinds of extents, the best first. A log comes last, because it may leave doubts. */
 const KINDS = ['cluster', 'stored changes', 'database', 'full backup', 'log'] as const;
 
 /** Has the keys of the revisions `first` to `last`, and every change between them. */
-export interface Piece {
+export interface Extent {
   readonly kind: (typeof KINDS)[number];
   readonly source: KeySource;
   readonly first: number;
@@ -21,9 +21,9 @@ export interface Piece {
 }
 
 /** What one place has of one history. */
-export interface PieceGroup {
+export interface ExtentGroup {
   /** Never empty when it is opened. */
-  readonly pieces: readonly Piece[];
+  readonly extents: readonly Extent[];
   /** Says what the place has, but cannot offer. */
   readonly shortfalls: readonly Shortfall[];
   times(request: TimesRequest): AsyncIterable<TimeEvidence>;
@@ -41,49 +41,49 @@ export interface Place {
   /** Whether a named place, too, is left out if it does not answer. */
   readonly mayBeAway?: boolean;
   /** @param clusterId of the places before it, if they tell it */
-  open(clusterId: bigint | undefined): Promise<PieceGroup>;
+  open(clusterId: bigint | undefined): Promise<ExtentGroup>;
 }
 
-/** Changes that are read from one piece. A gap has none. */
-export interface Stretch extends RevisionSpan {
-  readonly piece: Piece | undefined;
+/** Changes that are read from one extent. A gap has none. */
+export interface AssignedRange extends RevisionSpan {
+  readonly extent: Extent | undefined;
 }
 
-export async function pieceOf(source: KeySource): Promise<Piece> {
+export async function extentOf(source: KeySource): Promise<Extent> {
   const { compacted: first, current: last } = await source.revisions();
   return { kind: hasLog(source) ? 'log' : source.kind, source, first, last };
 }
 
-/** Of two equal pieces the one that reaches further is better, so that few are opened. */
-function best(pieces: readonly Piece[]): Piece | undefined {
-  const order = (a: Piece, b: Piece): number =>
+/** Of two equal extents the one that reaches further is better, so that few are opened. */
+function best(extents: readonly Extent[]): Extent | undefined {
+  const order = (a: Extent, b: Extent): number =>
     KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || b.last - a.last;
-  return pieces.length === 0 ? undefined : pieces.reduce((a, b) => (order(a, b) <= 0 ? a : b));
+  return extents.length === 0 ? undefined : extents.reduce((a, b) => (order(a, b) <= 0 ? a : b));
 }
 
-/** Returns the piece from which the keys of a revision are read. */
-export function pieceAt(pieces: readonly Piece[], revision: number): Piece | undefined {
-  return best(pieces.filter(({ first, last }) => first <= revision && revision <= last));
+/** Returns the extent from which the keys of a revision are read. */
+export function extentAt(extents: readonly Extent[], revision: number): Extent | undefined {
+  return best(extents.filter(({ first, last }) => first <= revision && revision <= last));
 }
 
-export function lastOf(pieces: readonly Piece[]): number {
-  return pieces.reduce((most, { last }) => Math.max(most, last), 0);
+export function lastOf(extents: readonly Extent[]): number {
+  return extents.reduce((most, { last }) => Math.max(most, last), 0);
 }
 
 /** Divides all revisions between the oldest and the newest state. A known state divides a gap. */
-export function stretchesOf(pieces: readonly Piece[]): Stretch[] {
-  const waiting = pieces.toSorted((a, b) => b.first - a.first);
-  const ends = [...new Set(pieces.flatMap(({ first, last }) => [first, last]))];
-  const stretches: Stretch[] = [];
-  let open: Piece[] = [];
+export function assignRanges(extents: readonly Extent[]): AssignedRange[] {
+  const waiting = extents.toSorted((a, b) => b.first - a.first);
+  const ends = [...new Set(extents.flatMap(({ first, last }) => [first, last]))];
+  const ranges: AssignedRange[] = [];
+  let open: Extent[] = [];
   for (const [at, start] of ends.sort((a, b) => a - b).entries()) {
     const to = ends[at + 1];
     if (to === undefined) break;
-    while (waiting.at(-1)?.first === start) open.push(waiting.pop() as Piece);
+    while (waiting.at(-1)?.first === start) open.push(waiting.pop() as Extent);
     open = open.filter(({ last }) => last >= to);
-    const piece = best(open);
-    const before = piece && stretches.at(-1)?.piece === piece ? stretches.pop() : undefined;
-    stretches.push({ from: before?.from ?? start + 1, to, piece });
+    const extent = best(open);
+    const before = extent && ranges.at(-1)?.extent === extent ? ranges.pop() : undefined;
+    ranges.push({ from: before?.from ?? start + 1, to, extent });
   }
-  return stretches;
+  return ranges;
 }
