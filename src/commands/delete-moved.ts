@@ -1,4 +1,4 @@
-import { standbyClient } from '../cli/cluster/standby-client.js';
+import { type StandbyClient, standbyClient } from '../cli/cluster/standby-client.js';
 import { noArguments } from '../cli/frame/args/argument-count.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { CONFIRM_FLAGS } from '../cli/frame/args/grammar.js';
@@ -7,8 +7,12 @@ import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { agrees } from '../cli/frame/terminal/prompt.js';
 import { standbySourceText } from '../cli/output/standby-text.js';
 import { FOLLOW_METHODS } from '../protocol/proto/follow-methods.js';
+import { deleteMovedKeys } from '../tools/cluster/moving/delete-moved.js';
 
-/** `delete-moved`, which only etcdkit has: the last step of a move. */
+/**
+ * `delete-moved`, which only etcdkit has: the last step of moving keys to a new cluster. After
+ * `promote`, it deletes the keys from the old cluster, which was the source of the standby.
+ */
 export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
   static override summary =
     'Deletes, at its former source, the keys that a promoted cluster took over';
@@ -34,23 +38,26 @@ export default class DeleteMoved extends ClientCommand<typeof CONFIRM_FLAGS> {
       const isWanted =
         !input.flags['dry-run'] &&
         (input.flags.yes || (!asJson && (await agrees(terminal, 'Delete them there?'))));
-      let deleted = 0;
-      try {
-        for (let start = isWanted ? Buffer.alloc(0) : undefined; start !== undefined; ) {
-          const slice = await call(FOLLOW_METHODS.deleteAtSource, { start });
-          deleted += slice.keys;
-          start = slice.next.length === 0 ? undefined : Buffer.from(slice.next);
-        }
-      } catch (error) {
-        terminal.error(
-          `Stopped after at least ${keysText(deleted)}. The command can be repeated.\n`,
-        );
-        throw error;
-      }
+      const deleted = isWanted ? await this.#deleteAll(call) : 0;
       if (asJson) terminal.out(`${JSON.stringify({ keys, deleted })}\n`);
       else if (isWanted) terminal.out(`Deleted ${keysText(deleted)} at the source.\n`);
       else if (!input.flags['dry-run']) terminal.out('Nothing was changed. --yes deletes them.\n');
     });
+  }
+
+  /** Returns the number of deleted keys. After a failure, tells the user how far it has come. */
+  async #deleteAll(call: StandbyClient['call']): Promise<number> {
+    const deleteFrom = (start: Buffer) => call(FOLLOW_METHODS.deleteAtSource, { start });
+    let deleted = 0;
+    try {
+      for await (const count of deleteMovedKeys(deleteFrom)) deleted += count;
+      return deleted;
+    } catch (error) {
+      this.terminal.error(
+        `Stopped after at least ${keysText(deleted)}. The command can be repeated.\n`,
+      );
+      throw error;
+    }
   }
 }
 

@@ -24,7 +24,10 @@ const FLAGS = {
   ),
 };
 
-/** `promote`, which only etcdkit has: makes a cluster that follows another independent. */
+/**
+ * `promote`, which only etcdkit has: makes a standby (a cluster that runs `serve --follow`)
+ * independent of its source. The server does the work, in `server/follow/`.
+ */
 export default class Promote extends ClientCommand<typeof FLAGS> {
   static override summary = 'Makes a cluster that runs with --follow independent of its source';
   static override description =
@@ -54,6 +57,8 @@ export default class Promote extends ClientCommand<typeof FLAGS> {
       const { call } = await standbyClient(session);
       const request = { sourceIsLost, quietMillis: Math.ceil(quiet) };
       const done = await call(FOLLOW_METHODS.promote, request).catch((error: unknown) => {
+        // Only a refusal by the server shows that nothing has happened. After a lost connection or
+        // a timeout, the promotion may have taken place all the same.
         const isRefused = error instanceof RpcError && error.code !== GrpcCode.Unavailable;
         if (error instanceof CallError || !isRefused) this.terminal.error(OUTCOME_UNKNOWN);
         throw error;

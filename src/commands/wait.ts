@@ -77,7 +77,10 @@ export default class Wait extends ClientCommand<typeof FLAGS> {
   }
 }
 
-/** Returns undefined for `--healthy`. @throws CommandFailure */
+/**
+ * Returns the state of a key to wait for, or undefined for `--healthy`.
+ * @throws CommandFailure
+ */
 function keyState({ flags, positionals }: Input): KeyState | undefined {
   const { healthy, cluster, gone, value, prefix } = flags;
   const [key] = positionals;
@@ -93,6 +96,7 @@ function keyState({ flags, positionals }: Input): KeyState | undefined {
   if (value !== '' && (gone || prefix)) {
     throw badArguments('--value cannot be combined with --gone or --prefix');
   }
-  const wanted = value !== '' ? argumentBytes(value) : gone ? 'gone' : 'exists';
-  return { key: argumentBytes(key), isPrefix: prefix, wanted };
+  const watched = { key: argumentBytes(key), isPrefix: prefix };
+  if (value !== '') return { ...watched, wanted: argumentBytes(value) };
+  return { ...watched, wanted: gone ? 'gone' : 'exists' };
 }

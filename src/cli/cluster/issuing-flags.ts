@@ -22,7 +22,8 @@ export const ISSUING_FLAGS = {
 /** @throws CommandFailure */
 export function issuingOptions(input: ParsedArguments<typeof ISSUING_FLAGS>): IssuingOptions {
   const { flags, given } = input;
-  // Every command accepts these flags. Here they are likely to be meant for the authority.
+  // Every command accepts these flags for its TLS connections. This one makes no connection, so the
+  // user has probably meant them to name the authority, and ignoring them would be a surprise.
   const mistaken = ['cacert', 'cert', 'key'].find((name) => given.has(name));
   if (mistaken !== undefined) {
     throw badArguments(`--${mistaken} is for connections, and this command makes none`, {

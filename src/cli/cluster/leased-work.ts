@@ -9,9 +9,9 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import { abortedBySignals, ETCD_SIGNALS } from '../frame/terminal/interruption.js';
 
 /**
- * Waits for the requests of `lock` and `elect`, and fails if the lease is lost first. After a
- * signal, the command has a limited time to delete its key, so that it ends even if no server
- * answers.
+ * The waiting that `lock` and `elect` share. Both hold a key that is attached to a lease, so any
+ * wait must fail as soon as the lease is lost. After a signal, the command has a limited time to
+ * delete its key, so that it ends even if no server answers.
  */
 export class LeasedWork {
   /** Aborted when the user asks the command to end. */

@@ -19,7 +19,10 @@ export const TRACKING_FLAGS = {
 
 export type TrackingFlags = FlagValues<typeof TRACKING_FLAGS>;
 
-/** Whether one of etcdkit's flags is set. Without them the command is etcd's. */
+/**
+ * Whether one of etcdkit's own flags is set. They select the mirror that tracks its position in the
+ * source (`tracked-mirror.ts`). Without them, the command behaves like that of etcdctl.
+ */
 export function isTracked(flags: TrackingFlags): boolean {
   const { checkpoint, once, verify } = flags;
   return checkpoint !== '' || once || verify || flags['with-leases'] || flags['delete-extra'];

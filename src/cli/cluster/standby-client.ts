@@ -5,6 +5,14 @@ import type { RpcDefinition } from '../../protocol/proto/rpc-definition.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { callFailure, type Session } from '../frame/connection/session.js';
 
+/*
+ * The connection of `promote` and `delete-moved` to a standby: a cluster whose members run with
+ * `serve --follow`, and so copy another cluster until they are promoted.
+ */
+
+/**
+ * How often the member is asked for its status during a long call, to see that it is still there.
+ */
 const PROBE_MILLIS = 1000;
 
 /** A member that runs with `--follow`. */
@@ -56,7 +64,8 @@ export async function standbyClient(session: Session): Promise<StandbyClient> {
           probe(),
         ]);
       } catch (error) {
-        // A cluster that cannot reach its source says only that it has no copy yet.
+        // A standby that has never reached its source refuses only with "no copy yet". The real
+        // cause is among the errors in its status, so add those as a hint.
         if (status.phase !== 'copying' || errors.length === 0) throw error;
         const { exitCode, message } = callFailure(error);
         const hint = `${endpoint} reports: ${errors.join('; ')}`;

@@ -22,6 +22,12 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 import type { TrackingFlags } from './mirror-flags.js';
 
+/*
+ * Runs `make-mirror` when one of etcdkit's own flags is given (`mirror-flags.ts`). This mirror
+ * tracks its position in the source, so it can resume, end when it has caught up, and be verified.
+ * The work is in `tools/cluster/mirror/`; this file connects it to the flags and the terminal.
+ */
+
 /** Interval at which the progress is printed. */
 const PROGRESS_MILLIS = 30_000;
 

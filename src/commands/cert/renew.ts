@@ -20,7 +20,7 @@ const FLAGS = {
   'dry-run': boolFlag('show what would be renewed, and change nothing'),
 };
 
-/** `cert renew`, which only etcdkit has: gives certificates a new term. */
+/** `cert renew`, which only etcdkit has: extends the validity of certificates. */
 export default class CertRenew extends BaseCommand<typeof FLAGS> {
   static override summary = 'Replaces certificates before they expire';
   static override description =

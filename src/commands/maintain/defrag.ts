@@ -40,7 +40,7 @@ export default class MaintainDefrag extends MaintainCommand<typeof FLAGS> {
         steps.length > 0
           ? undefined
           : `No ${state.members.some(({ isLearner }) => isLearner) ? 'voting ' : ''}member has ${input.flags['min-free']} free. --min-free=0% defragments them anyway.\n`;
-      await this.follow({ state, members, steps, text }, session);
+      await this.offer({ state, members, steps, text }, session);
     });
   }
 }

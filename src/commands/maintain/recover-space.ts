@@ -22,8 +22,11 @@ const REMEDY = {
   before: 'Delete keys first, or raise --quota-backend-bytes.',
   after: 'delete keys or raise --quota-backend-bytes, then run the command again',
 };
-/** A full cluster copies nothing from its source, not even deletions. */
-const FOLLOWING_REMEDY = {
+/**
+ * The same for a standby. Deleting keys at its source would not help, because a full standby copies
+ * nothing from the source, not even deletions.
+ */
+const STANDBY_REMEDY = {
   before: 'This cluster follows another, and must hold its keys. Raise --quota-backend-bytes.',
   after: 'raise --quota-backend-bytes of this following cluster, then run the command again',
 };
@@ -51,26 +54,27 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM
       const usage = await this.#usage(session, members, state);
       const { steps, needsDeletion } = recoverySteps(state, usage);
       const largest = usage.prefixes.slice(0, SHOWN_PREFIXES);
-      const follows = await this.#follows(session);
-      const remedy = follows ? FOLLOWING_REMEDY : REMEDY;
-      const advice = needsDeletion
-        ? `\nThe current values alone fill the database. ${remedy.before}\n`
-        : steps.length === 0
-          ? '\nThere is nothing to free.\n'
-          : '';
+      const isStandby = await this.#isStandby(session);
+      const remedy = isStandby ? STANDBY_REMEDY : REMEDY;
+      let advice = '';
+      if (needsDeletion)
+        advice = `\nThe current values alone fill the database. ${remedy.before}\n`;
+      else if (steps.length === 0) advice = '\nThere is nothing to free.\n';
+      if (isStandby && steps.length > 0) advice += standbyText(state);
       const plan = {
         state,
         members,
         steps,
-        text: `\n${prefixesText(largest)}${advice}${follows && steps.length > 0 ? followingText(state) : ''}`,
+        text: `\n${prefixesText(largest)}${advice}`,
         json: { needs_deletion: needsDeletion, prefixes: largest.map(prefixJson) },
         shortfall: needsDeletion ? `the database is still full: ${remedy.after}` : undefined,
       };
-      await this.follow(plan, session);
+      await this.offer(plan, session);
     });
   }
 
-  async #follows(session: Session): Promise<boolean> {
+  /** Whether the cluster runs with `--follow` and has not been promoted. */
+  async #isStandby(session: Session): Promise<boolean> {
     const { maintenance } = await session.client();
     const { follow } = await maintenance.status(session.deadline());
     return follow !== undefined && follow.phase !== 'promoted';
@@ -112,7 +116,8 @@ export default class MaintainRecoverSpace extends MaintainCommand<typeof CONFIRM
   }
 }
 
-function followingText({ full }: ClusterState): string {
+/** Tells the user what a compaction means for a standby and for its source. */
+function standbyText({ full }: ClusterState): string {
   return full.length === 0
     ? '\nThis cluster follows another. A compaction also removes the history of that source.\n'
     : '\nThis cluster follows another, and is compacted alone while it is full. It then copies what it has missed.\nIf that fills it again, compact the source too, or raise --quota-backend-bytes.\n';

@@ -49,7 +49,10 @@ export interface Plan {
   readonly shortfall?: string | undefined;
 }
 
-/** Base of the commands that print a plan and carry it out. */
+/**
+ * Base of `maintain defrag` and `maintain recover-space`. Both examine the cluster, make a plan
+ * (`tools/cluster/maintain/plan.ts`), and offer it to the user.
+ */
 export abstract class MaintainCommand<Declared extends Flags> extends SourceCommand<Declared> {
   protected override readonly loggerName = undefined;
 
@@ -83,8 +86,11 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
     }
   }
 
-  /** Prints a plan and, if the user agrees, carries it out. */
-  protected async follow(plan: Plan, session: Session): Promise<void> {
+  /**
+   * Prints a plan and, if the user agrees, carries it out. With JSON output there is no question,
+   * so only `--yes` carries it out.
+   */
+  protected async offer(plan: Plan, session: Session): Promise<void> {
     const { state, steps, text = '', shortfall } = plan;
     const asJson = this.requireFormat('simple', 'json') === 'json';
     const isDryRun = this.parsedArguments.flags['dry-run'] === true;
@@ -114,6 +120,10 @@ export abstract class MaintainCommand<Declared extends Flags> extends SourceComm
     await this.write(`Done: the databases are ${humanizeBytes(Math.max(0, freed))} smaller.\n`);
   }
 
+  /**
+   * Carries out a plan. A failure is returned, not thrown, so that the JSON result can be printed
+   * first.
+   */
   async #run(
     { state: { leader }, members, steps, shortfall }: Plan,
     session: Session,

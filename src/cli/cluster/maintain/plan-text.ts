@@ -1,8 +1,12 @@
 import { formatGoMillis, humanizeBytes } from '../../../base/go-format.js';
 import type { StepResult } from '../../../tools/cluster/maintain/carry-out.js';
-import type { ClusterState } from '../../../tools/cluster/maintain/members.js';
+import type { ClusterState, MemberState } from '../../../tools/cluster/maintain/members.js';
 import { leftOut, type Step } from '../../../tools/cluster/maintain/plan.js';
 import { columns } from '../../output/columns.js';
+
+/*
+ * The text and the JSON with which the `maintain` commands show a plan and its results.
+ */
 
 /** Says what a step will do. */
 export function stepText(step: Step): string {
@@ -41,11 +45,12 @@ export function resultText({ step, tookMillis, bytes }: StepResult): string {
 
 /** Lists the members with the sizes of their databases. */
 export function membersText({ leader, members, full }: ClusterState): string {
-  const rows = members.map(({ id, name, isLearner, bytes, usedBytes }) => {
+  const rows = members.map((member) => {
+    const { name, bytes, usedBytes } = member;
     const free = Math.max(0, bytes - usedBytes);
     return [
       name,
-      id === leader ? 'leader' : isLearner ? 'learner' : 'follower',
+      roleOf(member, leader),
       humanizeBytes(bytes),
       `${humanizeBytes(free)} (${percent(free, bytes)})`,
       full.includes(name) ? 'NOSPACE' : '',
@@ -59,6 +64,11 @@ export function leftOutText(state: ClusterState, steps: readonly Step[]): string
   return leftOut(state, steps)
     .map(({ member, reason }) => `Left out: ${member}: ${reason}.\n`)
     .join('');
+}
+
+function roleOf({ id, isLearner }: Pick<MemberState, 'id' | 'isLearner'>, leader: bigint): string {
+  if (id === leader) return 'leader';
+  return isLearner ? 'learner' : 'follower';
 }
 
 function percent(part: number, whole: number): string {
@@ -77,7 +87,7 @@ export function planJson(state: ClusterState, steps: readonly Step[]): object {
     members: members.map(({ id, name, isLearner, bytes, usedBytes }) => ({
       name,
       id: id.toString(16),
-      role: id === leader ? 'leader' : isLearner ? 'learner' : 'follower',
+      role: roleOf({ id, isLearner }, leader),
       bytes,
       used_bytes: usedBytes,
     })),

@@ -18,6 +18,12 @@ import {
 } from '../../../protocol/tls/x509/verify-certificate.js';
 import { readPemFile } from './pem-files.js';
 
+/*
+ * Creates and reads certificate authorities, and issues certificates with them, for `cluster init`
+ * and `cert renew`. The *term* of a certificate is its period of validity, together with a new
+ * serial number.
+ */
+
 export const MILLIS_PER_DAY = 24 * 3600 * 1000;
 /** A certificate is valid from this long ago, so that a machine whose clock is behind accepts it. */
 const BACKDATING_MILLIS = 3600 * 1000;
@@ -43,11 +49,14 @@ export interface Issued {
 }
 
 export interface SigningAuthority extends Authority {
-  /** What follows a certificate in its file, so that clients that trust only a root accept it. */
+  /**
+   * The intermediate certificates that are written after each issued certificate in its file, so
+   * that clients that trust only the root accept it.
+   */
   readonly intermediates: readonly Certificate[];
 }
 
-/** Whom a new certificate is for. One without names is for a client only. */
+/** Whom a new certificate is for. Without host `names`, it is a certificate for a client only. */
 export interface Holder {
   readonly commonName: string;
   readonly names: readonly string[];
@@ -62,12 +71,15 @@ export function isSelfIssued({ rawIssuer, rawSubject }: Certificate): boolean {
   return rawIssuer.equals(rawSubject);
 }
 
-/** Version 1 has no extension that marks an authority. */
+/**
+ * Whether a certificate is that of an authority. Certificates of X.509 version 1 have no extension
+ * that says so, and count as authorities if they are self-issued.
+ */
 export function isAuthority(certificate: Certificate): boolean {
   return certificate.isCa ?? (certificate.version < 3 && isSelfIssued(certificate));
 }
 
-/** Returns a term that starts now. It ends no later than that of `issuer`. */
+/** Returns a term that starts now. It ends no later than the term of `issuer`. */
 export function newTerm(days: number, nowMillis: number, issuer?: Certificate): CertificateTerm {
   return {
     serial: randomBytes(SERIAL_BYTES),
@@ -129,8 +141,8 @@ export async function readAuthority(files: AuthorityFiles): Promise<SigningAutho
 }
 
 /**
- * Makes a key and its certificate. A server's is good for a client too, because members call each
- * other, and etcd's JSON gateway calls its own member.
+ * Makes a key and its certificate. The certificate of a server is also valid for a client, because
+ * members connect to each other, and etcd's JSON gateway connects to its own member.
  * @throws ToolError if members would not accept the certificate
  */
 export function issue(

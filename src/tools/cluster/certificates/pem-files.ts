@@ -13,7 +13,14 @@ import { ToolError } from '../../../base/tool-error.js';
 import { type Certificate, parseCertificate } from '../../../protocol/tls/x509/certificate.js';
 import { pemBlocks, pemText } from '../../../protocol/tls/x509/pem.js';
 
-/** The largest file of certificates or keys. A system's whole list of authorities has a quarter. */
+/*
+ * Finds, reads and replaces the PEM files of certificates and keys, for `cert renew`.
+ */
+
+/**
+ * The size limit of a PEM file. Even a system's whole list of authorities is only a quarter of
+ * this.
+ */
 const MAX_FILE_BYTES = 1024 * 1024;
 /** The most files and directories that are looked at in the directories of one command. */
 const MAX_ENTRIES = 10_000;
@@ -138,7 +145,8 @@ export async function replaceCertificates(
     const next = certificates[at++];
     return next === undefined ? block : pemText('CERTIFICATE', next.raw).trimEnd();
   });
-  // The name follows from the contents, so a copy never replaces a different one.
+  // The name of the copy has a hash of its contents, so a later renewal never overwrites an earlier
+  // copy with different contents.
   const oldPath = `${realPath}.${createHash('sha256').update(bytes).digest('hex').slice(0, 12)}.old`;
   const access = { uid: stats.uid, gid: stats.gid, mode: stats.mode & 0o777 };
   await replaceFile(nodeFs, oldPath, bytes, { access, needsOwner: true });

@@ -23,6 +23,13 @@ import {
 } from './authority.js';
 import { findPemFiles, type PemFile, replaceCertificates } from './pem-files.js';
 
+/*
+ * The work of `cert renew`: signs existing certificates again with a new period of validity, and
+ * keeps their names and keys. All new certificates are made and verified before the first file is
+ * replaced. A *leaf* is the certificate of a member or a client, as opposed to that of an
+ * authority.
+ */
+
 export interface RenewalOptions {
   readonly days: number;
   /** Only certificates that expire within this many days are renewed. Undefined: all. */
@@ -99,9 +106,10 @@ async function* replaceFiles(
 /**
  * Makes and verifies all new certificates, without writing any.
  *
- * Keys are never replaced. For each handshake a member reads the certificate and then the key, and
- * no order of writes could keep it from getting an old and a new one. With the same key, every mix
- * of old and new files works, during the renewal and after a crash.
+ * Keys are never replaced. For each handshake a member reads the certificate file and then the key
+ * file. Whichever of the two were replaced first, a member could get an old certificate with a new
+ * key or the reverse. With the same key, every mix of old and new files works, during the renewal
+ * and after a crash.
  * @throws ToolError
  */
 export function planRenewal(files: readonly PemFile[], options: RenewalOptions): RenewalPlan {
@@ -127,19 +135,13 @@ export function planRenewal(files: readonly PemFile[], options: RenewalOptions):
     return renewed;
   };
   const renewals = files.flatMap((file): Renewal[] => {
-    const old = file.certificates;
-    const next = old.map((each) => {
+    const next = file.certificates.map((each) => {
       if (!isDue(each)) return each;
       if (!isAuthority(each)) return renewLeaf(file, each);
       if (authorityDays === undefined) return each;
       return authorities.get(identityOf(each))?.certificate ?? each;
     });
-    const changed = next.filter((each, at) => each !== old[at]);
-    const shown = changed[0] ?? old.find((each) => !isAuthority(each));
-    if (shown === undefined) return [];
-    const certificates = changed.length > 0 ? next : undefined;
-    const hasNewAuthority = changed.some(isAuthority);
-    return [{ file, certificates, notAfterMillis: shown.notAfterMillis, hasNewAuthority }];
+    return renewalOf(file, next);
   });
   if (renewals.length === 0 && authorityDays === undefined) {
     throw new ToolError('failed', 'found no certificate of a member or a client', {
@@ -149,7 +151,21 @@ export function planRenewal(files: readonly PemFile[], options: RenewalOptions):
   return { renewals, warnings: [...warnings] };
 }
 
-/** The same for all certificates of one authority. */
+/**
+ * Describes what happens to a file whose certificates become `next`. Returns nothing for a file
+ * that is not worth a line in the report: it has only keys, or only authorities that stay.
+ */
+function renewalOf(file: PemFile, next: readonly Certificate[]): Renewal[] {
+  const old = file.certificates;
+  const changed = next.filter((each, at) => each !== old[at]);
+  const shown = changed[0] ?? old.find((each) => !isAuthority(each));
+  if (shown === undefined) return [];
+  const certificates = changed.length > 0 ? next : undefined;
+  const hasNewAuthority = changed.some(isAuthority);
+  return [{ file, certificates, notAfterMillis: shown.notAfterMillis, hasNewAuthority }];
+}
+
+/** Identifies an authority by its name and its public key, which a renewal does not change. */
 function identityOf({ rawSubject, publicKey }: Certificate): string {
   return Buffer.concat([rawSubject, publicKey.raw]).toString('base64');
 }
@@ -180,7 +196,11 @@ function authoritiesIn(files: readonly PemFile[]): Map<string, Authority> {
   return authorities;
 }
 
-/** @throws ToolError if an authority cannot sign its own certificate */
+/**
+ * Returns the authorities, with a new certificate for each that is due. An authority whose
+ * certificate is in several files is renewed once.
+ * @throws ToolError if an authority cannot sign its own certificate
+ */
 function renewRoots(
   authorities: ReadonlyMap<string, Authority>,
   files: readonly PemFile[],

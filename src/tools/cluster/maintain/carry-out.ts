@@ -15,6 +15,12 @@ import {
 } from './members.js';
 import type { Step } from './plan.js';
 
+/*
+ * Carries out the plans of `maintain defrag` and `maintain recover-space` (`plan.ts`). A member
+ * serves no requests while it is defragmented, so the next step begins only when the whole cluster
+ * is healthy again, and anything unexpected stops the work.
+ */
+
 /** Pause between two polls of the members. */
 const POLL_MILLIS = 200;
 /** The work stops if the members make no progress for this long, or for as long as a call may take. */
@@ -68,6 +74,17 @@ export async function* carryOut(
   }
 }
 
+/** How far the members have come while the work waits for them. The indexes are Raft's. */
+interface CatchUp {
+  /** The entry that all members must apply: the highest that any had applied at the first poll. */
+  targetIndex: number | undefined;
+  /** The highest entry that all members were seen to have applied. */
+  reachedIndex: number;
+  /** When the slowest member last made progress, on the monotonic clock. */
+  progressMillis: number;
+}
+
+/** Carries out single steps, and keeps track of which member should be the leader. */
 class Worker {
   readonly #options: CarryOutOptions;
   /** Id of the member that must lead. */
@@ -167,40 +184,52 @@ class Worker {
    */
   async #untilSettled(formerLeader?: bigint): Promise<void> {
     const { members, clock, callOptions } = this.#options;
-    let target: number | undefined;
-    let best = 0;
     const callMillis = (callOptions().deadlineMillis ?? 0) - clock.monotonicMillis();
     const patienceMillis = Math.max(PATIENCE_MILLIS, callMillis);
-    let lastProgress = clock.monotonicMillis();
+    const catchUp: CatchUp = {
+      targetIndex: undefined,
+      reachedIndex: 0,
+      progressMillis: clock.monotonicMillis(),
+    };
     for (;;) {
-      let problem: string;
-      try {
-        const { leader, members: states } = await readMembers(members, callOptions);
-        if (leader !== this.#leader && leader !== formerLeader) {
-          const [now, before] = [leader, this.#leader].map((id) => this.#memberWith(id).name);
-          throw new LeaderChangedError(`the leader changed from ${before} to ${now}`);
-        }
-        target ??= Math.max(...states.map(({ appliedIndex }) => appliedIndex));
-        const last = states.reduce((a, b) => (b.appliedIndex < a.appliedIndex ? b : a));
-        if (leader === this.#leader && last.appliedIndex >= target) break;
-        const hasMoved = leader === this.#leader;
-        problem = hasMoved
-          ? `${last.name} does not catch up with the other members`
-          : 'the former leader still leads';
-        if (hasMoved && last.appliedIndex > best) lastProgress = clock.monotonicMillis();
-        best = Math.max(best, last.appliedIndex);
-      } catch (error) {
-        if (!(error instanceof UnhealthyClusterError) || error instanceof LeaderChangedError) {
-          throw error;
-        }
-        problem = error.message;
-      }
-      if (clock.monotonicMillis() - lastProgress > patienceMillis) {
+      const problem = await this.#whyUnsettled(catchUp, formerLeader);
+      if (problem === undefined) break;
+      if (clock.monotonicMillis() - catchUp.progressMillis > patienceMillis) {
         throw new UnhealthyClusterError(problem);
       }
       await this.#pause(POLL_MILLIS);
     }
+    // This throws if the step has raised a CORRUPT alarm.
     await fullMembers(members, callOptions);
+  }
+
+  /**
+   * Polls the members once, and updates `catchUp`. Returns what there is still to wait for, or
+   * undefined if the cluster has settled.
+   * @throws UnhealthyClusterError if an unexpected member leads, because waiting would not help
+   */
+  async #whyUnsettled(catchUp: CatchUp, formerLeader?: bigint): Promise<string | undefined> {
+    const { members, clock, callOptions } = this.#options;
+    try {
+      const { leader, members: states } = await readMembers(members, callOptions);
+      if (leader !== this.#leader && leader !== formerLeader) {
+        const [now, before] = [leader, this.#leader].map((id) => this.#memberWith(id).name);
+        throw new LeaderChangedError(`the leader changed from ${before} to ${now}`);
+      }
+      catchUp.targetIndex ??= Math.max(...states.map(({ appliedIndex }) => appliedIndex));
+      const slowest = states.reduce((a, b) => (b.appliedIndex < a.appliedIndex ? b : a));
+      const hasAdvanced = slowest.appliedIndex > catchUp.reachedIndex;
+      catchUp.reachedIndex = Math.max(catchUp.reachedIndex, slowest.appliedIndex);
+      if (leader !== this.#leader) return 'the former leader still leads';
+      if (slowest.appliedIndex >= catchUp.targetIndex) return undefined;
+      if (hasAdvanced) catchUp.progressMillis = clock.monotonicMillis();
+      return `${slowest.name} does not catch up with the other members`;
+    } catch (error) {
+      const mayPass =
+        error instanceof UnhealthyClusterError && !(error instanceof LeaderChangedError);
+      if (!mayPass) throw error;
+      return error.message;
+    }
   }
 
   #memberNamed(name: string): ConnectedMember {

@@ -5,6 +5,12 @@ import { addressOf } from '../../../client/endpoint.js';
 import { diagnosesOf, errorText } from '../../../client/errors.js';
 import { AlarmType, type Member } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 
+/*
+ * Connects to each member of a cluster and reads its state, for the `maintain` commands. These make
+ * a plan from that state, and read it again after every step. Maintenance is unsafe unless all
+ * members answer and agree on the leader, so anything else is an `UnhealthyClusterError`.
+ */
+
 /** Thrown if the state of the cluster makes maintenance unsafe. */
 export class UnhealthyClusterError extends Error {
   override readonly name = 'UnhealthyClusterError';
@@ -75,15 +81,15 @@ export async function connectMembers(options: ConnectOptions): Promise<Connected
   const preferred = new Set((isOnly ? endpoints : urls).map(addressOf));
   // If a named endpoint and an advertised URL have the same address, the named endpoint wins.
   const targets = new Map([...urls, ...endpoints].map((text) => [addressOf(text), text]));
-  const own = new Map<bigint, Connection>();
-  const spare = new Map<bigint, Connection>();
+  const viaPreferred = new Map<bigint, Connection>();
+  const viaFallback = new Map<bigint, Connection>();
   const failures = new Map<string, string>();
   const probe = async (endpoint: string): Promise<void> => {
     try {
       const connected = await connect(endpoint);
       const status = await connected.maintenance.status(callOptions());
       const { clusterId, memberId = 0n } = status.header ?? {};
-      const clients = preferred.has(addressOf(endpoint)) ? own : spare;
+      const clients = preferred.has(addressOf(endpoint)) ? viaPreferred : viaFallback;
       if (clusterId !== header?.clusterId) return;
       const quotaBytes = status.dbSizeQuota > 0 ? undefined : await quotaOf?.(endpoint);
       clients.set(memberId, { client: connected, quotaBytes });
@@ -91,19 +97,21 @@ export async function connectMembers(options: ConnectOptions): Promise<Connected
       failures.set(addressOf(endpoint), reasonOf(error));
     }
   };
+  // Probe all endpoints at once. Do not wait for the rest once every member has answered at a
+  // preferred one, because an unreachable endpoint would take a whole timeout.
   await new Promise<void>((resolve, reject) => {
     let open = targets.size;
     for (const endpoint of targets.values()) {
       probe(endpoint).then(() => {
         open--;
-        if (open === 0 || own.size === members.length) resolve();
+        if (open === 0 || viaPreferred.size === members.length) resolve();
       }, reject);
     }
   });
   const sorted = members.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   return sorted.map((member) => {
     const { ID: id, isLearner } = member;
-    const connected = own.get(id) ?? spare.get(id);
+    const connected = viaPreferred.get(id) ?? viaFallback.get(id);
     const name = nameOf(member, members);
     if (connected !== undefined) return { id, name, isLearner, ...connected };
     throw new UnhealthyClusterError(`${name} ${absence(member, failures)}`);
@@ -183,6 +191,7 @@ function nameOf({ name, ID }: Member, members: readonly Member[]): string {
   return isUnique && isPrintable ? name : ID.toString(16);
 }
 
+/** Says why there is no connection to a member. */
 function absence({ clientURLs }: Member, failures: ReadonlyMap<string, string>): string {
   if (clientURLs.length === 0) return 'has not been started yet';
   const reasons = clientURLs.map(

@@ -1,5 +1,11 @@
 import type { ClusterState, MemberState } from './members.js';
 
+/*
+ * Decides the steps of `maintain defrag` and `maintain recover-space` from the state of a cluster.
+ * Nothing here touches the cluster: the commands show the plan to the user, and `carry-out.ts` runs
+ * it.
+ */
+
 /** One step of a plan. */
 export type Step =
   | {

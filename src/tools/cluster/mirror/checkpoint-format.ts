@@ -4,6 +4,12 @@ import { MirrorError } from './errors.js';
 import { POSITION_STATES, type Position } from './position.js';
 import type { Sides } from './sides.js';
 
+/*
+ * The stored form of a mirror's checkpoint (`checkpoint.ts`), which later releases must be able to
+ * read. Besides the position, it records the mirror's prefixes and whether leases are copied, so
+ * that a mirror with other settings does not resume from it.
+ */
+
 /** Version of the format. A reader refuses any other version. */
 const FORMAT = 1;
 
@@ -12,7 +18,8 @@ type Fields = Readonly<Record<string, unknown>>;
 
 /**
  * Returns the value of the checkpoint key, which is JSON.
- * @param writer text that no other write of any mirror has
+ * @param writer a text that is unique to this write, so that the mirror can tell its own value from
+ *   that of another mirror at the same position
  */
 export function encodeCheckpoint(settings: Settings, position: Position, writer: string): Buffer {
   const { clusterId, revision, state, keyCount, lastChange } = position;

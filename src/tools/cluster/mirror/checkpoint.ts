@@ -6,7 +6,10 @@ import { MirrorError } from './errors.js';
 import { firstPosition, type Position } from './position.js';
 import type { Sides } from './sides.js';
 
-/** The last transaction of a mirror that was just killed may still arrive, so one is too few. */
+/**
+ * How often a mirror tries to take the checkpoint over. One attempt is too few, because the last
+ * transaction of a mirror that was just killed may still arrive and change the checkpoint.
+ */
 const CLAIM_ATTEMPTS = 3;
 
 /** Somebody else has written the checkpoint. */
@@ -20,9 +23,12 @@ class CheckpointLostError extends MirrorError {
 }
 
 /**
- * The position of a mirror. If it has a key, the position is written in the same transaction as the
- * data, and only if the key still has the value that this mirror gave it. Neither a second mirror
- * nor a request that was delayed can therefore write old values over new ones.
+ * Records how far `make-mirror` has copied its source, so that it can resume.
+ *
+ * With `--checkpoint KEY`, the position is stored under that key in the destination. It is written
+ * in the same transaction as the data, and the transaction succeeds only if the key still has the
+ * value that this mirror last gave it. So neither a second mirror nor a delayed request can write
+ * old values over new ones. Without the flag, the position is kept only in memory.
  */
 export class Checkpoint {
   readonly #sides: Sides;
@@ -55,8 +61,10 @@ export class Checkpoint {
   }
 
   /**
-   * Takes the checkpoint over at its latest position. A mirror that has used it so far ends.
-   * @throws MirrorError if that mirror is faster
+   * Takes the checkpoint over at its latest position, by writing it again. Another mirror that has
+   * used it so far fails at its next write, and ends.
+   * @throws MirrorError if the other mirror keeps changing the checkpoint before this one can write
+   *   it
    */
   async claim(): Promise<void> {
     for (let attempt = 1; ; attempt++) {
@@ -80,8 +88,8 @@ export class Checkpoint {
   }
 
   /**
-   * Applies operations and moves the position, in one transaction. Returns the responses, unless
-   * they were lost on the way.
+   * Applies operations and moves the position, in one transaction. Returns the responses to the
+   * operations, or none if the transaction was applied but its answer was lost.
    * @throws MirrorError
    */
   async commit(operations: RequestOp[], position: Position): Promise<ResponseOp[]> {
@@ -110,7 +118,8 @@ export class Checkpoint {
     if (!succeeded) {
       const read = responses[0]?.response;
       const found = read?.$case === 'responseRange' ? read.value.kvs[0]?.value : undefined;
-      // If it is the new value, an attempt without an answer has succeeded.
+      // If the key already has the new value, an earlier attempt of this very transaction has
+      // succeeded, and only its answer was lost.
       if (!found?.equals(value)) throw new CheckpointLostError(key, found === undefined);
     }
     this.#stored = value;

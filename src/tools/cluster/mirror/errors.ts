@@ -2,6 +2,11 @@ import { errorText } from '../../../client/errors.js';
 import { isUnanswered } from '../../../client/unanswered.js';
 import { type EtcdErrorName, isEtcdError } from '../../../protocol/proto/errors.js';
 
+/*
+ * The errors of `make-mirror`. A mirror talks to two clusters, its *sides*, so an error must say
+ * which of them has failed.
+ */
+
 /** A mirror cannot go on. */
 export class MirrorError extends Error {
   override readonly name = 'MirrorError';

@@ -1,6 +1,9 @@
 import { prefixRange, type SourceRange } from '../../sources/source.js';
 
-/** Which keys a mirror copies, and what they are called in the destination. */
+/**
+ * Which keys `make-mirror` copies, and what they are called in the destination. With the prefix
+ * `/app/` and the destination prefix `/copy/`, the key `/app/a` becomes `/copy/a`.
+ */
 export class KeyMap {
   /** Empty for all keys. */
   readonly prefix: Buffer;

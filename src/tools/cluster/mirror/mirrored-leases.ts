@@ -20,7 +20,10 @@ const MAX_LEASES = 2_000_000;
 const RENEWED_TOGETHER = 500;
 /** Number of lost keys that are read and written again together. */
 const RESTORED_TOGETHER = 32;
-/** TTL of a lease that has ended in the source. The changes that delete its keys are on their way. */
+/**
+ * The TTL for a lease that a copied key needs, but that has already ended in the source. It can be
+ * short, because the changes that delete the lease's keys are on their way.
+ */
 const ENDED_SECONDS = 10;
 /** A lease is renewed this often within its TTL, as clients do. */
 const RENEWALS_PER_TTL = 3;
@@ -36,12 +39,14 @@ interface Held {
 }
 
 /**
- * The leases of the mirrored keys. Each has the same id and TTL in the destination, so that its
- * owner can renew it there after a move.
+ * Copies the leases of the mirrored keys, for `make-mirror --with-leases`. Each lease has the same
+ * id and TTL in the destination, so that its owner can go on renewing it after moving there.
  *
- * etcd reports neither renewals nor the end of a lease. So each lease is looked up in the source, and
- * renewed in the destination only while the source confirms it. If that fails for a whole TTL, the
- * destination deletes keys that the source may still have; {@link lostKeys} finds them.
+ * etcd reports neither renewals nor the end of a lease to a watcher. So each lease is looked up in
+ * the source from time to time, and is renewed in the destination only while the source still has
+ * it. If the mirror cannot do that for a whole TTL, the lease expires in the destination, which
+ * then deletes keys that the source may still have. A lease to which that may have happened is a
+ * *suspect*, and {@link lostKeys} finds the keys that must be written again.
  */
 export class MirroredLeases {
   readonly #sides: Sides;
@@ -77,28 +82,40 @@ export class MirroredLeases {
     await this.provide(ids);
   }
 
-  /** Forgets what has happened so far: a comparison of both sides finds all lost keys. */
+  /**
+   * Called when the mirror begins to compare all keys of both clusters. That finds every key that
+   * was lost so far, so the suspects can be forgotten.
+   */
   beginComparison(): void {
     this.#suspects.clear();
     for (const held of this.#held.values()) held.isGranted = false;
   }
 
-  /** Keeps a lease alive that a comparison has seen a key with in the destination. */
+  /**
+   * Keeps a lease alive from now on. A comparison calls this when it finds a key that the
+   * destination already has, with this lease.
+   */
   adopt(id: bigint): void {
     const held = this.#hold(id);
-    // If it had to be granted, it may have expired after the key was seen.
+    // If the mirror had to grant the lease during this comparison, the lease may have expired after
+    // the comparison read the key, and the key may be gone.
     if (held.isGranted) this.#suspects.add(id);
     held.isGranted = false;
   }
 
-  /** Looks a lease up soon. The source has deleted one of its keys, so it may have ended. */
+  /**
+   * Has a lease looked up in the source at the next refresh, for example because the source has
+   * deleted one of its keys, which may mean that the lease has ended.
+   */
   review(id: bigint): void {
     this.#hold(id).dueMillis = 0;
   }
 
   /**
-   * Suspects all leases of the source, because nothing has renewed them while no mirror ran. Returns
-   * false if the user may not list them, or the member that does has not reached the revision.
+   * Makes all leases of the source suspects. A mirror that resumes does this, because nobody has
+   * renewed them in the destination while it was not running. Returns false if no reliable list is
+   * available: the user may not list leases, or the member that answers has not yet reached
+   * `revision`.
    */
   async suspectAll(revision: number): Promise<boolean> {
     const list = await unlessDenied(this.#sides.source.call(({ lease }, call) => lease.list(call)));
@@ -156,7 +173,8 @@ export class MirroredLeases {
     const { source, destination } = this.#sides;
     const alive = new Map<bigint, number>();
     await eachOf(leases, async ([id, held]) => {
-      // A review that is asked for from now on is not lost.
+      // The renewal below can only make the due time earlier. Resetting it before the lookup means
+      // that a call of `review` during the lookup is not overwritten.
       held.dueMillis = Number.POSITIVE_INFINITY;
       const seconds = await source.leaseSeconds(id);
       if (seconds === undefined) await this.#retire(id, held);
@@ -169,7 +187,8 @@ export class MirroredLeases {
     const answeredMillis = this.#clock.monotonicMillis();
     await eachOf([...alive], async ([id, sourceSeconds]) => {
       const seconds = renewed.get(id) ?? 0;
-      // A mirror of another prefix may have granted a shared lease again after it had expired.
+      // Even a successful renewal may have come too late. If a mirror of another prefix shares the
+      // lease, it may have granted the lease again after it had expired with this mirror's keys.
       const isLate = answeredMillis >= (this.#held.get(id)?.safeMillis ?? Number.POSITIVE_INFINITY);
       if (seconds === 0) await this.#grant(id, sourceSeconds);
       else this.#noteRenewal(id, sentMillis, seconds);
@@ -200,7 +219,7 @@ export class MirroredLeases {
   async #grant(id: bigint, sourceSeconds: number): Promise<void> {
     const sentMillis = this.#clock.monotonicMillis();
     const seconds = await grantLease(this.#sides.destination, id, sourceSeconds);
-    // Nobody knows how much time a lease has left that exists already.
+    // The destination already had the lease. It may be about to expire, so renew it soon.
     if (seconds === undefined) this.review(id);
     else this.#noteRenewal(id, sentMillis, seconds);
     this.#hold(id).isGranted = true;
@@ -212,7 +231,10 @@ export class MirroredLeases {
     held.dueMillis = Math.min(held.dueMillis, sentMillis + (1000 * seconds) / RENEWALS_PER_TTL);
   }
 
-  /** @param dueMillis applies if the lease is not held yet */
+  /**
+   * Returns the record of a lease, and creates it if the lease is new to the mirror.
+   * @param dueMillis the due time of a new record
+   */
   #hold(id: bigint, dueMillis = 0): Held {
     let held = this.#held.get(id);
     if (held !== undefined) return held;
@@ -228,7 +250,10 @@ export class MirroredLeases {
   }
 }
 
-/** Newer releases tell about a lease's keys only a user who may read all of them. */
+/**
+ * Returns `denied` if a call about leases is refused for lack of permission. Newer releases of etcd
+ * list the keys of a lease only for a user who may read all of them.
+ */
 async function unlessDenied<T>(call: Promise<T>): Promise<T | 'denied'> {
   try {
     return await call;

@@ -17,6 +17,11 @@ import {
 import { KeyMap } from './key-map.js';
 import { lastWrites, sizeOf } from './step-writer.js';
 
+/*
+ * `make-mirror` as etcdctl has it. It cannot resume, and does not copy leases. Any of etcdkit's own
+ * flags, such as `--checkpoint`, selects `resumable-mirror.ts` instead.
+ */
+
 /** Number of puts that may wait for the destination at the same time. */
 const OPEN_PUTS = 32;
 /** Initial pause before a write is retried. The pause doubles until it reaches the maximum. */
@@ -45,7 +50,10 @@ export class Mirror {
   readonly #options: MirrorOptions;
   readonly #keys: KeyMap;
   #copied = 0;
-  /** What {@link copyKeys} has read. Of the keys, only the one changed last is kept. */
+  /**
+   * What {@link copyKeys} has read: the revision, the number of keys, and the key that was changed
+   * last. The watch uses this to notice if the source is restored or replaced.
+   */
   #read: RangeRead | undefined;
 
   constructor(options: MirrorOptions) {
@@ -109,7 +117,8 @@ export class Mirror {
       key: this.#keys.destinationKey(key),
       content: isDelete ? undefined : { value, lease: 0n },
     }));
-    // Limits that were learned earlier would split revisions that fit.
+    // Each revision gets a new packer. A packer lowers its limits after the destination refuses a
+    // transaction, and those lower limits would split later revisions that fit into one.
     const packer = new Packer({ operations: maxTxnOps || Infinity, bytes: Infinity });
     return packer.write(lastWrites(writes), {
       sizeOf: (write) => ({ operations: 1, bytes: sizeOf([write]) }),

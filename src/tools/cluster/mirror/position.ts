@@ -9,10 +9,19 @@ import { ResponseHeader } from '../../../protocol/proto/gen/etcdserverpb/rpc.js'
 import type { SourceChange, SourceRange } from '../../sources/source.js';
 import type { Side } from './side.js';
 
+/*
+ * The position of a resumable mirror: up to which revision of the source the destination is a copy.
+ * A revision alone is not enough, because a source that was restored from a backup uses the same
+ * numbers for other changes. So a position also has facts by which the source's history can be
+ * recognized.
+ */
+
 /**
- * What the destination holds: `exact`ly the keys of the revision; those and a part of the next
- * change, which did not fit into one transaction (`partial`); or any mixture, until both sides have
- * been compared (`comparing`).
+ * What the destination holds, relative to the revision of the position:
+ * - `exact`: the keys of that revision.
+ * - `partial`: the keys of that revision, and a part of the next revision, which did not fit into
+ *   one transaction.
+ * - `comparing`: any mixture of states, until the mirror has compared all keys of both clusters.
  */
 export const POSITION_STATES = ['exact', 'partial', 'comparing'] as const;
 
@@ -21,7 +30,7 @@ export interface Position {
   readonly clusterId: bigint;
   readonly revision: number;
   readonly state: (typeof POSITION_STATES)[number];
-  /** The number of keys at the revision, and the last change. They identify the history. */
+  /** The number of mirrored keys at the revision. With `lastChange`, it identifies the history. */
   readonly keyCount: number;
   readonly lastChange: Change | undefined;
 }
@@ -44,7 +53,10 @@ export function positionAfter(position: Position, changes: readonly SourceChange
   return { ...position, revision: lastChange.revision, state: 'exact', keyCount, lastChange };
 }
 
-/** Returns the position in the form in which a watch continues it. */
+/**
+ * Returns the position as if it were the result of a read. The client checks against such a result
+ * that a watch continues the same history.
+ */
 export function rangeReadOf({ clusterId, revision, keyCount, lastChange }: Position): RangeRead {
   const header = ResponseHeader.create({ clusterId, revision });
   return { header, count: keyCount, kvs: [], lastChange };

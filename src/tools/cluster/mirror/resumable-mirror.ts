@@ -15,11 +15,21 @@ import { type Position, positionAfter, rangeReadOf, requireHistory } from './pos
 import { mirroredPairs, type Sides } from './sides.js';
 import { type Step, StepWriter, sizeOf, type Write } from './step-writer.js';
 
+/*
+ * `make-mirror` with etcdkit's own flags. The mirror alternates between two phases. A *comparison*
+ * reads all keys of both clusters (the *sides*) and writes what differs; it is needed for the first
+ * copy, and whenever changes may have been missed. After that the mirror copies the source's
+ * changes revision by revision, and records its position with each write (`checkpoint.ts`).
+ */
+
 /** Interval at which leases are looked after. The shortest TTL is about two seconds. */
 const TICK_MILLIS = 250;
 /** Interval at which an idle mirror checks that the checkpoint is still its own. */
 const OWNERSHIP_MILLIS = 5_000;
-/** A mirror that is meant to end gives up when this many compactions have overtaken it. */
+/**
+ * With `--once`, the mirror gives up when the source has this often compacted revisions that the
+ * mirror still needed.
+ */
 const MAX_COMPACTIONS = 10;
 /** A comparison writes the differences when it has found this many, or this many bytes. */
 const FOUND_WRITES = 5_000;
@@ -84,7 +94,9 @@ export class ResumableMirror {
     const { source, keys } = sides;
     const checkpoint = new Checkpoint(sides, (await source.header(keys.range.key)).clusterId);
     await checkpoint.load();
-    // A mirror of the wrong source must not end the right one.
+    // Check the source before the checkpoint is claimed. Claiming ends any other mirror that uses
+    // the checkpoint, and a mirror that was started with the wrong source must not end the right
+    // one.
     await requireHistory(source, keys.range, checkpoint.position);
     await checkpoint.claim();
     return new ResumableMirror(sides, options, checkpoint);
@@ -111,7 +123,7 @@ export class ResumableMirror {
       try {
         if (this.#mustCompare) await this.#compare();
         await this.#restoreLostKeys();
-        await (this.#options.isOnce ? this.#catchUp() : this.#follow());
+        await (this.#options.isOnce ? this.#catchUp() : this.#watchChanges());
         if (!this.#mustCompare) return;
       } catch (error) {
         await this.#recoverFrom(error, failures++);
@@ -120,7 +132,11 @@ export class ResumableMirror {
     }
   }
 
-  /** @throws the error, if the mirror cannot go on */
+  /**
+   * Prepares the next attempt after a failure of the source: a comparison after a compaction, or a
+   * pause after an outage.
+   * @throws the error, if the mirror cannot go on
+   */
   async #recoverFrom(error: unknown, earlierFailures: number): Promise<void> {
     if (!(error instanceof SideError) || error.side !== 'source') throw error;
     if (isRefusal(error, 'Compacted')) {
@@ -161,17 +177,19 @@ export class ResumableMirror {
     let [steps, bytes] = [[] as Step[], 0];
     let [keyCount, extra] = [0, 0];
     let newest: KeyValue | undefined;
-    for await (const { kind, key, before: left, after: right } of mirroredPairs(
-      this.#sides,
-      revision,
-    )) {
-      const write = this.#writeOf(key, left);
-      if (left !== undefined) keyCount++;
-      if (left !== undefined && left.modRevision > (newest?.modRevision ?? 0)) newest = left;
-      if (left === undefined && !this.#options.deletesExtra) {
+    for await (const pair of mirroredPairs(this.#sides, revision)) {
+      const original = pair.before;
+      const write = this.#writeOf(pair.key, original);
+      if (original !== undefined) {
+        keyCount++;
+        if (original.modRevision > (newest?.modRevision ?? 0)) newest = original;
+      }
+      if (original === undefined && !this.#options.deletesExtra) {
+        // Only the destination has the key, and the user has not asked to delete such keys.
         extra++;
-      } else if (kind === 'equal' && right.lease === write.content?.lease) {
-        if (right.lease !== 0n) this.#leases?.adopt(right.lease);
+      } else if (pair.kind === 'equal' && pair.after.lease === write.content?.lease) {
+        // The copy is right already. Its lease only has to be kept alive.
+        if (pair.after.lease !== 0n) this.#leases?.adopt(pair.after.lease);
       } else {
         steps.push({ writes: [write], position });
         bytes += sizeOf([write]);
@@ -207,11 +225,14 @@ export class ResumableMirror {
     await this.#writer.write(this.#stepsOf([], revision));
     await this.#leases?.refreshDue();
     await this.#restoreLostKeys();
-    await this.#count();
+    await this.#checkKeyCount();
   }
 
-  /** Writes changes as they happen. Returns if it finds that it must compare. */
-  async #follow(): Promise<void> {
+  /**
+   * Watches the source, and writes its changes as they happen. Returns only if a comparison has
+   * become necessary.
+   */
+  async #watchChanges(): Promise<void> {
     const { source, keys } = this.#sides;
     const { clock, signal } = source.options;
     const { revision: startRevision } = await source.header(keys.range.key);
@@ -221,7 +242,9 @@ export class ResumableMirror {
       after: position.revision,
       read: rangeReadOf(position),
       requireLeader: true,
-      // Keeps the position of a quiet prefix ahead of compactions.
+      // Progress notifications move the position on even if none of the mirrored keys changes.
+      // Otherwise the source would compact past the position, and a restart would need a
+      // comparison.
       progress: 'periodic',
     });
     let ownedMillis = clock.monotonicMillis();
@@ -236,7 +259,9 @@ export class ResumableMirror {
         await this.#writer.write(this.#stepsOf(changes, revisions.at(-1)?.revision ?? 0));
         await this.#restoreLostKeys();
         const isIdle = revisions.length === 0;
-        if (isIdle || this.#checkpoint.position.revision >= startRevision) await this.#count();
+        if (isIdle || this.#checkpoint.position.revision >= startRevision)
+          await this.#checkKeyCount();
+        // Each write shows that the checkpoint is still this mirror's. An idle mirror has to look.
         if (isIdle && clock.monotonicMillis() - ownedMillis < OWNERSHIP_MILLIS) continue;
         if (isIdle) await this.#checkpoint.requireOwnership();
         ownedMillis = clock.monotonicMillis();
@@ -247,8 +272,9 @@ export class ResumableMirror {
   }
 
   /**
-   * Returns a step for each revision.
-   * @param completeRevision a revision up to which no further change exists
+   * Groups changes into one step for each revision, with the position after it.
+   * @param completeRevision the source has no further changes up to this revision, so the position
+   *   may move on to it
    */
   #stepsOf(changes: readonly SourceChange[], completeRevision: number): Step[] {
     const steps: Step[] = [];
@@ -268,7 +294,10 @@ export class ResumableMirror {
     return [...steps, { writes: [], position: { ...position, revision: completeRevision } }];
   }
 
-  /** @param original the key in the source; undefined to delete it */
+  /**
+   * Returns the write that makes a key of the destination equal to the source's.
+   * @param original the key in the source; undefined to delete the key
+   */
   #writeOf(key: Buffer, original: KeyValue | undefined): Write {
     const { checkpointKey, withLeases } = this.#sides;
     if (checkpointKey?.equals(key)) {
@@ -311,10 +340,11 @@ export class ResumableMirror {
   }
 
   /**
-   * Once in a run that has resumed, looks whether keys were deleted or added in the destination, as
-   * by an earlier run without `deletesExtra`.
+   * Once in a run that has resumed, counts the keys of the destination, and asks for a comparison
+   * if the number is wrong. Somebody may have deleted or added keys there while no mirror ran, or
+   * an earlier run without `--delete-extra` may have left some.
    */
-  async #count(): Promise<void> {
+  async #checkKeyCount(): Promise<void> {
     const { destination, keys, checkpointKey } = this.#sides;
     const { state, keyCount } = this.#checkpoint.position;
     if (this.#isCounted || state !== 'exact') return;

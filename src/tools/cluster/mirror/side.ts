@@ -24,7 +24,7 @@ const MIN_PAUSE_MILLIS = 50;
 const MAX_PAUSE_MILLIS = 2000;
 /** The time limit of a repeated call doubles up to this multiple, because a page may be slow. */
 const MAX_TIMEOUT_FACTOR = 16;
-/** A mirror that is meant to end gives up after this many time limits without an answer. */
+/** Unless it waits forever, a call gives up after this multiple of its first time limit. */
 const PATIENT_CALLS = 2;
 /** Number of calls that {@link eachOf} makes at the same time. */
 const OPEN_CALLS = 32;
@@ -40,7 +40,10 @@ export interface SideOptions {
   readonly notify: (line: string) => void;
 }
 
-/** The source or the destination of a mirror. Its errors say which of the two has failed. */
+/**
+ * One of the two clusters of `make-mirror`: its source or its destination. Calls through this class
+ * are repeated during an outage, and their errors say which of the two clusters has failed.
+ */
 export class Side {
   readonly name: SideName;
   readonly client: Client;

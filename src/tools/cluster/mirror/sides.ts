@@ -6,7 +6,16 @@ import { isRefusal, MirrorError } from './errors.js';
 import type { KeyMap } from './key-map.js';
 import type { Side } from './side.js';
 
-/** TTL of the lease that tells two clusters apart. It is revoked at once, unless we are killed. */
+/*
+ * What `make-mirror` does with both of its clusters (the *sides*) together: it reads their keys
+ * pair by pair, for copying and for `--verify`, and makes sure that they are not one and the same
+ * cluster where that would do harm.
+ */
+
+/**
+ * The TTL of the lease with which {@link isOneCluster} tests. The lease is revoked at once, so the
+ * TTL matters only if the process is killed.
+ */
 const PROBE_SECONDS = 60;
 
 /** The two clusters of a mirror, and what is copied between them. */
@@ -21,10 +30,12 @@ export interface Sides {
 }
 
 /**
- * Yields the keys of both sides in order, under their names in the destination. `before` is the
- * source's. Leases are compared only if they are carried.
- * @param destinationRevision if undefined, each page is read as it is then, which no compaction can
- *   interrupt
+ * Yields the keys of both sides in order, under their names in the destination. In each pair,
+ * `before` is the key in the source and `after` its copy. Leases are compared only with
+ * `--with-leases`.
+ * @param revision the revision at which the source is read
+ * @param destinationRevision if undefined, each page of the destination is read at its current
+ *   revision, so a compaction there cannot interrupt the reading
  */
 export function mirroredPairs(
   { source, destination, keys, checkpointKey, withLeases }: Sides,
@@ -46,7 +57,11 @@ export function mirroredPairs(
   return joinKeys(originals(), copies(), withLeases ? 'lease' : 'value');
 }
 
-/** @throws MirrorError if the mirror would feed on its own writes or renewals */
+/**
+ * Refuses a mirror within one cluster that would copy its own copies again, or that would keep the
+ * source's leases alive by renewing them as the destination's.
+ * @throws MirrorError
+ */
 export async function refuseLoop(sides: Sides): Promise<void> {
   const { keys, checkpointKey, withLeases } = sides;
   const readsOwnWrites = keys.overlaps || (checkpointKey && keys.isCopied(checkpointKey));
@@ -60,8 +75,9 @@ export async function refuseLoop(sides: Sides): Promise<void> {
 }
 
 /**
- * Equal ids prove nothing: all clusters that were started with the same peer URLs have the same id.
- * A new lease in one shows whether the other is the same, and needs no permission.
+ * Whether the source and the destination are the same cluster. Equal cluster ids do not prove that,
+ * because all clusters that were started with the same peer URLs have the same id. So a lease is
+ * granted in the destination and looked up in the source, which needs no permission.
  */
 async function isOneCluster({ source, destination, keys, random }: Sides): Promise<boolean> {
   const { clusterId: one } = await source.header(keys.range.key);

@@ -10,9 +10,14 @@ import type { Position } from './position.js';
 
 /** Estimated size of an operation without its key and value. */
 const OPERATION_BYTES = 30;
-/** A lease can expire again before the write that it was granted for arrives, but not for ever. */
+/**
+ * How often a transaction is tried if the destination lacks one of its leases. The lease is granted
+ * again each time, but a short one can expire before the transaction arrives.
+ */
 const LEASE_ATTEMPTS = 10;
-/** With a lower limit of operations, nested transactions hold no more than a flat one. */
+/**
+ * With a lower limit of operations than this, nesting gains nothing; see `#withRoomForCheckpoint`.
+ */
 const MIN_NESTED_OPERATIONS = 8;
 
 /** A put or a deletion in the destination. */
@@ -38,8 +43,10 @@ export interface StepWriterOptions {
 }
 
 /**
- * Writes steps in order, one transaction at a time. To keep up with a source that has many writers,
- * it joins whole steps in a transaction. It splits a step only if it cannot be written whole.
+ * Writes the changes of a resumable mirror to the destination, in order and one transaction at a
+ * time. To keep up with a source that has many writers, it joins several steps in a transaction. It
+ * splits a step only if the step is too large for one, so readers of the destination normally see
+ * each revision of the source whole.
  */
 export class StepWriter {
   readonly #options: StepWriterOptions;
@@ -97,7 +104,9 @@ export class StepWriter {
     const ids = new Set(writes.map(({ content }) => content?.lease ?? 0n));
     ids.delete(0n);
     await leases?.provide(ids);
-    // The deletions of a comparison are left out: those keys and their leases are not the mirror's.
+    // The deletion of a key may mean that its lease has ended in the source, so ask which lease
+    // each deleted key had. That does not apply during a comparison: it deletes keys that only the
+    // destination has, whose leases are not the mirror's.
     const asksForLeases = leases !== undefined && checkpoint.position.state !== 'comparing';
     const operations = this.#withRoomForCheckpoint(
       writes.map(({ key, content }) =>
@@ -119,7 +128,11 @@ export class StepWriter {
     for (const { content } of writes) this.counts[content ? 'written' : 'deleted']++;
   }
 
-  /** Nests a revision that has exactly the most operations that a transaction may have. */
+  /**
+   * A revision may have exactly as many operations as a transaction allows, and the checkpoint
+   * would be one more. Such operations are put into two nested transactions. etcd counts only the
+   * larger of the two towards the limit, which leaves room.
+   */
   #withRoomForCheckpoint(operations: RequestOp[]): RequestOp[] {
     const { length } = operations;
     if (length < Math.max(this.#maxWrites, MIN_NESTED_OPERATIONS)) return operations;

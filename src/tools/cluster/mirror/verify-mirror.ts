@@ -1,9 +1,17 @@
 import { quoteGo } from '../../../base/go-format.js';
+import type { KeyPair } from '../../../base/key-join.js';
 import { pause } from '../../../base/platform/time/pause.js';
 import { searchChange } from '../../../client/feed/change-search.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { decodeCheckpoint } from './checkpoint-format.js';
 import { isRefusal, MirrorError } from './errors.js';
 import { mirroredPairs, type Sides } from './sides.js';
+
+/*
+ * `make-mirror --verify`: lists the keys that differ between the source and the destination. It
+ * also works while a mirror is running and both clusters keep changing, by choosing a revision of
+ * each that should be equal.
+ */
 
 /** Interval at which the checkpoint of a mirror is read while it catches up. */
 const POLL_MILLIS = 100;
@@ -24,7 +32,7 @@ export interface Verdict {
 }
 
 /**
- * Compares keys, values and, if they are carried, the ids of leases.
+ * Compares keys, values and, with `--with-leases`, the ids of leases.
  * @param report gets each key that differs, under its name in the destination
  * @throws MirrorError
  */
@@ -37,9 +45,7 @@ export async function verifyMirror(
   let leased = 0;
   const pairs = mirroredPairs(sides, revisions.source, revisions.destination);
   for await (const pair of pairs) {
-    let kind: MismatchKind | undefined;
-    if (pair.kind === 'changed') kind = pair.differsIn === 'value' ? 'value' : 'lease';
-    else if (pair.kind !== 'equal') kind = pair.kind === 'added' ? 'extra' : 'missing';
+    const kind = mismatchOf(pair);
     counts[kind ?? 'equal']++;
     if (pair.before?.lease) leased++;
     if (kind !== undefined) await report(kind, pair.key);
@@ -47,10 +53,18 @@ export async function verifyMirror(
   return { counts, leased };
 }
 
+/** Says how a key of the destination differs from the source; undefined if it does not. */
+function mismatchOf(pair: KeyPair<KeyValue>): MismatchKind | undefined {
+  if (pair.kind === 'equal') return undefined;
+  if (pair.kind === 'changed') return pair.differsIn === 'value' ? 'value' : 'lease';
+  return pair.kind === 'added' ? 'extra' : 'missing';
+}
+
 /**
- * Chooses what to compare. The source's revision is never older than this call, so a mirror that has
- * stopped does not pass. A mirror that is running is always a little behind: its checkpoint is
- * awaited, and tells which revisions belong together.
+ * Chooses the revisions to compare. The source's revision is never older than this call, so a
+ * mirror that has stopped does not pass. A running mirror is always a little behind, so this waits
+ * until its checkpoint has reached that revision. The checkpoint then says which revision of the
+ * source the destination is a copy of.
  * @throws MirrorError
  */
 export async function comparableRevisions(sides: Sides): Promise<ComparedRevisions> {
@@ -74,14 +88,18 @@ export async function comparableRevisions(sides: Sides): Promise<ComparedRevisio
       return { ...chosen, source: Math.min(revision, current) };
     }
     if (stored.modRevision !== seen.modRevision) {
+      // The checkpoint has moved, so the mirror is catching up. Keep waiting.
       seen = {
         modRevision: stored.modRevision,
         millis: clock.monotonicMillis(),
         isSearched: false,
       };
     } else if (clock.monotonicMillis() - seen.millis >= timeoutMillis) {
+      // The mirror seems to have stopped. Compare what there is.
       return chosen;
     } else if (state === 'exact' && !seen.isSearched) {
+      // The checkpoint may stand still only because the source has changed none of the mirrored
+      // keys. There is then nothing to wait for.
       seen.isSearched = true;
       if (await isUnchanged(sides, revision, start)) return chosen;
     }

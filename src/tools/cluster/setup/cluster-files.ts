@@ -21,6 +21,13 @@ import {
   unitFile,
 } from './settings-files.js';
 
+/*
+ * The work of `cluster init`. It makes all files in memory, and then writes them in one go:
+ * `authority/` has the new certificate authorities with their keys, `members/NAME/` has the
+ * configuration, the systemd unit and the certificates of each member, and `admin/` has a client
+ * certificate and the variables for `etcdctl`.
+ */
+
 /** With authentication enabled, the common name of a client is its user. */
 const ADMINISTRATOR: Holder = { commonName: 'root', names: [] };
 const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '::1'];
@@ -74,7 +81,8 @@ export async function writeClusterFiles(plan: ClusterPlan): Promise<WrittenClust
   };
 
   const forClients = await authority('ca', plan.authority);
-  // Whoever has a certificate that peers accept can change any key, whatever the permissions.
+  // Peers get an authority of their own if possible. Anybody with a certificate that peers accept
+  // can send Raft messages, and so change any key regardless of users and roles.
   const forPeers = await authority('peer-ca', plan.peerAuthority ?? plan.authority);
   for (const member of members) {
     const { name, host } = member;

@@ -6,7 +6,15 @@ import { syncHandle } from '../../../base/platform/files/sync-handle.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 
-/** Holds the files until all are written. Creating it also keeps out a second command. */
+/*
+ * Writes the output of `cluster init` so that a half-written set of keys and certificates is never
+ * taken for a complete one, and no existing file is overwritten.
+ */
+
+/**
+ * The subdirectory that holds the files until all are written. Only one command can create it, so
+ * it also keeps out a second command that runs at the same time.
+ */
 const STAGING = 'incomplete';
 
 export interface NewFile {
@@ -45,6 +53,9 @@ function requireEmpty(path: string, names: readonly string[]): void {
   throw new ToolError('failed', `${shownText(path)} is not empty`, { hint });
 }
 
+/**
+ * Writes the files into the staging directory, and then moves them up. Removes them on a failure.
+ */
 async function fill(path: string, files: readonly NewFile[]): Promise<void> {
   const staging = join(path, STAGING);
   const written = [staging];

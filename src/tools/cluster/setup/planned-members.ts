@@ -3,11 +3,16 @@ import { ToolError, type ToolErrorOptions } from '../../../base/tool-error.js';
 import { joinHostPort } from '../../../protocol/net/address.js';
 import { formatIp, parseIp } from '../../../protocol/tls/x509/ip-address.js';
 
+/*
+ * Parses and checks the members that the user gives to `cluster init`, such as `a=10.0.0.1`.
+ * Mistakes are refused here, because later they would only show as a cluster that does not start.
+ */
+
 /** etcd recommends at most seven members. More than this are a mistake in the command line. */
 const MAX_MEMBERS = 32;
 const DEFAULT_PORTS = { client: '2379', peer: '2380' };
 
-/** A name becomes a directory, and a word in `initial-cluster`. */
+/** Valid names of members. A name is also used for a directory, and within `initial-cluster`. */
 const NAME = /^[a-z\d][\w.-]{0,252}$/i;
 const MEMBER = /^([^=]*)=(?:\[([^\]]*)\]|([^:[\]]*))(?::(\d+):(\d+))?$/;
 const LABEL = /^(?!-)[a-z\d_-]{1,63}(?<!-)$/;

@@ -4,6 +4,11 @@ import { toYaml } from '../../../base/yaml.js';
 import { parseIp } from '../../../protocol/tls/x509/ip-address.js';
 import { httpsUrl, type PlannedMember } from './planned-members.js';
 
+/*
+ * The text files that `cluster init` writes: the configuration file and the systemd unit of each
+ * member, and the administrator's variables. They must work with etcd as well as with etcdkit.
+ */
+
 /** systemd creates directories below this one for a service. */
 const STATE_ROOT = '/var/lib/';
 
@@ -33,7 +38,8 @@ export function configurationFile(
   { configDir, dataDir }: Installation,
 ): string {
   const { name, host } = member;
-  // etcd binds only to addresses and to `localhost`.
+  // etcd listens only on IP addresses and on `localhost`, so a member with a host name listens on
+  // all addresses.
   const bound = parseIp(host) !== undefined || host === 'localhost' ? host : '0.0.0.0';
   const security = (pair: string, authority: string) => ({
     'cert-file': join(configDir, name, `${pair}.crt`),
@@ -100,7 +106,10 @@ export function unitFile(member: PlannedMember, installation: Installation): str
   ].join('\n');
 }
 
-/** @param word has no quotation marks, backslashes, `$` or control characters */
+/**
+ * Quotes a word for a systemd unit, if it needs that.
+ * @param word has no quotation marks, backslashes, `$` or control characters
+ */
 function unitWord(word: string): string {
   return /^[\w./-]+$/.test(word) ? word : `"${word.replaceAll('%', '%%')}"`;
 }

@@ -4,7 +4,12 @@ import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
 import { AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { Event_EventType } from '../../../protocol/proto/gen/mvccpb/kv.js';
+import { type Event, Event_EventType } from '../../../protocol/proto/gen/mvccpb/kv.js';
+
+/*
+ * The conditions that the command `wait` can wait for: the state of a key, or a healthy cluster.
+ * `wait-until.ts` tries a condition again and again until it holds.
+ */
 
 /** One look at a cluster, with connections of its own. */
 interface Attempt {
@@ -27,40 +32,63 @@ export interface KeyState {
   readonly wanted: 'exists' | 'gone' | Buffer;
 }
 
-/** Follows the key with a watch, so that a state that lasts only a moment counts too. */
-export function keyCondition({ key, isPrefix, wanted }: KeyState): Condition {
+/** Reads the key and then watches it, so that a state that lasts only a moment counts too. */
+export function keyCondition(state: KeyState): Condition {
+  const { key, isPrefix, wanted } = state;
   const range = isPrefix ? { key, rangeEnd: prefixEnd(key) } : { key };
-  const fits = (value: Buffer | undefined): boolean =>
-    typeof wanted === 'string'
-      ? (value === undefined) === (wanted === 'gone')
-      : value?.equals(wanted) === true;
-  const reason = (count: number): string => {
-    const name = shownKey(key);
-    if (isPrefix) return `${count === 1 ? '1 key begins' : `${count} keys begin`} with ${name}`;
-    if (count === 0) return `the key ${name} does not exist`;
-    return wanted === 'gone' ? `the key ${name} exists` : `the key ${name} has another value`;
-  };
   return async ({ connect, callOptions, onUnmet, signal }) => {
     const client = await connect();
     const request = { ...range, limit: 1, keysOnly: typeof wanted === 'string' };
     const { header, kvs, count } = await client.kv.range(request, callOptions());
-    if (fits(kvs[0]?.value)) return true;
-    onUnmet(reason(count));
+    if (isWanted(state, kvs[0]?.value)) return true;
+    onUnmet(unmetReason(state, count));
     if (signal.aborted) return false;
     const watched = { ...range, startRevision: (header?.revision ?? 0) + 1, requireLeader: true };
-    let left = count;
+    let existing = count;
     for await (const { events } of client.watch.watch(watched, { signal })) {
-      for (const [at, { type, kv }] of events.entries()) {
-        if (type === Event_EventType.DELETE) left--;
-        else if (kv?.version === 1) left++;
-        // Nobody can see the state in the middle of a transaction.
-        if (events[at + 1]?.kv?.modRevision === kv?.modRevision) continue;
-        if (fits(left === 0 ? undefined : kv?.value)) return true;
-      }
-      onUnmet(reason(left));
+      const after = applyEvents(state, existing, events);
+      if (after === 'reached') return true;
+      existing = after;
+      onUnmet(unmetReason(state, existing));
     }
     return false;
   };
+}
+
+/**
+ * Goes through the events of a watch. Returns `reached` if the wanted state held after one of
+ * their revisions, and otherwise the number of watched keys that exist afterwards.
+ * @param before the number of watched keys that existed before the events
+ */
+function applyEvents(
+  state: KeyState,
+  before: number,
+  events: readonly Event[],
+): number | 'reached' {
+  let existing = before;
+  for (const [at, { type, kv }] of events.entries()) {
+    if (type === Event_EventType.DELETE) existing--;
+    else if (kv?.version === 1) existing++;
+    // Only the end of a revision counts: no reader can see the state within a transaction.
+    if (events[at + 1]?.kv?.modRevision === kv?.modRevision) continue;
+    if (isWanted(state, existing === 0 ? undefined : kv?.value)) return 'reached';
+  }
+  return existing;
+}
+
+/** @param value undefined if the key, or every key with the prefix, does not exist */
+function isWanted({ wanted }: KeyState, value: Buffer | undefined): boolean {
+  if (wanted === 'exists') return value !== undefined;
+  if (wanted === 'gone') return value === undefined;
+  return value?.equals(wanted) === true;
+}
+
+/** Says why the wanted state does not hold while `count` of the watched keys exist. */
+function unmetReason({ key, isPrefix, wanted }: KeyState, count: number): string {
+  const name = shownKey(key);
+  if (isPrefix) return `${count === 1 ? '1 key begins' : `${count} keys begin`} with ${name}`;
+  if (count === 0) return `the key ${name} does not exist`;
+  return wanted === 'gone' ? `the key ${name} exists` : `the key ${name} has another value`;
 }
 
 /**

@@ -5,11 +5,18 @@ import type { Client } from '../../../client/client.js';
 import { GrpcCode, RpcError } from '../../../protocol/proto/errors.js';
 import type { Condition } from './conditions.js';
 
+/*
+ * The loop of the command `wait`. Scripts often call it before the cluster has started, so failed
+ * connections are no errors here, only reasons to try again.
+ */
+
 /** Pause between two attempts. */
 const RETRY_MILLIS = 250;
 /** A watch is replaced by a new read after this time, in case the cluster was restored meanwhile. */
 const MAX_WATCH_MILLIS = 30_000;
-/** Waiting does not cure these. */
+/**
+ * Errors with these codes end the wait at once, because another attempt would fail in the same way.
+ */
 const FINAL_CODES: ReadonlySet<number> = new Set([
   GrpcCode.InvalidArgument,
   GrpcCode.PermissionDenied,
@@ -27,7 +34,10 @@ export interface WaitOptions {
   /** With 0, the condition is tested once. */
   readonly timeoutMillis: number;
   readonly callMillis: number;
-  /** Each attempt has new connections, because old ones wait ever longer between their tries. */
+  /**
+   * Opens the connections for one attempt. Each attempt gets new ones, because an old connection
+   * waits longer and longer between its tries to reconnect, and would notice a started server late.
+   */
   readonly open: () => Connections;
 }
 
@@ -67,7 +77,8 @@ export async function waitUntil(
     } catch (error) {
       const code = codeOf(error);
       if (code === undefined || FINAL_CODES.has(code)) throw error;
-      // A call that the end of the time has cut short says less than the attempt before it.
+      // Near the end, a call may fail only because the wait's time is up. Keep the reason from the
+      // attempt before it then, which tells the user more.
       if (unmet === undefined || now() < end - RETRY_MILLIS) unmet = { error };
     } finally {
       timer.cancel();

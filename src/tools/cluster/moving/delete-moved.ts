@@ -1,0 +1,20 @@
+import type { DeleteAtSourceResponse } from '../../../protocol/proto/gen/etcdkitpb/follow.js';
+
+/*
+ * The work of `delete-moved`. To move keys to a new cluster, that cluster runs as a standby of the
+ * old one (its source) and is then promoted. The old cluster still has the keys afterwards. The
+ * promoted cluster deletes them there on request, a limited number with each call.
+ */
+
+/** Has the promoted cluster delete some of the moved keys at its source, from the key `start` on. */
+type DeleteFrom = (start: Buffer) => Promise<DeleteAtSourceResponse>;
+
+/** Deletes all moved keys at the source, and yields the number that each call has deleted. */
+export async function* deleteMovedKeys(deleteFrom: DeleteFrom): AsyncGenerator<number> {
+  let start = Buffer.alloc(0);
+  do {
+    const { keys, next } = await deleteFrom(start);
+    yield keys;
+    start = Buffer.from(next);
+  } while (start.length > 0);
+}
