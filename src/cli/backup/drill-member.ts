@@ -9,8 +9,9 @@ const NAME = 'default';
 const PEER_URLS = ['http://127.0.0.1:2380'];
 
 /**
- * Returns the options for a restore drill that runs its member in this process, on free loopback
- * ports.
+ * Returns the options for a drill, the trial restore of `backup verify --drill`. The restored
+ * member runs in this process, on free loopback ports. This is here and not in `tools/`, which may
+ * not import the server.
  */
 export async function drillInProcess(temporaryDirectory: string): Promise<DrillOptions> {
   const { planCluster } = await import('../../member/bootstrap/new-member.js');

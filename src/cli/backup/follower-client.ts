@@ -1,14 +1,23 @@
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { Client } from '../../client/client.js';
+import { RpcError } from '../../protocol/proto/errors.js';
 import { MemberChoice } from '../../tools/backup/segments/member-choice.js';
-import type { Session } from '../frame/connection/session.js';
+import { GaveUpError } from '../../tools/backup/segments/outage.js';
+import { CommandFailure, ExitCode } from '../exit.js';
+import { callFailure, type Session } from '../frame/connection/session.js';
+import { backupFailure } from './backup-failure.js';
+
+/*
+ * Connects `backup follow` to its cluster, and turns its errors into exit codes.
+ */
 
 /**
- * Connects a follower to one of the session's endpoints. `chooseMember` moves the client to the
- * member that is best then.
+ * Returns the client with which the backup follower watches the cluster. If there are several
+ * endpoints, the client is connected to just one, which `MemberChoice` picks. The follower calls
+ * `chooseMember` to pick again, for example when its member is cut off from the others.
  * @throws CommandFailure, RpcError, ToolError
  */
-export async function followedClient(
+export async function followerClient(
   session: Session,
   onWarning: (warning: string) => void,
 ): Promise<{ readonly client: Client; readonly chooseMember?: () => Promise<void> }> {
@@ -32,4 +41,18 @@ export async function followedClient(
   };
   const client = await session.client([await choose()]);
   return { client, chooseMember: async () => client.setEndpoints([await choose()]) };
+}
+
+/**
+ * Returns the failure with which `backup follow` ends. If it has given up after a long outage, the
+ * exit code is that of the error which caused the outage.
+ */
+export function followerFailure(error: unknown): unknown {
+  const cause = error instanceof GaveUpError ? error.cause : error;
+  const failure =
+    cause instanceof RpcError ? callFailure(cause, ExitCode.BadConnection) : backupFailure(cause);
+  if (!(error instanceof GaveUpError)) return failure;
+  const exitCode = failure instanceof CommandFailure ? failure.exitCode : ExitCode.Error;
+  const hint = '--give-up-after sets how long backup follow keeps trying';
+  return new CommandFailure(exitCode, error.message, { cause, hint });
 }

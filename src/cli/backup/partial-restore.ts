@@ -5,7 +5,7 @@ import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-sna
 import { requireSound } from '../../tools/sources/completeness.js';
 import type { Source, SourceOptions } from '../../tools/sources/open/open-source.js';
 import { olderBackups } from '../../tools/sources/open/stored-history.js';
-import { prefixRange } from '../../tools/sources/source.js';
+import { prefixRange, type SourceRange } from '../../tools/sources/source.js';
 import {
   type KeyKind,
   type KeyPlan,
@@ -31,6 +31,12 @@ import { keyCount, outcomeLine, printReport, runWrite, type Summary } from '../w
 import { type WriteTarget, writeTarget } from '../write/write-target.js';
 import type { BackupRestoreFlags } from './restore-flags.js';
 import { selectionToPutBack } from './restore-flags.js';
+
+/*
+ * `backup restore --to CLUSTER`: puts some keys of a backup back into a running cluster, instead of
+ * creating a new one. `tools/write/key-restore-plan.ts` decides what is written. This file passes
+ * the flags to it, and prints the differences and the result.
+ */
 
 const SIGNS: Readonly<Record<KeyKind, string>> = {
   added: '+',
@@ -67,11 +73,11 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
     terminal,
     range,
   );
-  const { client, cluster, callOptions, isDryRun, isJson, write } = target;
+
   const name = snapshot.isChosen ? `the backup ${snapshot.manifest?.name}` : source.name;
   await withProgress(
     terminal,
-    isJson ? 'json' : 'simple',
+    target.isJson ? 'json' : 'simple',
     'reading the backup',
     async (onProgress) => {
       const backup = await source.keys({
@@ -86,65 +92,101 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
         const state = { source: backup, revision: sourceOptions.state?.revision };
         return restoreSelection({ ...state, selection, olderSources, requireSound }, target);
       }
-      const { header } = await client.kv.range({ key: range.key, countOnly: true }, callOptions());
-      const grantsLeases = carriesLeases(options, header?.clusterId ?? 0n);
-      const plan = await planKeyRestore({
-        from: { source: backup, revision: (await backup.revisions()).current },
-        into: cluster,
-        range,
-        replaces: flags.overwrite ? 'all' : 'older',
-        deletesCreated: flags['delete-created'],
-        lostLeases: grantsLeases ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',
-        keepsLeasedObjects: flags['with-leases'] || flags['without-leases'],
-        objects: objectOptions(target),
-        decoding: target.decoding,
-      });
-      const summary = await showPlan(plan, target);
-      await requireSound(backup);
-      // The result for the keys comes before the objects, and the last line has the common fields.
-      const keysResult = (report: WriteReport) =>
-        isDryRun ? { lines: [], fields: { summary } } : resultOf(report);
-      const listeners = objectListeners(target, true);
-      const report = await runWrite(plan, {
-        ...target,
-        ...listeners,
-        lineOf: () => '',
-        onOutcomes: (outcomes) =>
-          write(outcomes.map((each) => lineOf(each, isJson, grantsLeases)).join('')),
-        async beforeObjects(planned, soFar) {
-          const { lines, fields } = keysResult(soFar);
-          if (soFar.objects.length === 0)
-            for (const line of isJson ? [JSON.stringify(fields)] : lines) await write(`${line}\n`);
-          await listeners.beforeObjects?.(planned, soFar);
-        },
-      });
-      const kubernetes = objectsJson(report);
-      const lines = [
-        `${objectCount(report.writtenObjects)} ${isDryRun ? 'would be ' : ''}restored`,
-      ];
-      await printReport(
-        report,
-        kubernetes ? { lines, fields: { kubernetes } } : keysResult(report),
-        target,
-      );
-      // The leases are read only while keys are written.
-      await requireSound(backup);
-      await requireWritten(report, 'restore');
+      await putBackRange(backup, range, target, options);
     },
   );
 }
 
-/**
- * A lease that the backup's own cluster lacks has ended, and its keys with it. Another cluster has
- * never had the lease. Proxies may leave the cluster id out.
- */
-function carriesLeases({ snapshot, flags, given }: PutBackOptions, clusterId: bigint): boolean {
-  if (given.has('with-leases') || flags['without-leases']) return flags['with-leases'];
-  const { manifest } = snapshot;
-  if (manifest === undefined || clusterId === 0n) return false;
-  return manifest.clusterId.padStart(16, '0') !== clusterId.toString(16).padStart(16, '0');
+/** Plans the restore of a range of keys, shows the plan, and carries it out. */
+async function putBackRange(
+  backup: Awaited<ReturnType<Source['keys']>>,
+  range: SourceRange,
+  target: WriteTarget,
+  options: PutBackOptions,
+): Promise<void> {
+  const { flags } = options;
+  const { client, cluster, callOptions } = target;
+  const { header } = await client.kv.range({ key: range.key, countOnly: true }, callOptions());
+  const lostLeases = lostLeaseHandling(options, header?.clusterId ?? 0n);
+  const plan = await planKeyRestore({
+    from: { source: backup, revision: (await backup.revisions()).current },
+    into: cluster,
+    range,
+    replaces: flags.overwrite ? 'all' : 'older',
+    deletesCreated: flags['delete-created'],
+    lostLeases,
+    keepsLeasedObjects: flags['with-leases'] || flags['without-leases'],
+    objects: objectOptions(target),
+    decoding: target.decoding,
+  });
+  const summary = await showPlan(plan, target);
+  await requireSound(backup);
+  const report = await writeAndReport(plan, summary, lostLeases === 'grant', target);
+  // The backup's leases are read only while keys are written, so damage to them shows only now.
+  await requireSound(backup);
+  await requireWritten(report, 'restore');
 }
 
+/**
+ * Writes the keys of a plan, and prints what became of them. If the range has Kubernetes objects,
+ * these are written last: the result for the plain keys is printed before them, and the final
+ * report is that of the objects.
+ */
+async function writeAndReport(
+  plan: KeyPlan,
+  summary: Record<KeyKind, number>,
+  grantsLeases: boolean,
+  target: WriteTarget,
+): Promise<WriteReport> {
+  const { isDryRun, isJson, write } = target;
+  const keysResult = (report: WriteReport) =>
+    isDryRun ? { lines: [], fields: { summary } } : resultOf(report);
+  const listeners = objectListeners(target, true);
+  const report = await runWrite(plan, {
+    ...target,
+    ...listeners,
+    lineOf: () => '',
+    onOutcomes: (outcomes) =>
+      write(outcomes.map((each) => lineOf(each, isJson, grantsLeases)).join('')),
+    async beforeObjects(planned, soFar) {
+      const { lines, fields } = keysResult(soFar);
+      if (soFar.objects.length === 0) {
+        for (const line of isJson ? [JSON.stringify(fields)] : lines) await write(`${line}\n`);
+      }
+      await listeners.beforeObjects?.(planned, soFar);
+    },
+  });
+  const kubernetes = objectsJson(report);
+  const lines = [`${objectCount(report.writtenObjects)} ${isDryRun ? 'would be ' : ''}restored`];
+  const result = kubernetes ? { lines, fields: { kubernetes } } : keysResult(report);
+  await printReport(report, result, target);
+  return report;
+}
+
+/**
+ * Says what becomes of a key whose lease the cluster does not have: the lease is granted, the key
+ * is written without it (`drop`), or the key is skipped.
+ *
+ * Without a flag, that depends on where the backup is from. If the backup's own cluster lacks the
+ * lease, the lease has ended, and its keys were meant to go with it. Another cluster has never had
+ * the lease, so it is granted there.
+ * @param clusterId 0 if it is unknown, because a proxy has left it out
+ */
+function lostLeaseHandling(
+  { snapshot: { manifest }, flags, given }: PutBackOptions,
+  clusterId: bigint,
+): 'grant' | 'drop' | 'skip' {
+  if (flags['without-leases']) return 'drop';
+  if (given.has('with-leases')) return flags['with-leases'] ? 'grant' : 'skip';
+  if (manifest === undefined || clusterId === 0n) return 'skip';
+  const isOwnCluster =
+    manifest.clusterId.padStart(16, '0') === clusterId.toString(16).padStart(16, '0');
+  return isOwnCluster ? 'skip' : 'grant';
+}
+
+/**
+ * Prints a line for each key that differs, and a summary. Returns the number of keys of each kind.
+ */
 async function showPlan(
   plan: KeyPlan,
   { isJson, isDryRun, write }: WriteTarget,
@@ -162,7 +204,10 @@ async function showPlan(
   return counts;
 }
 
-/** Names a key that is not as wanted, except a conflict, which the plan has shown. */
+/**
+ * Returns the line for a key that was not restored, with the reason. Returns nothing for a key that
+ * was restored, or for a conflict, which {@link showPlan} has already printed.
+ */
 function lineOf(
   { key, result, reason }: KeyOutcome,
   isJson: boolean,

@@ -9,6 +9,13 @@ import { requireAtMostOne } from '../frame/args/time-flags.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
 import { SOURCE_FLAGS } from '../sources/source-flags.js';
 
+/*
+ * The flags of `backup restore`, and which of them go together. The command has two modes with
+ * different flags: it creates data directories, or it puts keys back into a running cluster. The
+ * value of `--to` selects the mode. After `resolvedInput`, `into` is set for a cluster and empty
+ * otherwise.
+ */
+
 /** Flags of a restore into new data directories, in addition to those of `snapshot restore`. */
 const CLUSTER_FLAGS = {
   'all-members': boolFlag(
@@ -25,8 +32,12 @@ const CLUSTER_FLAGS = {
   ),
 };
 
-/** `--name` is also a flag of `snapshot restore`, and has its type. */
+/**
+ * The flags that select Kubernetes objects, except `--name`. That flag also names the restored
+ * member, and is declared as in `snapshot restore`.
+ */
 const { name: _names, ...OBJECT_FLAGS } = OBJECT_RESTORE_FLAGS;
+/** The flags for plain keys, which cannot be combined with a selection of Kubernetes objects. */
 const KEY_FLAGS = ['prefix', 'all-keys', 'with-leases', 'without-leases', 'delete-created'];
 
 /** Flags of a restore into a running cluster. */
@@ -77,8 +88,9 @@ export type BackupRestoreFlags = FlagValues<typeof BACKUP_RESTORE_FLAGS>;
 type Input = ParsedArguments<typeof BACKUP_RESTORE_FLAGS>;
 
 /**
- * Returns the command line with the source as its argument, the key as the value of `--prefix`, and
- * `--to` as `--into` or `--data-dir`.
+ * Brings the two spellings of the command into one form. The result has the location of the backups
+ * as its only argument, the key as the value of `--prefix`, and the value of `--to` in `--into`
+ * (for a cluster) or in `--data-dir`.
  * @throws CommandFailure
  */
 export function resolvedInput(input: Input): Input {
@@ -119,37 +131,8 @@ export function selectionToPutBack(
  * @throws CommandFailure
  */
 export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<string>): void {
-  if (flags.into === '') {
-    const [partial] = Object.keys(PARTIAL_FLAGS).filter((name) => given.has(name));
-    if (partial !== undefined) {
-      throw badArguments(
-        `--${partial} needs --into or --to with the endpoint or context:NAME of a running cluster`,
-      );
-    }
-  } else {
-    const target = given.has('to') ? '--to with a cluster' : '--into';
-    const whole = { ...RESTORE_FLAGS, ...CLUSTER_FLAGS };
-    const [other] = Object.keys(whole).filter((name) => name !== 'name' && given.has(name));
-    if (other !== undefined) throw badArguments(`${target} excludes --${other}`);
-    const isSelected = selectionToPutBack(flags, given) !== undefined;
-    if (!isSelected && given.has('prefix') === flags['all-keys']) {
-      throw badArguments(
-        `${target} needs the --prefix of the keys to put back, or else --all-keys`,
-        {
-          hint: '--namespace, --kind and --name select Kubernetes objects instead',
-        },
-      );
-    }
-    if (flags['with-leases'] && flags['without-leases']) {
-      throw badArguments('--with-leases excludes --without-leases');
-    }
-    const destroys = flags.overwrite || flags['delete-created'];
-    if (given.has('prefix') && flags.prefix === '' && destroys && !flags['dry-run']) {
-      throw badArguments('--prefix must not be empty with --overwrite or --delete-created', {
-        hint: 'if the value comes from a variable, check that it is set; --all-keys takes all keys',
-      });
-    }
-  }
+  if (flags.into === '') refuseFlagsForCluster(given);
+  else checkFlagsForCluster(flags, given);
   if (flags['if-missing'] && flags['disable-auth']) {
     throw badArguments('--if-missing excludes --disable-auth', {
       hint: 'an existing member would keep its passwords, and a later restore would open the cluster unnoticed; restore once, into a new directory',
@@ -163,5 +146,39 @@ export function checkRestoreFlags(flags: BackupRestoreFlags, given: ReadonlySet<
   );
   if (flags['all-members'] && single !== undefined) {
     throw badArguments(`--all-members excludes --${single}`);
+  }
+}
+
+/** For a restore into data directories: refuses the flags that need a running cluster. */
+function refuseFlagsForCluster(given: ReadonlySet<string>): void {
+  const partial = Object.keys(PARTIAL_FLAGS).find((name) => given.has(name));
+  if (partial === undefined) return;
+  throw badArguments(
+    `--${partial} needs --into or --to with the endpoint or context:NAME of a running cluster`,
+  );
+}
+
+/** Checks the flags of a restore into a running cluster. */
+function checkFlagsForCluster(flags: BackupRestoreFlags, given: ReadonlySet<string>): void {
+  const target = given.has('to') ? '--to with a cluster' : '--into';
+  const forDirectories = Object.keys({ ...RESTORE_FLAGS, ...CLUSTER_FLAGS });
+  const other = forDirectories.find((name) => name !== 'name' && given.has(name));
+  if (other !== undefined) throw badArguments(`${target} excludes --${other}`);
+
+  // Unless objects are selected, exactly one of --prefix and --all-keys says which keys are meant.
+  const selectsObjects = selectionToPutBack(flags, given) !== undefined;
+  if (!selectsObjects && given.has('prefix') === flags['all-keys']) {
+    throw badArguments(`${target} needs the --prefix of the keys to put back, or else --all-keys`, {
+      hint: '--namespace, --kind and --name select Kubernetes objects instead',
+    });
+  }
+  if (flags['with-leases'] && flags['without-leases']) {
+    throw badArguments('--with-leases excludes --without-leases');
+  }
+  const destroys = flags.overwrite || flags['delete-created'];
+  if (given.has('prefix') && flags.prefix === '' && destroys && !flags['dry-run']) {
+    throw badArguments('--prefix must not be empty with --overwrite or --delete-created', {
+      hint: 'if the value comes from a variable, check that it is set; --all-keys takes all keys',
+    });
   }
 }

@@ -3,8 +3,10 @@ import type { RecoveredSnapshot } from '../../tools/backup/restore/recovered-sna
 import type { BackupRestoreFlags } from './restore-flags.js';
 
 /**
- * Completes `--name` with the peer URLs that a backup knows. Also returns what to tell the user
- * about the members after the restore.
+ * Completes the flags of `backup restore` with the members that the backup records. If `--name` is
+ * one of them, its peer URLs and the other members are filled in, so the user need not type them.
+ * Flags that the user has given always win. Also returns what to tell the user about the members
+ * after the restore.
  */
 export async function withKnownMembers(
   { path, manifest, revision, hasOtherMembers }: RecoveredSnapshot,

@@ -6,13 +6,19 @@ import { withSnapshotHint } from '../cluster/snapshot-refusal.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { callFailure, type Session } from '../frame/connection/session.js';
 
+/*
+ * Chooses the member that `backup run` and `backup follow` take a snapshot from.
+ * `tools/backup/snapshot-source.ts` makes the choice. This file gives it the command's connections,
+ * and turns the failure of each endpoint into a message and an exit code.
+ */
+
 /** Time limit for reading the metrics of a member. */
 const METRICS_MILLIS = 2000;
 
 /**
- * Chooses the source of a backup: the first up-to-date endpoint of the cluster that most serve.
- * @throws CommandFailure that says why each endpoint cannot be used. The source's snapshot throws
- *   such a failure too if the member sends none of it.
+ * Returns the first endpoint that is up to date, of the cluster that most of the endpoints serve.
+ * @throws CommandFailure that says why each endpoint cannot be used. Reading the snapshot of the
+ *   result throws such a failure too, if the member refuses before it has sent anything
  */
 export async function chooseSource(session: Session): Promise<SnapshotSource> {
   const { chooseMember } = await import('../../tools/backup/snapshot-source.js');
@@ -44,7 +50,10 @@ export async function chooseSource(session: Session): Promise<SnapshotSource> {
   );
 }
 
-/** Before 3.6, etcd tells its quota only in its metrics. Without them, a restore estimates it. */
+/**
+ * Reads a member's quota from its metrics, because before 3.6 etcd does not have it in its status.
+ * Returns undefined if the metrics cannot be read; a restore then estimates the quota.
+ */
 async function quotaOf({ tls }: Session, endpoint: string): Promise<number | undefined> {
   const { readMetrics } = await import('../../client/server-metrics.js');
   const source = { endpoint, path: '/metrics', tls, environment: nodeEnvironment };
@@ -52,7 +61,10 @@ async function quotaOf({ tls }: Session, endpoint: string): Promise<number | und
   return Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(text)?.[1]) || undefined;
 }
 
-/** Passes the parts on. An error before the first part is a refusal, not a cut-off download. */
+/**
+ * Yields the parts of a snapshot. An error before the first part is passed to `refusal`, so that
+ * the user is told that the member has refused, not that the download was cut off.
+ */
 async function* begun(
   parts: AsyncIterable<SnapshotPart>,
   refusal: (error: RpcError) => Promise<CommandFailure>,

@@ -2,8 +2,14 @@ import { isoText, lengthText, type Period, totalMillis } from '../../tools/backu
 import type { WindowCheck } from '../../tools/backup/restore/check-backups.js';
 import { gapText, keySpans, type Span } from '../../tools/backup/spans.js';
 
+/*
+ * Prints what a store can restore, for `backup list` and `backup verify --window`. A *span* is a
+ * range of revisions of which none is missing (`tools/backup/spans.ts`). Its *untimed* periods are
+ * those for which no backup follower recorded when each revision was made.
+ */
+
 const COLUMNS = ['RESTORABLE FROM', 'UNTIL', 'REVISIONS', 'GAP BEFORE'];
-/** Number of periods without times that are named. JSON has all. */
+/** The text lists only this many of the latest untimed periods. The JSON output has all of them. */
 const SHOWN_UNTIMED = 5;
 
 export function spanJson(span: Span, nowMillis = span.untilMillis): object {

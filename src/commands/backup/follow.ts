@@ -6,14 +6,13 @@ import { COMPRESSION_FLAG } from '../../cli/backup/compression-flag.js';
 import { KEEP_FLAGS, retentionOf } from '../../cli/backup/keep-flags.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { savedText } from '../../cli/backup/saved-text.js';
-import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
+import { badArguments } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { abortedBySignals } from '../../cli/frame/terminal/interruption.js';
 import { ENCRYPTION_FLAGS, encryptionKeysOf } from '../../cli/sources/key-flags.js';
-import { RpcError } from '../../protocol/proto/errors.js';
-import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+
 import { compressionOf } from '../../tools/backup/compression-kind.js';
 import { OutcomeRecorder } from '../../tools/backup/outcome-recorder.js';
 import type { FollowerEvent } from '../../tools/backup/segments/follower-options.js';
@@ -72,19 +71,18 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
     this.requireFormat();
     const retention = await retentionOf(flags);
     offerNativeCrc32c(loadNativeCrc32c);
-    const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const { openStore } = await import('../../tools/backup/open-store.js');
-    const { followBackups } = await import('../../tools/backup/follow-backups.js');
-    const { callFailure } = await import('../../cli/frame/connection/session.js');
-    const { GaveUpError } = await import('../../tools/backup/segments/outage.js');
+    const { followBackups, requireAllRevisions } = await import(
+      '../../tools/backup/follow-backups.js'
+    );
     const { chooseSource } = await import('../../cli/backup/source-choice.js');
-    const { followedClient } = await import('../../cli/backup/followed-client.js');
+    const { followerClient, followerFailure } = await import('../../cli/backup/follower-client.js');
     const metrics = new OutcomeRecorder(flags['metrics-file'], (problem) => this.#log(problem));
     await this.withSession(async (session) => {
       try {
         const keys = await encryptionKeysOf(flags, this.terminal);
         const store = await openStore(flags.to);
-        const { client, chooseMember } = await followedClient(session, (warning) =>
+        const { client, chooseMember } = await followerClient(session, (warning) =>
           this.#log(`Warning: ${warning}`),
         );
         requireAllRevisions((await client.maintenance.status(session.deadline())).follow);
@@ -110,15 +108,7 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
         });
       } catch (error) {
         metrics.record('follow', undefined);
-        const cause = error instanceof GaveUpError ? error.cause : error;
-        const failure =
-          cause instanceof RpcError
-            ? callFailure(cause, ExitCode.BadConnection)
-            : backupFailure(cause);
-        if (!(error instanceof GaveUpError)) throw failure;
-        const exitCode = failure instanceof CommandFailure ? failure.exitCode : ExitCode.Error;
-        const hint = '--give-up-after sets how long backup follow keeps trying';
-        throw new CommandFailure(exitCode, error.message, { cause, hint });
+        throw followerFailure(error);
       } finally {
         await metrics.flush();
       }
@@ -143,12 +133,4 @@ export default class BackupFollow extends ClientCommand<typeof FLAGS> {
       this.terminal.out(`Removed ${what} ${event.backup}: ${event.reason}\n`);
     }
   }
-}
-
-/** In a cluster that follows only some keys, each gap in the revisions would start a full backup. */
-function requireAllRevisions(follow: FollowStatus | undefined): void {
-  if (follow === undefined || follow.phase === 'promoted' || follow.prefixes.length === 0) return;
-  const message = 'this cluster follows some keys of another, so its revisions have gaps';
-  const hint = `Until the promotion, run backup follow on ${follow.endpoints.join(',')}, or use backup run here.`;
-  throw new CommandFailure(ExitCode.Error, message, { hint });
 }

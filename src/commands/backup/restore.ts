@@ -61,7 +61,8 @@ export default class BackupRestore extends RestoreCommand {
     const format = flags.into === '' ? this.format : this.requireFormat();
     if (flags['if-missing'] && (await this.#keepsMember(flags))) return;
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
-    // A wrong file shall not cost a download.
+    // Read the files that the flags for decoding name, so that a mistake in them shows before the
+    // backup is downloaded.
     await decodeOptions(flags);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
     const isOneMember = flags.into === '' && !flags['all-members'];
@@ -83,7 +84,10 @@ export default class BackupRestore extends RestoreCommand {
     return this.parsedArguments.flags.debug === true ? 'info' : 'warn';
   }
 
-  /** Returns whether the data directory has a member, and then says that it stays. */
+  /**
+   * For `--if-missing`: returns whether the data directory already has a member, and if so tells
+   * the user that nothing is restored.
+   */
   async #keepsMember(flags: BackupRestoreFlags): Promise<boolean> {
     const { hasMember } = await import('../../tools/files/snapshot-restore/restore-target.js');
     const directory = dataDirectoryOf(flags);
@@ -135,6 +139,7 @@ export default class BackupRestore extends RestoreCommand {
     await this.write(isJson(this.format) ? reportJson(report) : reportText(report));
   }
 
+  /** Writes some keys or Kubernetes objects of the backup into a running cluster. */
   async #putBack(
     snapshot: RecoveredSnapshot,
     flags: BackupRestoreFlags,
@@ -168,17 +173,11 @@ export default class BackupRestore extends RestoreCommand {
  * Returns the flags. If `--for` is set without `--bump-revision`, adds a safe `--bump-revision`.
  */
 async function bumped(
-  { revision, knownRevision, knownMillis, manifest }: RecoveredSnapshot,
+  snapshot: RecoveredSnapshot,
   flags: BackupRestoreFlags,
 ): Promise<BackupRestoreFlags> {
   if (flags.for === '' || flags['bump-revision'] > 0n) return flags;
-  const { safeRevisionBump } = await import('../../tools/backup/revision-bump.js');
-  const missed = revision === undefined ? 0 : Math.max(0, knownRevision - revision);
-  const since = knownMillis ?? (manifest && Date.parse(manifest.startedAt));
-  const age = since === undefined ? 0 : nodeClock.wallMillis() - since;
-  return {
-    ...flags,
-    'bump-revision': BigInt(safeRevisionBump(missed, age)),
-    'mark-compacted': true,
-  };
+  const { revisionBumpFor } = await import('../../tools/backup/revision-bump.js');
+  const bump = revisionBumpFor(snapshot, nodeClock.wallMillis());
+  return { ...flags, 'bump-revision': BigInt(bump), 'mark-compacted': true };
 }

@@ -81,7 +81,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = FLAGS;
 
-  /** An endpoint that fails gets a plain warning or error instead. */
+  /** The client logs nothing, because the command itself reports each endpoint that fails. */
   protected override readonly loggerName = undefined;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
@@ -130,7 +130,10 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     }
   }
 
-  /** Writes a failure to the metrics. A failure to do so must not replace the first one. */
+  /**
+   * Records a failed backup in the metrics file. If that fails too, it is only mentioned, so that
+   * the command still ends with the error of the backup.
+   */
   async #recordFailure(metricsFile: string): Promise<void> {
     await recordOutcome(metricsFile, 'backup', undefined).catch((refusal: unknown) => {
       this.terminal.error(`the metrics are not written: ${errorMessage(refusal)}\n`);
@@ -183,7 +186,10 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     signal.throwIfAborted();
   }
 
-  /** Makes a backup. Returns the failures of the steps after it. */
+  /**
+   * Makes a backup. Returns the errors of the later steps, which write the metrics and remove old
+   * backups; the backup is complete in spite of them.
+   */
   async #backUp(
     { session, store, compression, keys, retention, metricsFile }: Plan,
     signal: AbortSignal,
@@ -225,6 +231,7 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     }
   }
 
+  /** For `--to -`: writes the compressed snapshot to standard output. */
   async #writeOut(session: Session, flags: FlagValues<typeof FLAGS>): Promise<void> {
     const keys = await encryptionKeysOf(flags, this.terminal);
     const { packedSnapshot } = await import('../../tools/backup/snapshot-stream.js');

@@ -1,4 +1,4 @@
-import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
+import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { ToolError } from '../../base/tool-error.js';
 import { METRICS_FLAG } from '../../cli/backup/metrics-flag.js';
 import { badArguments, CommandFailure, ExitCode } from '../../cli/exit.js';
@@ -8,7 +8,7 @@ import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
-import { isLatest } from '../../tools/backup/recovery-target.js';
+import { isLatest, type RecoveryTarget } from '../../tools/backup/recovery-target.js';
 import type { BackupCheck } from '../../tools/backup/restore/check-backups.js';
 import type { WindowDemand } from '../../tools/backup/spans.js';
 import { unpacking } from '../../tools/sources/open/open-source.js';
@@ -58,16 +58,7 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
     const { flags, positionals } = input;
     const path = singleArgument(positionals, 'backup verify requires exactly one argument');
     const format = this.requireFormat();
-    const metricsFile = flags['metrics-file'];
-    const demand = await demandOf(flags.window, flags['max-age']);
-    if (metricsFile !== '' && !flags.drill && demand === undefined) {
-      throw badArguments('--metrics-file needs --drill, --window or --max-age');
-    }
-    const state = chosenState(flags);
-    if (flags.all && !isLatest(state)) throw badArguments('--all excludes --rev and --time');
-    if (demand !== undefined && !isLatest(state)) {
-      throw badArguments('--window and --max-age exclude --rev and --time');
-    }
+    const { state, demand } = await whatToCheck(flags);
     const { windowJson, windowText } = await import('../../cli/backup/span-report.js');
     const { checkBackups } = await import('../../tools/backup/restore/check-backups.js');
     const { drillInProcess } = await import('../../cli/backup/drill-member.js');
@@ -80,25 +71,49 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
         state,
         drillIn: flags.drill ? drillInProcess : undefined,
         demand,
-        metricsFile,
+        metricsFile: flags['metrics-file'],
       }),
     );
+    const windowLines = format === 'json' ? windowJson : windowText;
+    const backupLine = format === 'json' ? jsonOf : textOf;
     const states = new Set<BackupCheck['state']>();
     let refusal: string | undefined;
     for await (const check of checks) {
       states.add(check.state);
       if (check.state === 'refused') refusal ??= check.problem;
-      if (check.part === 'window')
-        await this.write((format === 'json' ? windowJson : windowText)(check));
-      else await this.write(`${format === 'json' ? jsonOf(check) : textOf(check, flags.drill)}\n`);
+      if (check.part === 'window') await this.write(windowLines(check));
+      else await this.write(`${backupLine(check, flags.drill)}\n`);
     }
+    // The worst finding gives the exit code.
     if (states.has('damaged')) throw new CommandFailure(ExitCode.Error);
     if (refusal !== undefined) throw new ToolError('io', refusal);
     if (states.has('unreadable')) throw new CommandFailure(ExitCode.InvalidInput);
   }
 }
 
-/** @throws ToolError */
+/**
+ * Reads the flags that choose the backups, and checks that they can be used together.
+ * @throws CommandFailure, ToolError
+ */
+async function whatToCheck(
+  flags: FlagValues<typeof FLAGS>,
+): Promise<{ readonly state: RecoveryTarget; readonly demand: WindowDemand | undefined }> {
+  const demand = await demandOf(flags.window, flags['max-age']);
+  if (flags['metrics-file'] !== '' && !flags.drill && demand === undefined) {
+    throw badArguments('--metrics-file needs --drill, --window or --max-age');
+  }
+  const state = chosenState(flags);
+  if (flags.all && !isLatest(state)) throw badArguments('--all excludes --rev and --time');
+  if (demand !== undefined && !isLatest(state)) {
+    throw badArguments('--window and --max-age exclude --rev and --time');
+  }
+  return { state, demand };
+}
+
+/**
+ * Parses `--window` and `--max-age`. Returns undefined if neither is given.
+ * @throws ToolError
+ */
 async function demandOf(window: string, maxAge: string): Promise<WindowDemand | undefined> {
   if (window + maxAge === '') return undefined;
   const { parseLength } = await import('../../tools/backup/period.js');
@@ -108,6 +123,7 @@ async function demandOf(window: string, maxAge: string): Promise<WindowDemand | 
   };
 }
 
+/** The JSON field `isSound` for each result. It is null if the backup could not be checked. */
 const IS_SOUND = { sound: true, damaged: false, unreadable: null, refused: null } as const;
 
 function jsonOf({ name, part, state, ...facts }: BackupCheck): string {

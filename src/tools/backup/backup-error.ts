@@ -14,7 +14,10 @@ import { BackupKeyError } from './encryption-keys.js';
 import { StoreError, StoreLocationError } from './store.js';
 import { UnpackRefusal } from './unpacking/refusal.js';
 
-/** Turns the known errors of stores, keys, files and databases into a {@link ToolError}. */
+/**
+ * Turns the known errors of stores, encryption keys, files and databases into a {@link ToolError},
+ * whose kind gives a backup command its exit code. Any other error is returned unchanged.
+ */
 export function backupError(error: unknown): unknown {
   if (error instanceof StoreError) return failure('io', error.message, error);
   if (error instanceof StoreLocationError) return failure('invalid-argument', error.message, error);

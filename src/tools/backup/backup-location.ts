@@ -9,6 +9,12 @@ import { backupOf, type Manifest, ManifestError } from './manifest.js';
 import { isBucket, isUrl, openStore } from './open-store.js';
 import { type BackupStore, StoreError } from './store.js';
 
+/*
+ * Works out what the user means by the location given to `backup restore`, `backup verify` or
+ * `--from`. It may be a whole store (a directory, or a prefix in a bucket), the file of one backup
+ * in a store, or a snapshot that another tool has made, which has no manifest.
+ */
+
 /** Splits the URL of a bucket into a prefix, the name behind it, and the options. */
 const NAME_IN_BUCKET = /^(\w+:\/\/[^/?]+\/(?:[^?]*\/)?)([^/?]+)(\?.*)?$/i;
 /** In a bucket, a name with one of these extensions is a file. Any other name may be a prefix. */
@@ -29,7 +35,7 @@ export interface BackupTarget {
    * manifest.
    */
   readonly isNamed?: boolean | undefined;
-  /** Of the whole store; undefined if the snapshot has no manifest. */
+  /** The inventory of the whole store; undefined if the snapshot has no manifest. */
   readonly inventory?: Inventory | undefined;
 }
 

@@ -4,6 +4,12 @@ import { type Manifest, problemOf } from './manifest.js';
 import type { Period } from './period.js';
 import type { BackupStore } from './store.js';
 
+/*
+ * The Prometheus gauges `etcdkit_backup_*`, with which operators alert on failed or missing
+ * backups. A server that makes its own backups exports them, and the commands write them to a file
+ * (`metrics-file.ts`). A *drill* is a trial restore (`drill.ts`).
+ */
+
 const METRIC_PREFIX = 'etcdkit_backup_';
 /** Number of recent backups that are searched for the last drill. */
 const MAX_MANIFESTS = 100;
@@ -58,7 +64,7 @@ export class OutcomeGauges {
   }
 }
 
-/** Gauges for both ends of the newest span. */
+/** Gauges for the start and the end of the latest period of which every state can be restored. */
 export class RestorableGauges {
   readonly #from: { with(): Gauge };
   readonly #until: { with(): Gauge };

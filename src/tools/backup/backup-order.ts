@@ -1,6 +1,13 @@
 import { backupName, backupOf, type Manifest } from './manifest.js';
 import type { StoredFile } from './store.js';
 
+/*
+ * Puts backups into the order in which they were really made. A backup is named after the time of
+ * its start, so the names normally give that order. But a backup that was made while a clock was
+ * ahead would sort last for a long time, and would be restored as "the latest". Each manifest
+ * therefore lists the backups that already existed although their names are later (`made_after`).
+ */
+
 /** A time that is further ahead than this comes from a wrong clock. */
 const CLOCK_TOLERANCE_MILLIS = 5 * 60 * 1000;
 /** Limit of {@link Manifest.made_after}. */
@@ -20,7 +27,10 @@ export function backupNames(files: readonly StoredFile[]): string[] {
   return [...new Set(files.flatMap(({ name }) => backupOf(name) ?? []))].sort();
 }
 
-/** Returns {@link Manifest.made_after} for a backup that starts now. */
+/**
+ * Returns the existing backups whose names are later than that of a backup that starts now. They go
+ * into its {@link Manifest.made_after}.
+ */
 export function laterNames(files: readonly StoredFile[], nowMillis: number): string[] {
   const own = backupName(nowMillis);
   return backupNames(files)
@@ -51,7 +61,11 @@ export function inOrderOfMaking<T extends Named>(backups: readonly T[], nowMilli
   return newestFirst.reverse();
 }
 
-/** For a manifest of an earlier release: the backups from the future whose state it has passed. */
+/**
+ * Stands in for `made_after` in a manifest of an earlier release, which lacks the field. Returns
+ * the backups of the same cluster that are dated in the future but have a lower revision than
+ * `manifest`, and so must have been made before it.
+ */
 function overtaken(manifest: Manifest, future: readonly Manifest[]): string[] {
   if (future.includes(manifest)) return [];
   return future

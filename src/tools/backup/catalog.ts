@@ -23,6 +23,11 @@ import {
   writeStored,
 } from './store.js';
 
+/*
+ * Reads and writes the manifests of a store. The *catalog* is the list of full backups, each with
+ * its manifest or the reason why that cannot be used. `inventory.ts` adds the stored changes to it.
+ */
+
 /**
  * Size limit for reading a manifest. Real manifests are much smaller, so a larger file counts as
  * damaged.
@@ -59,7 +64,14 @@ export interface CatalogOptions {
   readonly files?: readonly StoredFile[] | undefined;
   /** Only this many backups are read: those with the latest names. */
   readonly limit?: number | undefined;
-  /** What to do with the index of a bucket. Default: `use`. */
+  /**
+   * What to do with the file in which a bucket caches all manifests (`manifest-index.ts`). The
+   * default is `use`.
+   * - `use` takes manifests from the cache where it is current.
+   * - `update` does the same, and writes the cache again if it lacked a manifest.
+   * - `ignore` reads each manifest itself.
+   * - `rebuild` reads each manifest itself, and writes a new cache.
+   */
   readonly index?: 'use' | 'update' | 'ignore' | 'rebuild' | undefined;
   readonly nowMillis?: number | undefined;
 }
@@ -67,7 +79,7 @@ export interface CatalogOptions {
 /**
  * Returns all backups in the order in which they were made, including those whose manifest is
  * damaged, missing or refused.
- * @throws StoreError, also if no manifest may be read
+ * @throws StoreError, also if the store denies access to every one of the manifests
  */
 export async function readCatalog(
   store: BackupStore,
@@ -97,7 +109,8 @@ export async function readCatalog(
 
 /**
  * Returns a manifest, or why it cannot be used.
- * @param copy its text in the index
+ * @param copy the text of the manifest in the bucket's cache. If that is damaged, the manifest
+ *   itself is read
  * @throws StoreError if the store itself fails
  */
 async function manifestOrProblem(

@@ -1,5 +1,10 @@
 import { createHash } from 'node:crypto';
 
+/*
+ * Helpers for the streams of bytes in which backup files are read and written, and for working on
+ * several chunks or files at once with a bounded amount of memory.
+ */
+
 /** Reads all chunks and returns their SHA-256 in hexadecimal. */
 export async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash('sha256');

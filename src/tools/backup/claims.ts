@@ -10,6 +10,14 @@ import {
   unlessRefused,
 } from './store.js';
 
+/*
+ * A backup consists of several files, which cannot be created or removed in one step. Two programs
+ * may also start a backup in the same millisecond. So a program first creates the hidden file
+ * `.NAME.claim`, which only one can do, and removes it when it is done. If the program is killed,
+ * the claim hides the incomplete backup, and a later backup cleans up. Both kinds of store use
+ * this.
+ */
+
 const CLAIM_FILE = /^\.(.+)\.claim$/;
 /** Number of names that {@link claimName} tries. Names are timestamps, a millisecond apart. */
 const MAX_NAMES = 1000;
@@ -90,7 +98,8 @@ export class Claims {
     await this.#files.remove(manifest);
     const names = entries.map(({ name }) => name).filter((name) => name.startsWith(`${backup}.`));
     const snapshots = names.filter((name) => snapshotFiles(backup).includes(name));
-    // The changes of a snapshot that is locked stay with it.
+    // The snapshot goes before the stored changes. If the snapshot turns out to be locked, the
+    // removal stops there, and the backup keeps its changes.
     for (const some of [snapshots, names.filter((name) => backupOf(name) === undefined)]) {
       await mapInParallel(some, PARALLEL_REQUESTS, (name) => this.#files.remove(name));
     }
@@ -99,8 +108,9 @@ export class Claims {
   }
 
   /**
-   * A bucket with a retention period locks the new claim, even if the backup's files were old enough
-   * to go. Such a claim does no harm, and {@link removeAbandoned} removes it later.
+   * Removes a claim, unless it is locked. A bucket with a retention period locks every new file,
+   * including the claim that was made to remove an old backup. Such a claim does no harm, and
+   * {@link removeAbandoned} removes it later.
    */
   async #release(backup: string): Promise<void> {
     await this.#files.remove(claimFile(backup)).catch((error: unknown) => {

@@ -3,6 +3,11 @@ import { ByteBatch } from '../../base/byte-batch.js';
 import type { LeafPlaces } from '../../storage/bbolt/leaf.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 
+/*
+ * Finds out whether the data has changed since the previous backup. If it has not,
+ * `store-snapshot.ts` duplicates that backup's file instead of sending the same data again.
+ */
+
 /** Rows of the bucket `meta` that say how far the member has applied the Raft log. */
 const LOG_POSITION: readonly string[] = ['consistent_index', 'term'];
 /**
@@ -16,7 +21,8 @@ const NEW_BUCKET = 0xffffffff;
  * the same data have the same hash.
  */
 export class ContentHash {
-  // The rows and their lengths have separate hashes, so that the rows of a leaf stay in one piece.
+  // The rows and their lengths have separate hashes, so that all rows of a leaf page can be hashed
+  // in one call, as they lie in the page.
   readonly #rowHash = createHash('sha256');
   readonly #lengthHash = createHash('sha256');
   readonly #rows = new ByteBatch((bytes) => this.#rowHash.update(bytes));
@@ -30,6 +36,7 @@ export class ContentHash {
     this.#lengths.addUint32(name.length);
   }
 
+  /** Adds the rows of a leaf page. `places` has the offsets of each key and value in `bytes`. */
   addLeaf({ bytes, count, places }: LeafPlaces): void {
     if (!this.#isMeta) this.#rows.add(bytes, places[0], places[2 * count]);
     for (let index = 0; index < 2 * count; index += 2) {

@@ -30,7 +30,7 @@ import {
 const UNPUBLISHED = /^\..+\.[0-9a-f]{16}\.part(?:\.part)?$/;
 /** How often a directory is read while files vanish from it. */
 const MAX_LISTINGS = 4;
-/** Most files are small. */
+/** The first read of a file is small, because most files of a store are small. */
 const FIRST_READ_BYTES = 32 * 1024;
 const READ_BYTES = 1024 * 1024;
 
@@ -59,7 +59,7 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
    */
   async prepare(): Promise<void> {
     const { fs, path } = this.#options;
-    await guarded('mkdir', path, async () => {
+    await withStoreError('mkdir', path, async () => {
       if ((await fs.stat(path)) !== undefined) return;
       await fs.makeDirectory(path, { mode: 0o700 });
       await fs.syncDirectory(dirname(path));
@@ -98,10 +98,11 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
 
   entries(): Promise<readonly StoreEntry[]> {
     const { fs, path } = this.#options;
-    return guarded('open', path, async () => {
+    return withStoreError('open', path, async () => {
       const files: StoreEntry[] = [];
       const seen = new Set<string>();
-      // A file that has vanished may have been replaced by one that is not listed yet.
+      // A file that vanishes during the listing may be a segment that was just merged into a new
+      // file, which the listing lacks. So the directory is then read again.
       for (let left = MAX_LISTINGS, hasVanished = true; hasVanished && left > 0; left--) {
         hasVanished = false;
         const names = (await fs.readDirectory(path)).filter((name) => !seen.has(name));
@@ -126,7 +127,7 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
 
   createExclusively(name: string): Promise<boolean> {
     const { fs, path } = this.#options;
-    return guarded('open', this.locate(name), async () => {
+    return withStoreError('open', this.locate(name), async () => {
       try {
         const file = await fs.open(this.locate(name), { write: true, exclusive: true });
         await file.close();
@@ -144,10 +145,12 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
 
   async *read(name: string): AsyncGenerator<Uint8Array> {
     const path = this.locate(name);
-    const file = await guarded('open', path, () => this.#options.fs.open(path, { read: true }));
+    const file = await withStoreError('open', path, () =>
+      this.#options.fs.open(path, { read: true }),
+    );
     try {
       for (let at = 0, length = FIRST_READ_BYTES; ; at += length, length = READ_BYTES) {
-        const chunk = await guarded('read', path, () => file.read(at, length));
+        const chunk = await withStoreError('read', path, () => file.read(at, length));
         if (chunk.length > 0) yield chunk;
         if (chunk.length < length) return;
       }
@@ -159,12 +162,12 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
   async create(name: string): Promise<UnpublishedFile> {
     const path = this.locate(name);
     const partPath = this.temporaryPath(name);
-    const file = await guarded('open', partPath, () =>
+    const file = await withStoreError('open', partPath, () =>
       WholeFile.create(this.#options.fs, path, { partPath }),
     );
     return {
-      write: (chunk) => guarded('write', path, () => file.write([chunk])),
-      publish: () => guarded('write', path, () => file.publish()),
+      write: (chunk) => withStoreError('write', path, () => file.write([chunk])),
+      publish: () => withStoreError('write', path, () => file.publish()),
       discard: () => file.discard(),
     };
   }
@@ -191,12 +194,16 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
 
   async remove(name: string): Promise<void> {
     const path = this.locate(name);
-    await guarded('remove', path, () => removeIfPresent(this.#options.fs, path));
+    await withStoreError('remove', path, () => removeIfPresent(this.#options.fs, path));
   }
 }
 
 /** Runs `work` and turns a system error into a StoreError that names the file. */
-async function guarded<T>(operation: string, path: string, work: () => Promise<T>): Promise<T> {
+async function withStoreError<T>(
+  operation: string,
+  path: string,
+  work: () => Promise<T>,
+): Promise<T> {
   try {
     return await work();
   } catch (error) {

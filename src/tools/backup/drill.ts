@@ -15,6 +15,11 @@ import {
 import { DrillFailure } from './damage.js';
 import type { SnapshotFacts } from './snapshot-facts.js';
 
+/*
+ * A *drill* (`backup verify --drill`) is a trial restore. Checksums show that a backup is
+ * unchanged; only a drill shows that a member starts from it and serves the same keys.
+ */
+
 /** Time limit of all calls together. Hashing a large database takes the longest. */
 const CALLS_MILLIS = 10 * 60 * 1000;
 const LEASE_SECONDS = 60;

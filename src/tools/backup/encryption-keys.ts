@@ -7,6 +7,13 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import { readWhole } from '../../base/platform/files/whole-file.js';
 import { StoreError } from './store.js';
 
+/*
+ * Reads and checks the keys for encrypted backups from flags, files and the environment. Backups
+ * are encrypted in the format of the program `age`. In its terms, a *recipient* is a public key,
+ * which encrypts, and an *identity* is the private key that decrypts. A passphrase can take the
+ * place of both.
+ */
+
 /** Size limit of a key file. Real key files are much smaller. */
 const MAX_KEY_FILE_BYTES = 1024 * 1024;
 const NATIVE_IDENTITY = /^AGE-SECRET-KEY-/;

@@ -10,6 +10,13 @@ import {
   type EncryptionKeys,
 } from './encryption-keys.js';
 
+/*
+ * Encrypts and decrypts backup files as streams, in the format of `age`
+ * (https://age-encryption.org/v1). Such a file begins with a text header, which has the file's own
+ * key once for each recipient. The errors tell a wrong key from a damaged file, because users must
+ * react very differently to the two.
+ */
+
 /** The last line of the header. It has a hash of the lines before it. */
 const HEADER_END = /\n---[^\n]*\n/;
 /** The line that precedes the file's key if a passphrase protects it. */

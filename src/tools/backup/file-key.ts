@@ -1,19 +1,24 @@
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 
-/* How a stanza in the header of an age file holds the key of that file. */
+/*
+ * Every file in the `age` format is encrypted with a random *file key*. The header has one entry,
+ * called a *stanza*, for each recipient, in which the file key is encrypted with a *wrapping key*
+ * that only this recipient can derive. `passphrase-key.ts` and `ssh-key.ts` derive wrapping keys,
+ * and share the encryption here.
+ */
 
 const CIPHER = 'chacha20-poly1305';
 export const TAG_BYTES = 16;
 /** Each wrapping key is used once, so the nonce may be constant. */
 const NONCE = Buffer.alloc(12);
 
-/** Returns the body of a stanza. */
+/** Encrypts a file key. The result is the body of a stanza. */
 export function sealFileKey(wrappingKey: Uint8Array, fileKey: Uint8Array): Buffer {
   const cipher = createCipheriv(CIPHER, wrappingKey, NONCE, { authTagLength: TAG_BYTES });
   return Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]);
 }
 
-/** Returns null if the body was sealed with another key. */
+/** Decrypts the body of a stanza. Returns null if it was encrypted with another wrapping key. */
 export function unsealFileKey(wrappingKey: Uint8Array, body: Uint8Array): Buffer | null {
   const decipher = createDecipheriv(CIPHER, wrappingKey, NONCE, { authTagLength: TAG_BYTES });
   decipher.setAuthTag(body.subarray(-TAG_BYTES));

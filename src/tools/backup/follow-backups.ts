@@ -1,6 +1,8 @@
 import { once } from 'node:events';
 import { errorMessage } from '../../base/errors.js';
 import { pause } from '../../base/platform/time/pause.js';
+import { ToolError } from '../../base/tool-error.js';
+import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { backupOutcome } from './backup-metrics.js';
 import { applyRetention, type BackupEvent, type BackupJob, makeBackup } from './make-backup.js';
 import type { Manifest } from './manifest.js';
@@ -11,6 +13,12 @@ import { encryptionWarning } from './run-backup.js';
 import { Follower } from './segments/follower.js';
 import type { FollowerOptions } from './segments/follower-options.js';
 import { StoreError } from './store.js';
+
+/*
+ * The work of `backup follow`. The backup follower itself (`segments/follower.ts`) receives and
+ * stores changes. This file gives it what it needs besides: full backups, pruning, metrics,
+ * warnings that are not repeated, and a time limit for stopping.
+ */
 
 /** A warning is not repeated while it is among this many of the latest. */
 const REMEMBERED_WARNINGS = 16;
@@ -35,12 +43,7 @@ export interface FollowJob
  */
 export async function followBackups(job: FollowJob): Promise<void> {
   const { store, keys, retention, metrics, clock } = job;
-  let warnings: string[] = [];
-  const warn = (warning: string | undefined): void => {
-    if (warning === undefined || warnings.includes(warning)) return;
-    warnings = [warning, ...warnings].slice(0, REMEMBERED_WARNINGS);
-    job.onEvent({ kind: 'problem', problem: `Warning: ${warning}` });
-  };
+  const warn = warnerWithoutRepeats(job);
   const onEvent = (event: BackupEvent): void => {
     if (event.kind === 'warning') warn(event.warning);
   };
@@ -53,7 +56,8 @@ export async function followBackups(job: FollowJob): Promise<void> {
         job.onEvent({ kind: 'pruned', backup, action, reason });
     }
   };
-  // Old backups are removed in the background, one run at a time, because changes must not wait.
+  // Old backups are removed in the background, because storing changes must not wait for that. One
+  // pruning runs at a time. `due` is the latest backup for which another one is waiting to start.
   let pruning = Promise.resolve();
   let due: Manifest | undefined;
   const prune = (latest: Manifest): void => {
@@ -88,9 +92,11 @@ export async function followBackups(job: FollowJob): Promise<void> {
       prune(manifest);
       return manifest;
     },
-    // If another program makes all full backups, the window must move on all the same.
+    // The follower has turned to a full backup that another program made. If that program makes all
+    // full backups, `backUp` is never called, and old backups must be pruned here instead.
     onAdopted: retention?.withinMillis === undefined ? undefined : prune,
-    // The program that has made the backup may write no metrics, or other ones.
+    // The follower extends an existing backup. The program that made it may write no metrics, or
+    // write them to another file, so the backup is recorded here too.
     onResumed(manifest) {
       if (manifest.name !== recorded) metrics.record('backup', backupOutcome(manifest));
       recorded = manifest.name;
@@ -101,13 +107,13 @@ export async function followBackups(job: FollowJob): Promise<void> {
       metrics.record('follow', { ...times, isSuccess, bytes: undefined });
     },
   });
-  const follow = async (): Promise<void> => {
+  const run = async (): Promise<void> => {
     await store.prepare();
     warn(await encryptionWarning(store, keys));
     if (retention !== undefined && retention.withinMillis === undefined) warn(NO_WINDOW_WARNING);
     await follower.run().finally(() => pruning);
   };
-  const hasEnded = await endsInTime(follow(), job).catch((error: unknown) => {
+  const hasEnded = await endsInTime(run(), job).catch((error: unknown) => {
     const lost = follower.unstoredText;
     if (lost !== undefined) job.onEvent({ kind: 'problem', problem: lost });
     throw error;
@@ -118,6 +124,30 @@ export async function followBackups(job: FollowJob): Promise<void> {
   if (lost !== undefined)
     throw new StoreError(`${lost}: the store has not taken them ${late}`, undefined);
   warn(`stopped ${late} while a request was open; all changes that were received are stored`);
+}
+
+/** Returns a function that reports a warning, unless the same one was reported recently. */
+function warnerWithoutRepeats(job: FollowJob): (warning: string | undefined) => void {
+  let recent: string[] = [];
+  return (warning) => {
+    if (warning === undefined || recent.includes(warning)) return;
+    recent = [warning, ...recent].slice(0, REMEMBERED_WARNINGS);
+    job.onEvent({ kind: 'problem', problem: `Warning: ${warning}` });
+  };
+}
+
+/**
+ * Refuses a standby that copies only some prefixes of its source. Such a cluster skips the
+ * revisions of all other keys, and the backup follower would answer each gap with a full backup.
+ * @param standby the part of a member's status that is set if it runs with `--follow`
+ * @throws ToolError
+ */
+export function requireAllRevisions(standby: FollowStatus | undefined): void {
+  if (standby === undefined || standby.phase === 'promoted') return;
+  if (standby.prefixes.length === 0) return;
+  const message = 'this cluster follows some keys of another, so its revisions have gaps';
+  const hint = `Until the promotion, run backup follow on ${standby.endpoints.join(',')}, or use backup run here.`;
+  throw new ToolError('failed', message, { hint });
 }
 
 /** Waits for work, but after the signal only for {@link STOP_MILLIS}. Returns whether it has ended. */

@@ -10,7 +10,14 @@ import { KEY_SUFFIX, keyFiles } from './segments/segment-keys.js';
 import { type Span, spansOf } from './spans.js';
 import type { BackupStore, StoredFile } from './store.js';
 
-/** How often a store is listed while each listing shows other gaps. */
+/*
+ * The one view of a backup store that all commands share. It is built from a listing and the
+ * manifests, so it needs no decryption key. Files are grouped into chains (a full backup with the
+ * segments of changes after it), chains into histories (`history-change.ts`), and what can be
+ * restored is summed up as spans (`spans.ts`). `DESIGN.md` has an example.
+ */
+
+/** The store is listed at most this often; see {@link readInventory}. */
 const MAX_LISTINGS = 4;
 
 /** What a store has, and what can be restored from it. */
@@ -18,11 +25,11 @@ export interface Inventory {
   readonly files: readonly StoredFile[];
   /** All backups, in the order in which they were made. */
   readonly entries: readonly CatalogEntry[];
-  /** Those that have a usable manifest, with their stored changes. */
+  /** The backups that have a usable manifest, each with its stored changes. */
   readonly chains: readonly Chain[];
-  /** The same chains, see {@link historiesOf}. */
+  /** The same chains, grouped by history; see {@link historiesOf}. */
   readonly histories: readonly (readonly Chain[])[];
-  /** Oldest first. */
+  /** The ranges of revisions and times that can be restored, oldest first. */
   readonly spans: readonly Span[];
   /** Stored changes whose backup has no usable manifest. */
   readonly orphans: readonly Segment[];
@@ -48,7 +55,9 @@ export async function readInventory(
     const files = await store.list();
     const entries = await readCatalog(store, { ...options, files, nowMillis });
     const inventory = inventoryOf(entries, files, nowMillis, lost);
-    // A listing takes time, so it can miss both a merged file and the files that it replaces.
+    // A listing takes time. If a backup follower merges segments meanwhile, the listing can miss
+    // both the merged segment and the small ones that it replaces, and so shows a gap that is not
+    // there. A gap counts as real once two listings in a row show it.
     const gaps = inventory.chains.flatMap(({ cutOff }) => cutOff?.file ?? []).join();
     if (gaps === '' || gaps === known || listings === MAX_LISTINGS) return inventory;
     known = gaps;
@@ -70,6 +79,8 @@ export function inventoryOf(
   const chains = entries.flatMap(({ name, manifest }) => {
     if (manifest instanceof Error) return [];
     const own = segments.get(name) ?? [];
+    // With a passphrase, segments are encrypted for a key that is stored in a file of its own
+    // (`segments/segment-keys.ts`). Without that file they cannot be read.
     if (manifest.key_kind === 'passphrase' && keyFiles(keys, name).length === 0) {
       for (const { file, isEncrypted } of own) if (isEncrypted) unreadable.add(file);
     }
@@ -83,7 +94,10 @@ export function inventoryOf(
   return { files, entries, chains, histories, spans, orphans, nowMillis };
 }
 
-/** Returns the last file of changes that came after a chain, but whose own backup is lost. */
+/**
+ * Returns the last segment that is newer than the end of a chain, but whose own full backup is
+ * lost. Such a segment shows that the cluster had later states than the chain can restore.
+ */
 export function laterOrphan(
   { orphans, nowMillis }: Inventory,
   { end, untilMillis }: Chain,
@@ -97,8 +111,9 @@ export function laterOrphan(
 }
 
 /**
- * Returns a warning if an index is left of changes after the end of the latest history. It proves no
- * damage, because somebody may have removed a bad file on purpose, and no restore needs an index.
+ * Returns a warning if the newest segments seem to be lost: an index file is left whose segment is
+ * missing, and would have come after the end of the latest history. This is only a warning, because
+ * somebody may have removed a bad segment on purpose, and no restore needs an index.
  */
 export function lostEndWarning({ files, histories }: Inventory): string | undefined {
   const newest = furthestOf(histories.at(-1) ?? []);

@@ -11,9 +11,13 @@ import { keyText, type Manifest } from './manifest.js';
 import { type BackupStore, isFileRefusal, readStored } from './store.js';
 
 /*
- * A manifest names the keys of its backup. The id of a recipient is a hash of that public key. A
- * hash of a passphrase would help to guess it, so its id is random, and a new backup takes over the
- * id of an earlier one that the passphrase opens.
+ * Tells which encryption key a backup needs. A store can have backups for several keys, and a
+ * machine that has only a public key cannot try to decrypt them. So a manifest has an id for each
+ * key of its backup.
+ *
+ * The id of a recipient is a hash of that public key. A hash of a passphrase would help an attacker
+ * to guess the passphrase, so its id is random. To give one passphrase the same id each time, a new
+ * backup takes over the id of an earlier backup that the passphrase opens.
  */
 
 const ID_CHARACTERS = 16;
@@ -24,11 +28,13 @@ const MAX_TRIALS = 64;
 /** The start of a file that is read for its header: enough for over a hundred recipients. */
 const HEAD_BYTES = 128 * 1024;
 
-/** Finds out which backups some keys open, from the headers of their files. */
+/**
+ * Finds out which backups the user's decryption keys open. It reads only the headers of the files.
+ */
 export class KeyTrial {
   readonly #store: BackupStore;
   readonly #keys: DecryptionKeys | undefined;
-  /** By the ids of the keys, or by the name of a backup that has none. */
+  /** Whether the keys open a backup, by the backup's key ids, or by its name if it has no ids. */
   readonly #results = new Map<string, boolean>();
 
   constructor(store: BackupStore, keys: DecryptionKeys | undefined) {
@@ -37,7 +43,7 @@ export class KeyTrial {
   }
 
   /**
-   * Returns undefined if the file is damaged or refused.
+   * Whether the keys open a backup. Returns undefined if its file is damaged or refused.
    * @throws StoreError if the store itself fails
    */
   async opens({ name, file, key_ids }: Manifest): Promise<boolean | undefined> {
@@ -49,7 +55,8 @@ export class KeyTrial {
   }
 
   /**
-   * Returns the first of some backups that the keys may open, or else the first.
+   * Returns the first item whose backup the keys are not known to fail on. If there is none,
+   * returns the first item, so that the caller's attempt with it reports the wrong key.
    * @throws StoreError if the store itself fails
    */
   async preferred<T>(items: readonly T[], of: (item: T) => Manifest): Promise<T | undefined> {
@@ -74,7 +81,7 @@ export class KeyTrial {
   }
 }
 
-/** The keys for which a program encrypts. */
+/** The keys with which this process encrypts, and how they relate to the backups in a store. */
 export class OwnKeys {
   readonly #keys: EncryptionKeys | undefined;
   readonly #trial: KeyTrial;
@@ -123,7 +130,11 @@ function recipientIds(recipients: readonly string[]): string[] {
   return [...new Set(recipients.map(recipientId))].sort();
 }
 
-/** Users can compute it: with `ssh-keygen -l`, or with `sha256sum` from the line of a recipient. */
+/**
+ * Returns the id of a public key. It is chosen so that users can compute it themselves: it is the
+ * start of what `ssh-keygen -l` prints for an SSH key, or `sha256sum` for the line of an age
+ * recipient.
+ */
 function recipientId(recipient: string): string {
   const hash = createHash('sha256');
   if (!isSshRecipient(recipient)) {

@@ -4,6 +4,13 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import { readBytes, replaceFile } from '../../base/platform/files/whole-file.js';
 import type { Random } from '../../base/platform/random/random.js';
 
+/*
+ * A random secret that stays on the machine that makes backups. The manifest of an encrypted backup
+ * is readable by all, so the hashes of data in it are keyed with this secret (`content-hash.ts`,
+ * `row-sample.ts`). This machine can then recognize its data, but a reader of the store cannot
+ * confirm a guess at it.
+ */
+
 const SECRET_BYTES = 32;
 
 /** Returns where the user's secret is kept; undefined if neither HOME nor XDG_STATE_HOME is set. */

@@ -21,6 +21,11 @@ import type { SnapshotSource } from './snapshot-source.js';
 import { type BackupStore, isFileRefusal, unlessRefused } from './store.js';
 import { v2Warning } from './v2-keys.js';
 
+/*
+ * The whole job of one full backup: it reads the store, has `run-backup.ts` store the snapshot and
+ * its manifest, writes the metrics, warns of anything unusual, and applies the retention.
+ */
+
 /** A new backup is compared with this many of the latest, each of which costs a request. */
 const COMPARED_BACKUPS = 32;
 
@@ -36,7 +41,10 @@ export interface BackupJob {
   readonly keys: EncryptionKeys | undefined;
   /** Undefined to keep all backups. */
   readonly retention: Retention | undefined;
-  /** A backup whose stored changes the cluster is known not to continue. */
+  /**
+   * Set by the backup follower if it has found that the cluster does not continue the changes
+   * stored after this backup. The new backup then begins a new history.
+   */
   readonly leftBackup?: string | undefined;
   /** Says where the secret of this machine is kept. */
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -55,7 +63,7 @@ export interface BackupJob {
 }
 
 export interface BackupResult {
-  /** The new backup, or the one that made it needless. */
+  /** The new backup or, if a scheduled backup had already been made, that one. */
   readonly manifest: Manifest;
   /** Why the metrics were not written or old backups not removed. The backup is complete anyway. */
   readonly laterFailures: readonly unknown[];
@@ -69,7 +77,7 @@ export interface BackupResult {
 export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   const { store, signal, onEvent } = job;
   const record = async (outcome: Outcome | undefined): Promise<void> => job.record(outcome);
-  const { manifest, earlier } = await dueBackup(job).catch(async (error: unknown) => {
+  const { manifest, earlier } = await backUpIfDue(job).catch(async (error: unknown) => {
     if (signal.aborted) throw error;
     await record(undefined).catch((refusal: unknown) => {
       onEvent({
@@ -84,15 +92,14 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
   await record(backupOutcome(manifest)).catch(remember);
   if (earlier === undefined) return { manifest, laterFailures };
   onEvent({ kind: 'saved', manifest });
-  const change = unrecoveredChange(historyChanges([...earlier, chainOf(manifest, [])]), manifest);
-  if (change !== undefined) onEvent({ kind: 'warning', warning: changeText(store, change) });
-  for (const warning of [newKeyWarning(earlier, manifest), v2Warning(manifest)]) {
+  const warnings = [
+    historyWarning(store, earlier, manifest),
+    newKeyWarning(earlier, manifest),
+    v2Warning(manifest),
+    misdatedWarning(earlier, manifest),
+  ];
+  for (const warning of warnings) {
     if (warning !== undefined) onEvent({ kind: 'warning', warning });
-  }
-  const ahead = earlier.at(-1)?.manifest;
-  if (ahead && isInFuture(Date.parse(ahead.startedAt), Date.parse(manifest.startedAt))) {
-    const warning = `the previous backup, ${ahead.name}, is dated after this one: a clock is or was wrong`;
-    onEvent({ kind: 'warning', warning });
   }
   await applyRetention(job, manifest).catch(remember);
   if (store.isRemote) await readCatalog(store, { index: 'update' }).catch(unlessRefused);
@@ -100,7 +107,8 @@ export async function makeBackup(job: BackupJob): Promise<BackupResult> {
 }
 
 /**
- * Removes the backups that have expired with a new one, and tells what went and what is locked.
+ * Removes the backups that the retention no longer keeps now that `latest` exists. Tells the user
+ * how many were removed, and which are locked.
  * @returns what became of each backup
  * @throws StoreError
  */
@@ -124,7 +132,25 @@ export async function applyRetention(
   return outcomes;
 }
 
-/** Returns a warning for the first backup with a key, if earlier backups have another. */
+/** Returns a warning if the cluster has lost its data, or was restored, emptied or replaced. */
+function historyWarning(
+  store: BackupStore,
+  earlier: readonly Chain[],
+  latest: Manifest,
+): string | undefined {
+  const change = unrecoveredChange(historyChanges([...earlier, chainOf(latest, [])]), latest);
+  return change && changeText(store, change);
+}
+
+/** Returns a warning if the previous backup is dated after the new one. */
+function misdatedWarning(earlier: readonly Chain[], latest: Manifest): string | undefined {
+  const previous = earlier.at(-1)?.manifest;
+  if (previous === undefined) return undefined;
+  if (!isInFuture(Date.parse(previous.startedAt), Date.parse(latest.startedAt))) return undefined;
+  return `the previous backup, ${previous.name}, is dated after this one: a clock is or was wrong`;
+}
+
+/** Returns a warning if the new backup is the first that is encrypted for a different key. */
 function newKeyWarning(earlier: readonly Chain[], latest: Manifest): string | undefined {
   const known = earlier.flatMap(({ manifest }) => (manifest.key_ids ? keyText(manifest) : []));
   if (latest.key_ids === undefined || known.length === 0) return undefined;
@@ -132,12 +158,18 @@ function newKeyWarning(earlier: readonly Chain[], latest: Manifest): string | un
   return `this backup needs the key ${keyText(latest)}, but the one before needs ${known.at(-1)}; keep both`;
 }
 
-/** `earlier` has the backups before a new one. It is absent if no backup was due. */
-async function dueBackup(
+/**
+ * Makes a backup, and returns its manifest together with the `earlier` backups of the store. If a
+ * scheduled backup has already been made, returns only the manifest of that one.
+ */
+async function backUpIfDue(
   job: BackupJob,
 ): Promise<{ manifest: Manifest; earlier?: readonly Chain[] }> {
   const { store, keys, environment, due, signal, onProgress, onEvent } = job;
-  // The store is read first: a member that is up to date afterwards must have all that it has.
+  // The store is read before the member is chosen. The member is then known to be up to date as of
+  // a later moment, so it must have every revision that the listing shows. If it does not, the
+  // cluster has lost data. In the other order, a backup follower could store newer revisions in
+  // between.
   const [listed] = await Promise.allSettled([readInventory(store, { limit: COMPARED_BACKUPS })]);
   const source = await job.source();
   if (listed.status === 'rejected' && !isFileRefusal(listed.reason)) throw listed.reason;

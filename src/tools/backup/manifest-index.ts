@@ -10,12 +10,13 @@ import {
 } from './store.js';
 
 /*
- * In a bucket each manifest costs a request, so one hidden file has a copy of all. It is only a
- * cache: a copy counts while the listing shows the same version of the manifest.
+ * In a bucket, reading each manifest costs a request, so one hidden file holds a copy of all of
+ * them. This index is only a cache for `catalog.ts`. A copy is used only while the bucket's listing
+ * shows the same size and version of the manifest as when the copy was made.
  */
 
 const INDEX_FILE = '.manifests.json.gz';
-/** Fewer manifests are read one by one. */
+/** A store with fewer backups than this has no index; its manifests are read one by one. */
 const MIN_INDEXED = 3;
 /** Size limit of the uncompressed index: about 60,000 manifests. */
 const MAX_INDEX_BYTES = 64 * 1024 * 1024;
@@ -31,7 +32,7 @@ export function isIndexed(store: BackupStore, backups: number): boolean {
   return store.isRemote === true && backups >= MIN_INDEXED;
 }
 
-/** An index that is missing, refused or damaged is empty. */
+/** Reads the index. If it is missing, refused or damaged, returns an empty one. */
 export async function readIndex(store: BackupStore): Promise<ManifestIndex> {
   const packed = await readStored(store, INDEX_FILE, MAX_INDEX_BYTES).catch(unlessRefused);
   if (packed === undefined) return new Map();
@@ -45,7 +46,10 @@ export async function readIndex(store: BackupStore): Promise<ManifestIndex> {
   }
 }
 
-/** A store may refuse to replace a file. Readers then fetch the manifests that the index lacks. */
+/**
+ * Writes the index. A failure is ignored, because a store may forbid replacing files. Readers then
+ * fetch the manifests that the old index lacks.
+ */
 export async function writeIndex(store: BackupStore, index: ManifestIndex): Promise<void> {
   const packed = await promisify(gzip)(JSON.stringify(Object.fromEntries(index)));
   await writeStored(store, INDEX_FILE, packed).catch(unlessRefused);

@@ -3,6 +3,12 @@ import { isError } from '../../base/errors.js';
 import { COMPRESSIONS, type Compression } from './compression-kind.js';
 import type { EncryptionKeys } from './encryption-keys.js';
 
+/*
+ * The manifest of a full backup, and the names of the backup's files. A manifest is a JSON file
+ * beside the snapshot. It is never encrypted, so backups can be listed, compared and pruned without
+ * a key. Every later release must be able to read it.
+ */
+
 /** Version of the manifest's format. A reader refuses any other version. */
 const FORMAT = 1;
 /** The encodings of backups that this version can read. */
@@ -78,9 +84,12 @@ export interface Manifest {
    * if the data did not change between them. Undefined if no fingerprint could be computed.
    */
   readonly content?: string | undefined;
-  /** Set if the cluster did not continue the newest state that the store had. */
+  /**
+   * Set if the cluster did not continue the newest state that the store had of it, because it had
+   * lost its data or was restored; see `history-change.ts`.
+   */
   readonly diverged?: true | undefined;
-  /** The backup that had that state. */
+  /** With `diverged`: the name of the backup that had the newest stored state. */
   readonly diverged_from?: string | undefined;
   /**
    * The backups that existed when this one began, although their names are later. Empty unless a
@@ -90,13 +99,13 @@ export interface Manifest {
   /** Grows with each change of users, roles and passwords. */
   readonly auth_revision?: number | undefined;
   readonly auth_enabled?: boolean | undefined;
-  /** The member's `--quota-backend-bytes`, if it has told it. */
+  /** The member's `--quota-backend-bytes`, if the member reports it. */
   readonly quota_bytes?: number | undefined;
-  /** What encrypts the backup, and so its stored changes. */
+  /** How the backup is encrypted. Its stored changes are encrypted in the same way. */
   readonly key_kind?: 'passphrase' | 'recipients' | undefined;
   /** Any of these keys opens the backup; see `key-ids.ts`. */
   readonly key_ids?: readonly string[] | undefined;
-  /** Changes with the names and peer URLs of the voting members. */
+  /** A hash of the names and peer URLs of the voting members. */
   readonly members_digest?: string | undefined;
   /** Describes a few rows, by which a cluster with this data is recognized; see `row-sample.ts`. */
   readonly row_sample?: string | undefined;
@@ -112,7 +121,7 @@ export class ManifestError extends Error {
   override readonly name = 'ManifestError';
   /** Whether the manifest is missing. */
   readonly isMissing: boolean;
-  /** Set if the store does not hand the manifest out. It may be sound. */
+  /** Set if the store refuses to hand out the manifest, which may then well be sound. */
   readonly refusal: Error | undefined;
 
   constructor(message: string, isMissing = false, refusal?: Error) {
@@ -157,7 +166,10 @@ export function keyKindOf(keys: EncryptionKeys | undefined): Manifest['key_kind'
   return keys && ('passphrase' in keys ? 'passphrase' : 'recipients');
 }
 
-/** Says which key a backup needs. Earlier releases did not record that. */
+/**
+ * Says which encryption key a backup needs: its ids, `none`, or "unknown" for a backup of an
+ * earlier release, which recorded no ids.
+ */
 export function keyText({ key_ids, key_kind, file }: Manifest): string {
   if (!file.encodings.includes('age')) return 'none';
   return key_ids?.join(' or ') ?? `${key_kind === 'passphrase' ? 'passphrase' : 'key'}:unknown`;

@@ -12,6 +12,12 @@ import {
 } from './backup-metrics.js';
 import type { Period } from './period.js';
 
+/*
+ * Implements `--metrics-file`. The backup commands have no HTTP endpoint, so they write their
+ * metrics to a file that the textfile collector of node_exporter publishes. Several commands can
+ * share one file, because each reads it first and keeps the values that it does not set.
+ */
+
 /** The file is world-readable, because node_exporter may run as another user. */
 const FILE_MODE = 0o644;
 /** A larger file cannot have been written by etcdkit, so it is replaced without being read. */
@@ -56,7 +62,7 @@ export interface MetricsFileOptions {
 /**
  * Writes the outcome of a backup or of a drill to a file for node_exporter. The other backup
  * metrics in the file are kept. Readers see either the old or the new content.
- * @param restorable the newest span, if it is known
+ * @param restorable the latest period of which every state can be restored, if it is known
  * @throws ErrnoException
  */
 export async function updateMetricsFile(

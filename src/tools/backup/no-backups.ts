@@ -5,6 +5,11 @@ import { suggestionsFor } from '../../base/suggestions.js';
 import { isBucket } from './open-store.js';
 import { type BackupStore, StoreError } from './store.js';
 
+/*
+ * Builds the message for a location that has no backups. The usual cause is a mistyped path or
+ * prefix, so the message names the files and the similar places that do exist.
+ */
+
 /** How many names a message shows. */
 const MAX_SHOWN = 5;
 /** How many entries of a directory are examined. */
@@ -38,6 +43,7 @@ export async function noBackups(location: string, store: BackupStore): Promise<N
   return { message: parts.join('; '), isUnused: parts.length === 1 && !isPrefix };
 }
 
+/** Returns other places that the user may have meant: subdirectories, or prefixes of a bucket. */
 async function nearby(location: string, store: BackupStore): Promise<readonly string[]> {
   if (store.nearby === undefined) return subdirectories(location);
   return store.nearby().catch((error: unknown) => {

@@ -12,6 +12,11 @@ import { ABANDONED_MILLIS } from './claims.js';
 import { DirectoryStore } from './directory-store.js';
 import { type BackupStore, StoreLocationError } from './store.js';
 
+/*
+ * Turns a location that the user gives into a `BackupStore`, and supplies it with the real file
+ * system, clock and environment.
+ */
+
 const URL_SCHEME = /^[a-z][a-z0-9+.-]*:\/\//i;
 
 type OpenBucket = (location: string, options: BucketOptions) => Promise<BackupStore>;
@@ -81,7 +86,9 @@ export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Pr
   return join(directory, `etcdkit-backup-snapshot-${nodeRandom.bytes(8).toString('hex')}`);
 }
 
-/** The warnings name settings of this process, so they are few. */
+/**
+ * The warnings that were already given. They are about settings of this process, so they are few.
+ */
 const given = new Set<string>();
 
 function warnOnce(warning: string): void {
@@ -110,7 +117,10 @@ async function readText(path: string): Promise<string | undefined> {
   }
 }
 
-/** An AWS file may have comments in an older encoding. The settings themselves are ASCII. */
+/**
+ * Decodes a file of cloud settings. An AWS file may have comments in an older encoding than UTF-8.
+ * That is tolerated, because the settings themselves are ASCII.
+ */
 function textOf(bytes: Buffer): string {
   try {
     return decodeText(bytes);

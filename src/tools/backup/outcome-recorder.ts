@@ -5,8 +5,9 @@ import type { Outcome, OutcomeKind } from './backup-metrics.js';
 import type { Period } from './period.js';
 
 /**
- * Writes outcomes to the metrics file in the background. It writes one at a time, because each write
- * reads the file first. Of the waiting outcomes of a kind, only the latest is written.
+ * Writes the outcomes of `backup follow` to its `--metrics-file` in the background, so that a slow
+ * or failing disk does not hold up the storing of changes. One write runs at a time, because each
+ * reads the file first. If several outcomes of one kind are waiting, only the latest is written.
  */
 export class OutcomeRecorder {
   readonly #path: string;
@@ -28,7 +29,7 @@ export class OutcomeRecorder {
     this.#waiting.set(kind, outcome);
   }
 
-  /** Sets the newest span, which is written with the next outcome. */
+  /** Sets the period that can be restored. It is written with the next outcome. */
   setRestorable(period: Period): void {
     this.#restorable = period;
   }

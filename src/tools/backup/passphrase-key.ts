@@ -64,11 +64,11 @@ export class PassphraseIdentity implements Identity {
 }
 
 const LABEL = Buffer.from('age-encryption.org/v1/scrypt');
-const stretch = promisify<string, Buffer, number, object, Buffer>(scrypt);
+const deriveKey = promisify<string, Buffer, number, object, Buffer>(scrypt);
 
 function keyOf(passphrase: string, salt: Buffer, work: number): Promise<Buffer> {
   const N = 2 ** work;
   // Twice the memory that the algorithm needs, so that this limit is never reached.
   const options = { N, r: BLOCK_SIZE, p: 1, maxmem: 256 * N * BLOCK_SIZE };
-  return stretch(passphrase, Buffer.concat([LABEL, salt]), KEY_BYTES, options);
+  return deriveKey(passphrase, Buffer.concat([LABEL, salt]), KEY_BYTES, options);
 }

@@ -1,6 +1,10 @@
 import { formatGoMillis, quoteGo } from '../../base/go-format.js';
 import { ToolError } from '../../base/tool-error.js';
 
+/*
+ * Periods and lengths of time, as retention and the reports of backups use them.
+ */
+
 export const MINUTE = 60 * 1000;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
@@ -8,13 +12,16 @@ export const WEEK = 7 * DAY;
 
 const UNITS: Readonly<Record<string, number>> = { s: 1000, m: MINUTE, h: HOUR, d: DAY, w: WEEK };
 
-/** In milliseconds since the Unix epoch. */
+/** The time between two moments, both in milliseconds since the Unix epoch. */
 export interface Period {
   readonly fromMillis: number;
   readonly untilMillis: number;
 }
 
-/** Returns what is left of a period without some others, in order. */
+/**
+ * Returns the parts of `whole` that none of `others` covers, in order. For example, 10:00 to 11:00
+ * without 10:20 to 10:30 gives 10:00 to 10:20 and 10:30 to 11:00.
+ */
 export function without(whole: Period, others: readonly Period[]): Period[] {
   const rest: Period[] = [];
   let { fromMillis } = whole;
@@ -47,7 +54,9 @@ export function parseLength(text: string, flag: string): number {
   throw new ToolError('invalid-argument', message);
 }
 
-/** Returns a length of time to a second, as {@link parseLength} reads it. */
+/**
+ * Formats a length of time, such as `1d2h`, rounded down to a second. {@link parseLength} reads it.
+ */
 export function lengthText(millis: number): string {
   const days = Math.floor(millis / DAY);
   const rest = formatGoMillis(Math.floor((millis % DAY) / 1000) * 1000);

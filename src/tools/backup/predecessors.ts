@@ -5,6 +5,13 @@ import { type Chain, chainOf } from './segments/chain.js';
 import type { SnapshotSource } from './snapshot-source.js';
 import { clusterIdOf, clustersOf, looksRestoredFrom } from './succession.js';
 
+/*
+ * While a backup is made, finds out whether its cluster was restored from another cluster that has
+ * backups in the same store. The ids of such predecessors go into the manifest, from where
+ * `succession.ts` reads them. The comparison needs the unencrypted snapshot, so it cannot be made
+ * later by a reader of the store.
+ */
+
 /** Limit of {@link Manifest.succeeds}. */
 const MAX_PREDECESSORS = 16;
 
@@ -20,7 +27,8 @@ interface NewBackup {
 }
 
 /**
- * Returns {@link Manifest.succeeds}. Each backup repeats it, because the first one may be pruned.
+ * Returns the ids that the cluster of a new backup had before, for {@link Manifest.succeeds}. Every
+ * backup repeats them, because the first backup after the restore may be pruned.
  * @param earlier the latest backups of the store, oldest first
  */
 export async function predecessorsOf(
@@ -35,14 +43,18 @@ export async function predecessorsOf(
       claimed.push(...cluster.map(clusterIdOf));
     }
   }
-  // Whatever its data, a cluster does not succeed one that has written beside it.
+  // A cluster that has gone on storing backups since this one began is no predecessor, even if it
+  // has the same data: this cluster is then a copy of it.
   const own = chainOf({ ...manifest, succeeds: claimed }, []);
   const others = clustersOf([...earlier, own]).filter((cluster) => !cluster.includes(own));
   const excluded = new Set([manifest.clusterId, ...others.flat().map(clusterIdOf)]);
   return [...new Set(claimed)].filter((id) => !excluded.has(id)).slice(-MAX_PREDECESSORS);
 }
 
-/** Whether a backup is of a cluster that was restored from a state of another one. */
+/**
+ * Whether the new backup is of a cluster that was restored from some state of `cluster`. The
+ * samples of rows decide if they can. Otherwise weaker evidence is tried.
+ */
 async function hasDataOf(
   { manifest, fs, snapshot, source, secret }: NewBackup,
   cluster: readonly Chain[],
@@ -53,7 +65,8 @@ async function hasDataOf(
   if (matches.some(isMostlyEqual)) return true;
   const isRefuted = matches.some((at) => at.hasOtherRow || at.sampled >= SAMPLED_ROWS / 2);
   if (isRefuted) return false;
-  // Earlier releases wrote no samples, a new cluster had no rows, and a few may all be replaced.
+  // The samples are too small to decide. Earlier releases wrote none, a cluster may have had no
+  // keys at its backups, or the few sampled keys may all have been overwritten and compacted.
   if (looksRestoredFrom(manifest, cluster)) return true;
   const lastChanges = cluster.flatMap(({ segments }) => segments).slice(-SAMPLED_ROWS);
   if (await hasSegmentEnd(fs, snapshot, lastChanges)) return true;
@@ -65,7 +78,10 @@ async function hasDataOf(
   );
 }
 
-/** After a restore of an earlier state, the last rows differ. */
+/**
+ * Whether enough rows of a sample are in the new snapshot. Not all need to be: if an earlier
+ * revision was restored, the rows after that revision differ.
+ */
 function isMostlyEqual({ sampled, equal, hasOtherRow }: SampleMatch): boolean {
   return equal > sampled / 2 || (equal > 0 && equal === sampled / 2 && !hasOtherRow);
 }

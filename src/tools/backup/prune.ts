@@ -24,22 +24,38 @@ import {
   StoreError,
 } from './store.js';
 
+/*
+ * Removes what `retention.ts` has judged to go. `backup prune` calls `pruneStore`, and every new
+ * backup ends with `removeExpired`.
+ *
+ * `pruneStore` also removes replaced segments. A backup follower merges many small segments (files
+ * of stored changes) into a large one, and then removes the small ones. They are left over if the
+ * follower was killed, or has no right to delete.
+ */
+
 /** What became of a backup. */
 export interface Pruned extends Omit<Verdict, 'action'> {
   /** `locked`: it should go, but the store protects it, or some of its files. */
   readonly action: Verdict['action'] | 'locked';
-  /** Whether changes were stored after it, and their follower was given no window. */
+  /**
+   * Whether the backup has stored changes, and the backup follower that stored them ran without
+   * `--keep-within`. The user is warned when such a backup is removed.
+   */
   readonly lacksWindow: boolean;
 }
 
 export interface PruneOptions extends Retention {
   readonly isDryRun?: boolean | undefined;
-  /** Ends the work between two backups. */
+  /** Stops the pruning. The removal of a backup that has begun is finished first. */
   readonly signal?: AbortSignal | undefined;
   readonly onWarning?: ((warning: string) => void) | undefined;
 }
 
-/** Numbers of backups, and of the files of changes that others have replaced. */
+/**
+ * What a pruning has done. `kept`, `removed` and `locked` count backups. The other fields count
+ * replaced segments: those that were removed, those that the store protects, and those that stay
+ * because the segment that replaces them could not be proven sound.
+ */
 export type PruneSummary = Readonly<
   Record<'kept' | 'removed' | 'locked' | 'replacedFiles' | 'lockedFiles' | 'uncheckedFiles', number>
 >;
@@ -71,9 +87,11 @@ export async function pruneStore(
 }
 
 /**
- * Removes what a retention does not keep, oldest first, and yields the outcome for each backup. A
- * file that the store refuses to remove does not keep the others.
- * @param inventory must not come from the index, which does not show that a manifest is refused
+ * Removes what a retention does not keep, oldest first, and yields the outcome for each backup. If
+ * the store refuses to remove one file, the other backups are still removed, and the refusal is
+ * thrown at the end.
+ * @param inventory must be read without a bucket's cache of manifests (`manifest-index.ts`),
+ *   because the cache hides that the store now refuses to hand out a manifest
  * @param latest see {@link judgeBackups}
  * @throws StoreError, unless a file is only locked
  */
@@ -103,6 +121,7 @@ async function* pruneBackups(
   if (refusals.length > 0) throw refusals[0];
 }
 
+/** Removes the files that a verdict gives up: the whole backup, or only its stored changes. */
 async function carryOut(
   store: BackupStore,
   { files }: Inventory,
@@ -119,7 +138,8 @@ async function carryOut(
         indexedFile(file.name) ||
         file.name.endsWith(KEY_SUFFIX),
     );
-    // From the end, and keys and marks last, so that an interruption leaves a shorter chain.
+    // The newest segments go first, and the files with keys, marks and indexes last. An
+    // interruption then leaves a chain that is shorter, but can still be restored.
     changes.sort((a, b) => b.firstRevision - a.firstRevision);
     for (const { file } of changes) await store.remove(file);
     for (const file of others) await store.remove(file.name);
@@ -132,7 +152,11 @@ async function carryOut(
   }
 }
 
-/** A hold may protect only the snapshot. Without its manifest, that backup would be hidden. */
+/**
+ * Writes the manifest of a backup again after its removal has failed halfway. The manifest is
+ * removed first, and a lock may protect only the snapshot. Without a manifest the backup would
+ * still take up space, but would not be listed.
+ */
 async function keepListed(store: BackupStore, manifest: Manifest): Promise<void> {
   const exists = (file: string): Promise<boolean> =>
     readStored(store, file, 0).then(
@@ -178,16 +202,22 @@ export async function removeExpired(
   return outcomes;
 }
 
-/** Returns the files of changes that a larger or later one has made needless. */
+/**
+ * Returns the segments of a backup that a restore does not need, because a merged or a later
+ * segment covers their revisions.
+ */
 export function replacedSegments({ manifest, restorable, stored }: Chain): Segment[] {
-  // A check records only one damaged file, so any small one may be the last copy.
+  // A check records only one damaged segment. If it has found one, other merged segments may be
+  // damaged too, and any small segment may be the last sound copy of its revisions.
   if (restorable === undefined || manifest.verification.changes_problem !== undefined) return [];
   const { segments, end } = restorable;
   const used = new Set(segments);
   return stored.filter((segment) => {
     if (used.has(segment)) return false;
     if (isEmptySegment(segment)) return segment.end.revision <= end.revision;
-    // The last file shows a concurrent listing that it has missed something.
+    // The segment at the end of the chain always stays. A listing that runs at the same time may
+    // miss both a merged segment and the small ones. With the last segment in place it then sees a
+    // gap, and is repeated (see `readInventory`).
     return segment.end.revision < end.revision && segments.some((at) => contains(at, segment));
   });
 }
@@ -197,52 +227,86 @@ function contains(outer: Segment, inner: Segment): boolean {
   return (
     outer.firstRevision <= inner.firstRevision &&
     outer.end.revision >= inner.end.revision &&
-    // Of two equal files, two programs might each remove one.
+    // Equal lengths do not count: two programs might each remove a different one of the two.
     length(outer) > length(inner)
   );
 }
 
 /**
- * Removes the files that followers have replaced but could not remove, if the file that replaces
- * them is sound. Returns how many went.
+ * Removes the replaced segments of some backups, but only where the merged segment that replaces
+ * them is proven sound.
  * @throws StoreError, unless a file is only locked
  */
 async function removeReplaced(
   store: BackupStore,
   { chains, files }: Pick<Inventory, 'chains' | 'files'>,
-  { isDryRun, signal, onWarning }: PruneOptions,
+  options: PruneOptions,
 ): Promise<Pick<PruneSummary, 'replacedFiles' | 'lockedFiles' | 'uncheckedFiles'>> {
-  const checksums = new Map(files.map(({ name }) => [checkedFile(name), name]));
+  const checksums: ChecksumFiles = new Map(files.map(({ name }) => [checkedFile(name), name]));
   const names = new Set(files.map(({ name }) => name));
   const needless: Segment[] = [];
-  let [lockedFiles, uncheckedFiles] = [0, 0];
+  let uncheckedFiles = 0;
   for (const chain of chains) {
     const replaced = replacedSegments(chain);
-    const unchecked = new Set(replaced.filter((segment) => !isEmptySegment(segment)));
-    for (const merged of chain.restorable?.segments ?? []) {
-      signal?.throwIfAborted();
-      const inside = [...unchecked].filter((segment) => contains(merged, segment));
-      const check = { manifest: chain.manifest, checksum: checksums.get(merged.file), onWarning };
-      if (inside.length === 0 || !(await isProvenSound(store, merged, check))) continue;
-      for (const segment of inside) unchecked.delete(segment);
-    }
+    const unchecked = await withoutSoundCopy(store, chain, replaced, checksums, options);
     uncheckedFiles += unchecked.size;
     for (const segment of replaced) if (!unchecked.has(segment)) needless.push(segment);
   }
-  await mapInParallel(isDryRun ? [] : needless, PARALLEL_REQUESTS, async ({ file }) => {
-    signal?.throwIfAborted();
+
+  let lockedFiles = 0;
+  await mapInParallel(options.isDryRun ? [] : needless, PARALLEL_REQUESTS, async ({ file }) => {
+    options.signal?.throwIfAborted();
     try {
-      for (const beside of [indexFile({ file }), extractFile({ file })])
-        if (names.has(beside)) await store.remove(beside);
-      await store.remove(file);
-      const checksum = checksums.get(file);
-      if (checksum !== undefined) await store.remove(checksum);
+      await removeSegment(store, file, names, checksums);
     } catch (error) {
       if (!isFileRefusal(error) || error.refusal !== 'locked') throw error;
       lockedFiles++;
     }
   });
   return { replacedFiles: needless.length - lockedFiles, lockedFiles, uncheckedFiles };
+}
+
+/** The names of the checksum files in a store, by the name of the segment that each belongs to. */
+type ChecksumFiles = ReadonlyMap<string | undefined, string>;
+
+/**
+ * Returns those of the replaced segments that must stay, because no merged segment with their
+ * revisions is proven sound. A segment without changes needs no such proof.
+ */
+async function withoutSoundCopy(
+  store: BackupStore,
+  { manifest, restorable }: Chain,
+  replaced: readonly Segment[],
+  checksums: ChecksumFiles,
+  { signal, onWarning }: PruneOptions,
+): Promise<ReadonlySet<Segment>> {
+  const unchecked = new Set(replaced.filter((segment) => !isEmptySegment(segment)));
+  for (const merged of restorable?.segments ?? []) {
+    signal?.throwIfAborted();
+    const inside = [...unchecked].filter((segment) => contains(merged, segment));
+    const check = { manifest, checksum: checksums.get(merged.file), onWarning };
+    if (inside.length === 0 || !(await isProvenSound(store, merged, check))) continue;
+    for (const segment of inside) unchecked.delete(segment);
+  }
+  return unchecked;
+}
+
+/**
+ * Removes a segment with its index files and its checksum file.
+ * @param names the names of all files in the store
+ */
+async function removeSegment(
+  store: BackupStore,
+  file: string,
+  names: ReadonlySet<string>,
+  checksums: ChecksumFiles,
+): Promise<void> {
+  for (const beside of [indexFile({ file }), extractFile({ file })]) {
+    if (names.has(beside)) await store.remove(beside);
+  }
+  await store.remove(file);
+  const checksum = checksums.get(file);
+  if (checksum !== undefined) await store.remove(checksum);
 }
 
 interface MergedCheck extends Pick<PruneOptions, 'onWarning'> {
@@ -252,7 +316,8 @@ interface MergedCheck extends Pick<PruneOptions, 'onWarning'> {
 }
 
 /**
- * Checks a merged file without a key.
+ * Checks a merged segment. Pruning has no decryption key, so an encrypted segment can only be
+ * compared with the SHA-256 in the name of its checksum file. An unencrypted one is read in full.
  * @throws StoreError if the store itself fails
  */
 async function isProvenSound(
@@ -270,7 +335,8 @@ async function isProvenSound(
     return true;
   } catch (error) {
     if (!(error instanceof SegmentDamage || isFileRefusal(error))) throw error;
-    // A file that is missing was merged again meanwhile.
+    // A missing segment is no reason for a warning: a backup follower has merged it into a still
+    // larger one since the store was listed.
     const isGone = [error, error.cause].some((each) => isFileRefusal(each) && each.isMissing);
     if (!isGone) onWarning?.(`${error.message}; the files that it replaces stay`);
     return false;

@@ -5,7 +5,7 @@ export interface RecoveryTarget {
   readonly timeMillis?: number | undefined;
 }
 
-/** Whether a state is the default one. */
+/** Whether the user has chosen neither a revision nor a time, and so wants the latest state. */
 export function isLatest({ revision, timeMillis }: RecoveryTarget): boolean {
   return revision === undefined && timeMillis === undefined;
 }

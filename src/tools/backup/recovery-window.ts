@@ -1,15 +1,27 @@
 import { DAY, totalMillis, without } from './period.js';
 import { type Chain, completeMillis, lastMillis } from './segments/chain.js';
 
-/** Two backups that are further apart than a window and this much point to a wrong clock. */
+/*
+ * Finds the backups that are needed to restore every state of a window, such as the last 14 days.
+ * Retention keeps these backups, and `backup verify --window` checks them. Removing too much cannot
+ * be undone, so wherever a clock may have been wrong, this file errs towards more backups.
+ */
+
+/**
+ * If the time between two consecutive backups exceeds the window by more than this, it is called a
+ * leap, and is blamed on a wrong clock.
+ */
 const LEAP_MILLIS = 30 * DAY;
-/** If there are more such leaps, backups are just made rarely. */
+/** Only this many leaps are blamed on the clock. More of them mean that backups are made rarely. */
 const MAX_LEAPS = 3;
 
 /**
- * Returns the backups that are needed for all states of a period, including the one that has its
- * first state. The period ends with the newest state, so a pause in backups does not empty it.
- * Neither does a wrong clock: of two ways to measure it, the one that needs more backups counts.
+ * Returns the backups that are needed for all states of a window, including the backup that has its
+ * first state.
+ *
+ * The window ends with the newest stored state, not now, so it does not become empty if backups
+ * stop for a while. A wrong clock must not empty it either. So it is measured in two ways ({@link
+ * firstByDate} and {@link firstBySteps}), and the way that needs more backups counts.
  * @param chains the sound backups of one cluster, in the order in which they were made
  */
 export function chainsWithin(
@@ -17,14 +29,19 @@ export function chainsWithin(
   windowMillis: number,
   nowMillis: number,
 ): readonly Chain[] {
-  // Changes that cannot be read do not fill the window. They stay, because they may be repaired.
+  // Damaged or archived changes do not count towards the window, so it is also measured without
+  // them. They are kept all the same, because they may be repaired.
   const readable = chains.map((chain) => chain.restorable ?? chain);
   const firsts = [chains, readable].map((each) => firstWithin(each, windowMillis, nowMillis));
   return chains.slice(Math.min(...firsts));
 }
 
-/** Returns the longest window of a follower that still includes one of its backups, or 0. */
-export function followedWindow(chains: readonly Chain[], nowMillis: number): number {
+/**
+ * A backup follower records its `--keep-within` beside each backup that it extends. Returns the
+ * longest such window that is still in force, or 0. A window is in force while one of the backups
+ * that record it lies within it.
+ */
+export function recordedWindow(chains: readonly Chain[], nowMillis: number): number {
   const given = [...new Set(chains.map(({ windowMillis }) => windowMillis))];
   const current = given.filter(
     (millis) =>
@@ -34,6 +51,7 @@ export function followedWindow(chains: readonly Chain[], nowMillis: number): num
   return Math.max(0, ...current);
 }
 
+/** Returns the index of the oldest backup that the window needs. */
 function firstWithin(chains: readonly Chain[], windowMillis: number, nowMillis: number): number {
   const newest = chains.at(-1);
   if (newest === undefined) return 0;
@@ -44,7 +62,10 @@ function firstWithin(chains: readonly Chain[], windowMillis: number, nowMillis: 
   );
 }
 
-/** Goes by the dates of the backups, except those after the period. */
+/**
+ * Returns the index of the oldest backup that the window needs, going by the dates of the backups.
+ * Backups that are dated after the end of the window are passed over.
+ */
 function firstByDate(chains: readonly Chain[], fromMillis: number, endMillis: number): number {
   const at = chains.findIndex(
     (chain) => lastMillis(chain) > fromMillis && completeMillis(chain.manifest) <= endMillis,
@@ -54,7 +75,11 @@ function firstByDate(chains: readonly Chain[], fromMillis: number, endMillis: nu
   return completeMillis(first.manifest) > fromMillis ? Math.max(0, at - 1) : at;
 }
 
-/** Adds up the time from each backup to the next, except where the clock may have jumped. */
+/**
+ * Returns the index of the oldest backup that the window needs, going back from the newest backup
+ * and adding up the time from each to the next until the window is full. Leaps, and periods whose
+ * times nobody recorded, are not added, because the clock may have jumped there.
+ */
 function firstBySteps(chains: readonly Chain[], windowMillis: number): number {
   let [passed, leaps] = [0, 0];
   for (let at = chains.length - 1; at > 0; at--) {

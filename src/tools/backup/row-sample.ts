@@ -6,17 +6,24 @@ import {
   mainRevisionOf,
   subRevisionOf,
 } from '../../storage/mvcc/revision-key.js';
-import { findBucket, openDatabase } from '../files/database/database.js';
+import { type DatabaseBucket, findBucket, openDatabase } from '../files/database/database.js';
 import type { Manifest } from './manifest.js';
 import type { Segment } from './segments/segment.js';
 import { hashRow } from './segments/segment-content.js';
 
 /*
+ * Recognizes the data of one cluster in the snapshot of another, for `predecessors.ts`. A *row* is
+ * one revision of one key, as the database stores it.
+ *
  * A cluster that was restored from a backup has the backup's rows at the same revisions, whatever
- * its id and whichever tool restored it. So a manifest describes a few rows, spread over the keys
- * that exist. For an encrypted backup it describes their size, version and creation, because a hash
- * of their content would confirm a guess. It adds a hash that depends on the machine's secret, by
- * which that machine also tells rows of the same size apart.
+ * its id and whichever tool restored it. So each manifest describes a few rows, spread over the
+ * keys that exist, and a later backup looks them up in its own snapshot. An entry of the sample has
+ * the form `MAIN.SUB.DIGEST`, where the first two parts are the row's revision.
+ *
+ * Anybody can read a manifest. For an encrypted backup, a hash of a row's content would let them
+ * confirm a guess at a value, so the digest covers only its size, version and creation revision.
+ * The entry then has two more parts, which depend on a secret of the machine (`machine-secret.ts`).
+ * With them, that machine can also tell two rows of the same size apart.
  */
 
 export const SAMPLED_ROWS = 16;
@@ -48,8 +55,12 @@ export class RowSample {
 
 /** What a snapshot has at the revisions of a backup's sample. */
 export interface SampleMatch {
+  /** The number of rows in the sample. */
   readonly sampled: number;
-  /** Equal rows before the first one that differs. Missing rows may have been compacted. */
+  /**
+   * The number of equal rows before the first one that differs. A row that the snapshot lacks
+   * counts as neither, because it may have been compacted.
+   */
   readonly equal: number;
   readonly hasOtherRow: boolean;
 }
@@ -65,30 +76,41 @@ export async function matchSamples(
   try {
     const bucket = await findBucket(database, 'key');
     const matches: SampleMatch[] = [];
-    for (const { row_sample, file } of manifests) {
-      const entries = row_sample?.match(/\S+/g) ?? [];
-      const match = { sampled: entries.length, equal: 0, hasOtherRow: false };
-      for (const [main, sub, digest, machine, content] of entries.map((entry) =>
-        entry.split('.'),
-      )) {
-        const value = await bucket?.get(encodeRevisionKey(Number(main), Number(sub)));
-        if (value === undefined) continue;
-        const [ownMachine, ownContent] = secret === undefined ? [] : keyedDigest(value, secret);
-        match.hasOtherRow =
-          digestOf(value, file.encodings.includes('age')) !== digest ||
-          (machine === ownMachine && content !== ownContent);
-        if (match.hasOtherRow) break;
-        match.equal++;
-      }
-      matches.push(match);
-    }
+    for (const manifest of manifests) matches.push(await matchSample(bucket, manifest, secret));
     return matches;
   } finally {
     await database.close();
   }
 }
 
-/** Whether a snapshot has the revision with which one of some segments ends. */
+/** @param bucket the bucket `key` of the snapshot */
+async function matchSample(
+  bucket: DatabaseBucket | undefined,
+  { row_sample, file }: Manifest,
+  secret: Uint8Array | undefined,
+): Promise<SampleMatch> {
+  const entries = row_sample?.match(/\S+/g) ?? [];
+  const sampled = entries.length;
+  let equal = 0;
+  for (const entry of entries) {
+    const [main, sub, digest, machine, content] = entry.split('.');
+    const value = await bucket?.get(encodeRevisionKey(Number(main), Number(sub)));
+    if (value === undefined) continue;
+    const [ownMachine, ownContent] = secret === undefined ? [] : keyedDigest(value, secret);
+    // The keyed digests of the content can be compared only if the same secret has made both.
+    const differs =
+      digestOf(value, file.encodings.includes('age')) !== digest ||
+      (machine === ownMachine && content !== ownContent);
+    if (differs) return { sampled, equal, hasOtherRow: true };
+    equal++;
+  }
+  return { sampled, equal, hasOtherRow: false };
+}
+
+/**
+ * Whether a snapshot contains the last revision of one of the segments, with the same rows. The
+ * name of an unencrypted segment has a hash of those rows.
+ */
 export async function hasSegmentEnd(
   fs: Fs,
   snapshot: string,
@@ -113,7 +135,10 @@ export async function hasSegmentEnd(
   }
 }
 
-/** Returns a text that stands for the secret, and one for the row. */
+/**
+ * Returns two digests that depend on the secret: one that identifies the secret itself, and one of
+ * the row's content.
+ */
 function keyedDigest(row: Buffer, secret: Uint8Array): string[] {
   return ['machine', row].map((data) =>
     createHmac('sha256', secret).update(data).digest('hex').slice(0, DIGEST_CHARACTERS),

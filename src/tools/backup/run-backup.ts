@@ -16,9 +16,18 @@ import type { BackupStore } from './store.js';
 import { type StoreSnapshotOptions, storeSnapshot } from './store-snapshot.js';
 import { membersDigest, storedMembers } from './stored-members.js';
 
+/*
+ * Stores one full backup: claims its name, has `store-snapshot.ts` store the snapshot, and then
+ * writes the manifest. After a failure nothing is left. `make-backup.ts` calls it, and does what
+ * comes before and after.
+ */
+
 export interface RunBackupOptions extends StoreSnapshotOptions {
   readonly clock: Clock;
-  /** Read before the source was known to be up to date, so a lower revision shows a loss. */
+  /**
+   * The newest state that the store has of this cluster. It must have been read before `source` was
+   * checked to be up to date, so that a snapshot with a lower revision proves a loss of data.
+   */
   readonly newest?: NewestState | undefined;
   /** The latest backups of the store, oldest first. */
   readonly earlier?: readonly Chain[] | undefined;
@@ -112,7 +121,10 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
   }
 }
 
-/** The keys must be saved even if the row of a member cannot be read. */
+/**
+ * Returns the manifest's digest of the members. If the snapshot's list of members is damaged, the
+ * field is left out, because the keys must be backed up all the same.
+ */
 async function membersField(fs: Fs, snapshot: string): Promise<Pick<Manifest, 'members_digest'>> {
   try {
     return { members_digest: membersDigest(await storedMembers(fs, snapshot)) };

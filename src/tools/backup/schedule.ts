@@ -9,8 +9,12 @@ import type { Manifest } from './manifest.js';
 import type { BackupStore } from './store.js';
 
 /*
- * Go's robfig/cron, which k3s, RKE2 and Kubernetes' CronJobs use, accepts some spellings that croner
- * refuses or reads differently. This file rewrites them.
+ * Schedules in the syntax of a crontab, and the loop that runs backups by them, for `backup run
+ * --schedule` and for a server's own backups.
+ *
+ * The library croner computes the times. Users bring their schedules from k3s, RKE2 and Kubernetes'
+ * CronJobs, which use Go's robfig/cron. That accepts some spellings that croner refuses or reads
+ * differently, so the functions at the end of this file rewrite them first.
  */
 
 /** Maximum length of a single wait, so that a change of the clock is noticed. */
@@ -150,6 +154,9 @@ export async function runOnSchedule(options: ScheduledWork): Promise<void> {
   }
 }
 
+/**
+ * Runs the work for one scheduled time, and retries it until it succeeds or the next one is due.
+ */
 async function handle(due: number, options: ScheduledWork): Promise<void> {
   const { schedule, clock, onFailure, signal } = options;
   for (let failures = 0; !signal.aborted; failures++) {
@@ -175,6 +182,7 @@ async function handle(due: number, options: ScheduledWork): Promise<void> {
   }
 }
 
+/** Runs the work once, and reports it as overdue while it takes too long. */
 async function attempt(due: number, options: ScheduledWork): Promise<void> {
   const { schedule, clock, work, onOverdue } = options;
   let runningMillis = 0;

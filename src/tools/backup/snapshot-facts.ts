@@ -19,10 +19,20 @@ import type { ContentHash } from './content-hash.js';
 import type { Manifest } from './manifest.js';
 import { type RowSample, SAMPLED_ROWS } from './row-sample.js';
 
+/*
+ * Reads from a snapshot what its manifest says about it: revisions, number of keys, and HashKV (the
+ * hash of the key history by which etcd compares members). A new backup records these facts, and
+ * `backup verify` computes them again and compares. A *row* is one entry of a database bucket; the
+ * bucket `key` has one for each revision of each key.
+ */
+
 /** A row of the bucket `key` has an element in its page, and a revision as its key. */
 const MIN_ROW_BYTES = ELEMENT_BYTES + REVISION_KEY_BYTES;
 
-/** Some rows of the bucket `key`, by their numbers: one bit for each that a file has room for. */
+/**
+ * A set of rows of the bucket `key`, which are numbered in their order from 0. It takes one bit for
+ * each row that a file of the given size could hold.
+ */
 export class RowSet {
   readonly #bits: Uint8Array;
 
@@ -52,9 +62,11 @@ export type SnapshotFacts = Pick<
 > & { readonly hashKv: number };
 
 export interface FactsOptions {
-  /** Gets all rows, which saves it a pass of its own. */
+  /**
+   * Is given all rows while they are read, so that the file need not be read again for this hash.
+   */
   readonly content?: ContentHash | undefined;
-  /** Gets some of the rows of the keys that exist. */
+  /** Is given the current rows of a few of the keys that exist. */
   readonly sample?: RowSample | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -69,21 +81,21 @@ export async function snapshotFacts(
   path: string,
   options: FactsOptions = {},
 ): Promise<SnapshotFacts> {
-  const marks = await readMarks(fs, path);
+  const metadata = await readMetadata(fs, path);
   if (await isLmdbFile(fs, path)) {
     const { totalKey } = await snapshotStatus(fs, path);
-    return { ...marks, hashKv: (await fileHashKv(fs, path, 0)).hash, keys: totalKey };
+    return { ...metadata, hashKv: (await fileHashKv(fs, path, 0)).hash, keys: totalKey };
   }
   const file = await BboltFile.open(fs, path);
   try {
-    return { ...marks, ...(await readKeys(file, marks.compactRevision, options)) };
+    return { ...metadata, ...(await readKeys(file, metadata.compactRevision, options)) };
   } finally {
     await file.close();
   }
 }
 
 /** Reads the facts that need only a few rows. */
-async function readMarks(fs: Fs, path: string): Promise<Omit<SnapshotFacts, 'hashKv' | 'keys'>> {
+async function readMetadata(fs: Fs, path: string): Promise<Omit<SnapshotFacts, 'hashKv' | 'keys'>> {
   const database = await openDatabase(fs, path);
   try {
     const { currentRevision, compactRevision } = await openKeyspace(database);
@@ -107,8 +119,13 @@ async function readMarks(fs: Fs, path: string): Promise<Omit<SnapshotFacts, 'has
 }
 
 /**
- * Counts the keys and computes HashKV, by the rules of `KeyValueHasher`. After a compaction, that
- * hash leaves out old rows that later ones have replaced, so it needs a second pass. So does a sample.
+ * Counts the keys and computes HashKV, by the rules of `KeyValueHasher`.
+ *
+ * The first pass checks all pages and finds the *live* rows: the current row of each key that
+ * exists. If the cluster was never compacted, HashKV covers all rows, and is computed in the same
+ * pass. Otherwise it leaves out the rows up to the compacted revision that later ones have
+ * replaced. Which these are is known only after the first pass, so a second one follows. The sample
+ * is also taken in the second pass.
  */
 async function readKeys(
   file: BboltFile,

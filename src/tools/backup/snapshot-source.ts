@@ -7,6 +7,12 @@ import { type ClusterChoiceOptions, chooseCluster } from '../../client/one-clust
 import { isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import { servesV2Keys } from './v2-keys.js';
 
+/*
+ * Chooses the member from which a backup is taken. A member that is cut off from its cluster still
+ * hands out snapshots, but outdated ones, and a list of endpoints may include a member of another
+ * cluster. So the member must prove that it is up to date and belongs to the right cluster.
+ */
+
 /** A part of a snapshot. */
 export interface SnapshotPart {
   readonly blob: Uint8Array;
@@ -21,7 +27,7 @@ export interface SnapshotSource {
   readonly raftTerm: number;
   /** The revision of the member shortly before the snapshot, if it is known. */
   readonly revision?: number | undefined;
-  /** Negative if the member has no quota; undefined if it does not tell. */
+  /** The member's quota. Negative if it has none; undefined if the member does not report it. */
   readonly quotaBytes?: number | undefined;
   /** Whether the member serves keys of the v2 API. */
   readonly hasV2Keys?: boolean | undefined;
@@ -33,7 +39,9 @@ export interface SnapshotSource {
   snapshot(signal: AbortSignal | undefined): AsyncIterable<SnapshotPart>;
 }
 
-/** A member reads its whole database for a hash, so a larger one is not asked. */
+/**
+ * A member reads its whole database to compute HashKV, so one with a larger database is not asked.
+ */
 const MAX_HASHED_BYTES = 64 * 1024 * 1024;
 
 /** An arbitrary key. Only the member's response matters, not whether the key exists. */
@@ -104,20 +112,21 @@ export async function memberSource(
 ): Promise<SnapshotSource> {
   const { header, version, raftTerm, follow, errors, dbSize, dbSizeQuota } =
     await client.maintenance.status(options());
-  const follows = follow !== undefined && follow.phase !== 'promoted';
+  const isStandby = follow !== undefined && follow.phase !== 'promoted';
   let warning: string | undefined;
   // A linearizable read waits until the member has applied everything that was committed before.
   // Without this read, an isolated member would return an outdated snapshot.
   await client.kv
     .range(
       { key: PROBE_KEY, keysOnly: true },
-      { ...options(), ...(follows ? { expected: 'any' } : {}) },
+      { ...options(), ...(isStandby ? { expected: 'any' } : {}) },
     )
     .catch(async (error: unknown) => {
       if (isEtcdError(error, 'PermissionDenied')) return;
-      if (!follows) throw error;
-      // In a following cluster that read needs the source, and without it the copy matters most. This
-      // one needs only the member's own cluster.
+      if (!isStandby) throw error;
+      // On a standby, a linearizable read needs the source. If the source is gone, a backup of the
+      // standby matters more than ever. So settle for a linearizable list of members, which needs
+      // only the standby's own cluster, and warn.
       await client.cluster.memberList(true, options());
       const why = errors.length === 0 ? errorText(error) : errors.join('; ');
       warning = `this cluster cannot catch up with its source ${follow.endpoints.join(',')}, so the backup may lack the source's latest writes: ${why}`;
@@ -136,7 +145,7 @@ export async function memberSource(
         const answer = await client.maintenance.hashKv(revision, { ...options(), expected: 'any' });
         return answer.compactRevision > 0 ? undefined : answer.hash;
       } catch (error) {
-        // The backup does not depend on it.
+        // The hash is only an extra check, so the backup goes on without it.
         if (error instanceof RpcError) return undefined;
         throw error;
       }

@@ -8,6 +8,7 @@ import type { SnapshotSource } from './snapshot-source.js';
 
 /**
  * Streams a member's snapshot, compressed and optionally encrypted, without using a temporary file.
+ * This is for `backup run --to -`, which writes to standard output.
  * @throws SnapshotSaveError at the end if the snapshot is incomplete
  */
 export function packedSnapshot(
@@ -29,6 +30,7 @@ export function packed(
   return keys === undefined ? plain : encrypted(plain, keys);
 }
 
+/** Yields the chunks of the snapshot, and then throws unless the SHA-256 at its end matches. */
 async function* checked(
   source: SnapshotSource,
   onProgress?: (done: number, total: number) => void,

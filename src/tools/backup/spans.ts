@@ -3,30 +3,49 @@ import { keyText } from './manifest.js';
 import { HOUR, isoText, lengthText, type Period, totalMillis, without } from './period.js';
 import { type Chain, completeMillis, firstRevisionOf, lastMillis } from './segments/chain.js';
 
-/** After a pause this long a follower makes a full backup, so a longer one is a jump of its clock. */
+/*
+ * Sums up what a store can restore, for `backup list`, `backup verify --window` and the metrics.
+ *
+ * A *span* is a range of revisions of which none is missing, together with the period in which the
+ * cluster had them. For example, one chain restores the revisions 80 to 150 and the next 140 to
+ * 160, so they form the span 80 to 160. A chain that restores 170 to 200 begins a second span.
+ */
+
+/**
+ * A backup follower that was paused for this long makes a new full backup. So a longer period
+ * without recorded times within one chain cannot be a pause, and must be a jump of the clock.
+ */
 const JUMP_MILLIS = 2 * HOUR;
 
 /** The times for which a chain has the cluster's states. */
 interface Coverage extends Period {
   readonly chain: Chain;
-  /** The exceptions. */
+  /** The parts of the period for which it is not known which revision the cluster had when. */
   readonly untimed: readonly Period[];
 }
 
 /** Consecutive states of a cluster, each of which can be restored. */
 export interface Span extends Period {
-  /** The number of its history, from 0. Equal revisions mean equal states only within one. */
+  /**
+   * The number of the span's history, from 0. The same revision may mean different states in two
+   * histories.
+   */
   readonly history: number;
-  /** May be older than `fromMillis`: a full backup has the states since the last compaction. */
+  /**
+   * The first revision that can be restored. The cluster may have had it before `fromMillis`,
+   * because a full backup contains all revisions since the last compaction.
+   */
   readonly fromRevision: number;
   readonly toRevision: number;
-  /** The states of these periods can be chosen only by revision, because nobody saw their times. */
+  /** The states of these periods can be chosen only by revision, as no times were recorded. */
   readonly untimed: readonly Period[];
   /** The backups that have the states, without what is damaged or archived. */
   readonly chains: readonly Chain[];
 }
 
-/** Returns what can be restored, oldest first. What lies between two spans cannot. */
+/**
+ * Returns the spans of a store, oldest first. The revisions between two spans cannot be restored.
+ */
 export function spansOf(histories: readonly (readonly Chain[])[], nowMillis: number): Span[] {
   return histories.flatMap((all, history) => {
     const chains = all.flatMap(({ restorable }) => restorable ?? []);
@@ -43,15 +62,16 @@ export function spansOf(histories: readonly (readonly Chain[])[], nowMillis: num
   });
 }
 
-/** The states of a span that one key restores. */
+/** The part of a span that can be restored with one encryption key. */
 interface KeySpan extends Span {
   /** See {@link keyText}. */
   readonly key: string;
 }
 
 /**
- * Returns the parts of a span by the key that each needs, oldest first. A part whose states another
- * part has too is left out, so a single backup for another key does not make that key necessary.
+ * Splits a span by the encryption key that each part needs, oldest first. A part is left out if
+ * another part has all its states. So one stray backup for another key does not make that key look
+ * necessary.
  */
 export function keySpans({ chains }: Span, nowMillis: number): KeySpan[] {
   const keys = new Set(chains.map(({ manifest }) => keyText(manifest)));
@@ -88,6 +108,7 @@ function consecutive(chains: readonly Chain[]): Chain[][] {
   return groups;
 }
 
+/** Returns the span of some chains between which no revision is missing. */
 function spanOf(history: number, covered: readonly Coverage[], nowMillis: number): Span {
   const chains = covered.map(({ chain }) => chain);
   const fromRevision = Math.min(...chains.map(firstRevisionOf));
@@ -95,7 +116,8 @@ function spanOf(history: number, covered: readonly Coverage[], nowMillis: number
   const ends = chains.filter(({ end }) => end.revision === toRevision).map(lastMillis);
   const past = ends.filter((millis) => !isInFuture(millis, nowMillis));
   const untilMillis = Math.max(...(past.length > 0 ? past : ends));
-  // A backup from a clock that was ahead does not say when the span begins.
+  // A backup that is dated after the end of the span was made while a clock was ahead, so its date
+  // cannot be the start of the span.
   const starts = chains.map(({ manifest }) => completeMillis(manifest));
   const fromMillis = starts.find((millis) => millis <= untilMillis) ?? untilMillis;
   const timed = covered.flatMap((each) => without(each, each.untimed));
@@ -109,7 +131,9 @@ export function coveredTimes(history: readonly Chain[]): Coverage[] {
   let furthest: Chain | undefined;
   return history.map((chain, at) => {
     const { manifest, end } = chain;
-    // If an earlier chain has reached this backup's revision, the cluster had it by then.
+    // A chain normally covers the time from the end of its full backup. But if the segments of an
+    // earlier chain had already reached this backup's revision, the cluster had that revision when
+    // the last of those segments was written, which may be earlier.
     const hasReached =
       furthest !== undefined &&
       furthest.end.revision >= manifest.revision &&
@@ -130,8 +154,10 @@ export function coveredTimes(history: readonly Chain[]): Coverage[] {
 }
 
 /**
- * Returns the periods that have passed again after a clock was set back. Their times mean the
- * backups from the place `first` on, even if those have lost the changes.
+ * Returns the periods that occur twice, because a clock was set back. If the clock goes from 12:00
+ * back to 11:00, then 11:30 stands for two states. It is taken to mean the second one, even if the
+ * later backups have lost the changes of that time. `first` is the index of the first backup after
+ * the clock was set back.
  */
 function repeatedPeriods(history: readonly Chain[]): (Period & { readonly first: number })[] {
   const dates = history.map(({ manifest }) => completeMillis(manifest));
@@ -150,9 +176,9 @@ function repeatedPeriods(history: readonly Chain[]): (Period & { readonly first:
   });
 }
 
-/** What a store is expected to have. */
+/** What `backup verify --window` and `--max-age` require of a store. */
 export interface WindowDemand {
-  /** Every state of this period before now. 0 for only the newest. */
+  /** Every state of this period before now must be restorable. 0 asks only for the newest state. */
   readonly windowMillis: number;
   /** The greatest age of the newest state. */
   readonly maxAgeMillis: number;

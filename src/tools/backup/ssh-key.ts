@@ -14,8 +14,9 @@ import sshpk from 'sshpk';
 import { sealFileKey, unpaddedBase64, unsealFileKey } from './file-key.js';
 
 /*
- * SSH keys as recipients and identities, as the program `age` has them. The library age-encryption
- * lacks the two kinds of stanza: `ssh-rsa` and `ssh-ed25519`.
+ * Lets users encrypt backups for their SSH keys, as the program `age` does. The library
+ * age-encryption does not support these, so this file implements the two kinds of header entry
+ * (stanza; see `file-key.ts`) that `age` has for them: `ssh-rsa` and `ssh-ed25519`.
  */
 
 const RSA = 'ssh-rsa';
@@ -100,7 +101,7 @@ export function sshPublicKey(text: string): string {
 const INVALID = 'it is no valid SSH key';
 const WRONG_PASSPHRASE = 'the passphrase of the SSH key is wrong';
 
-/** Replaces the library's error, whose message may quote the key. */
+/** Runs a parser of sshpk, and replaces its error, whose message may quote the secret key. */
 function parsed<Key>(parse: () => Key, message = INVALID): Key {
   try {
     return parse();

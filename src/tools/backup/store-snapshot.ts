@@ -15,6 +15,12 @@ import type { SnapshotSource } from './snapshot-source.js';
 import { packed } from './snapshot-stream.js';
 import type { BackupStore, UnpublishedFile } from './store.js';
 
+/*
+ * Downloads the snapshot of a member into a temporary file, checks it, and puts it into a store.
+ * *Packing* means compressing the snapshot and, if there are keys, encrypting it. `run-backup.ts`
+ * calls this, and then writes the manifest.
+ */
+
 export interface StoreSnapshotOptions {
   readonly fs: Fs;
   readonly source: SnapshotSource;
@@ -43,16 +49,17 @@ export type StoredSnapshot = SnapshotFacts &
 /** The temporary file for a snapshot. */
 export interface Download {
   readonly file: SnapshotFile;
+  /** Tells the readers of the file how much of it has been written so far. */
   readonly growth: FileGrowth;
 }
 
 /**
- * Fetches a snapshot, checks it, and publishes it, compressed and optionally encrypted. If the latest
- * backup has the same data, the new backup gets a duplicate of that backup's file.
+ * Fetches a snapshot, checks it, and publishes it, compressed and optionally encrypted. If the
+ * latest backup has the same data, the new backup gets a duplicate of that backup's file.
  *
- * The download waits for nothing but its file, because the member cannot reuse old pages of its
- * database meanwhile. The hash and the packing follow it through that file, and go on while the pages
- * are checked. Nothing is published before all checks have passed.
+ * The download must be quick, because the member cannot reuse old pages of its database meanwhile.
+ * So it only writes to the temporary file. Hashing and packing read that file while it grows, and
+ * go on while the pages are checked. Nothing is published before all checks have passed.
  * @throws SnapshotSaveError, StoreError, and the errors of the source
  * @throws what snapshotFacts throws if the snapshot is damaged
  */
@@ -72,7 +79,8 @@ export async function storeSnapshot(
     return writeAll(stored, packed(blocksOf(download), keys, compression));
   };
   try {
-    // Data that may be unchanged is not sent before that is known.
+    // If the member is still at the revision of the latest backup, the upload may be needless. It
+    // then waits until the content of both has been compared.
     const isChanged = latest === undefined || (source.revision ?? 0) > latest.revision;
     let packing = isChanged ? steps.start(pack()) : undefined;
     const hashing = steps.start(checkHash(download));
@@ -84,7 +92,8 @@ export async function storeSnapshot(
       sample,
       signal: steps.signal,
     });
-    // A wrong hash is the better report: the damage may have happened on the way.
+    // If both the pages and the hash are wrong, the error of the hash is thrown, because it tells
+    // the user that the damage may have happened during the download.
     const facts = { ...(await reading.finally(() => hashing)), row_sample: sample.text };
     const content = fingerprintOf(rows.digest(), keys, secret);
     const isSame = packing === undefined && latest !== undefined && latest.content === content;
@@ -176,14 +185,20 @@ async function fetchSnapshot(
   growth.end();
 }
 
-/** Hashes what the file has, which is also what is packed. */
+/**
+ * Checks the SHA-256 at the end of the snapshot. It reads the temporary file, not the stream from
+ * the member, so that it checks the very bytes that are packed.
+ */
 async function checkHash({ file, growth }: Download): Promise<void> {
   await verifyHash(file.handle, growth).catch((error: unknown) => {
     throw error instanceof SnapshotChecksumError ? new SnapshotSaveError(error.message) : error;
   });
 }
 
-/** A block is valid until the next one is requested. */
+/**
+ * Yields the temporary file in blocks while it grows. All blocks share one buffer, so a block is
+ * valid only until the next one is requested.
+ */
 async function* blocksOf({ file, growth }: Download): AsyncGenerator<Uint8Array> {
   const memory = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   for (let at = 0; ; ) {

@@ -1,8 +1,13 @@
+/*
+ * The interface of a place for backups, with its errors and a few helpers. `directory-store.ts` and
+ * `bucket/bucket-store.ts` implement it, and all other backup code uses only this interface.
+ */
+
 /** A file in a store. */
 export interface StoredFile {
   readonly name: string;
   readonly bytes: number;
-  /** For a manifest in a bucket: changes with its content. */
+  /** Set for a manifest in a bucket: a tag that changes whenever the content does. */
   readonly version?: string | undefined;
   /** Set if the file is in a tier from which it must be restored before it can be read. */
   readonly isArchived?: true | undefined;
@@ -56,7 +61,7 @@ export interface BackupStore {
    * those inside it, or else those beside it. Absent if the store cannot tell.
    */
   nearby?(): Promise<readonly string[]>;
-  /** Yields the content of a file in pieces. */
+  /** Yields the content of a file in chunks. */
   read(name: string): AsyncIterable<Uint8Array>;
   /** @param signal aborts the wait for a lost connection to come back */
   create(name: string, signal?: AbortSignal): Promise<UnpublishedFile>;
@@ -100,20 +105,25 @@ export class StoreError extends Error {
   }
 }
 
-/** Whether the other files of the store may still work after an error. */
+/** Whether an error concerns one file, so that the other files of the store may still work. */
 export function isFileRefusal(error: unknown): error is StoreError {
   return error instanceof StoreError && error.refusal !== undefined;
 }
 
-/** For a cache or a cleanup, whose failure must not prevent a backup. The next one tries again. */
+/**
+ * A handler for `catch` that ignores the errors of a store, and throws all others. It is for caches
+ * and cleanups, whose failure must not prevent a backup. The next backup tries them again.
+ */
 export function unlessRefused(error: unknown): undefined {
   if (error instanceof StoreError) return undefined;
   throw error;
 }
 
 /**
- * Handles the failure to write a file whose name says what it has. A store that replaces no file
- * refuses it if another writer, or an attempt whose answer was lost, has stored it already.
+ * Handles a failed write of a file whose content follows from its name, such as a segment. Some
+ * stores never replace a file. They refuse the write if the file is already there, from another
+ * writer or from an attempt whose answer was lost. That is as good as a success, so this returns
+ * the existing file.
  * @throws the error, unless the store has that file
  */
 export async function listedInstead(
@@ -121,7 +131,8 @@ export async function listedInstead(
   name: string,
   error: unknown,
 ): Promise<StoredFile> {
-  // Some services report that as a missing permission.
+  // Any kind of refusal is looked into, because some services report an existing file as a missing
+  // permission.
   const file = isFileRefusal(error)
     ? (await store.list()).find((each) => each.name === name)
     : undefined;

@@ -3,6 +3,11 @@ import type { Fs } from '../../base/platform/files/fs.js';
 import { decodeMember, type Member } from '../../member/membership/member.js';
 import { openDatabase, rowsOf } from '../files/database/database.js';
 
+/*
+ * The members of a cluster as its snapshot records them. A restore takes their names and peer URLs
+ * from here if the user gives none.
+ */
+
 const DIGEST_CHARACTERS = 16;
 
 /**
@@ -16,7 +21,10 @@ export async function storedMembers(fs: Fs, snapshot: string): Promise<Member[]>
   return members.filter(({ isLearner }) => !isLearner);
 }
 
-/** Returns a text that changes with what a restore takes from a list of members. */
+/**
+ * Returns a hash of the names and peer URLs of members, which is all that a restore takes from
+ * them. Comparing two such hashes shows whether a backup's list of members is out of date.
+ */
 export function membersDigest(members: readonly Pick<Member, 'name' | 'peerUrls'>[]): string {
   const lines = members.map(({ name, peerUrls }) => JSON.stringify([name, peerUrls.toSorted()]));
   return createHash('sha256').update(lines.sort().join()).digest('hex').slice(0, DIGEST_CHARACTERS);

@@ -3,7 +3,19 @@ import { historiesOf } from './history-change.js';
 import type { Manifest } from './manifest.js';
 import { type Chain, lastMillis } from './segments/chain.js';
 
-/** A restored cluster may have this many keys more than twice those of its predecessor. */
+/*
+ * Decides which backups of a store belong to the same cluster. The cluster id is not enough,
+ * because a restore can change it. A cluster that was restored under a new id is the *successor* of
+ * the old one, and takes over its store: retention and restores treat both as one cluster. A stray
+ * cluster that somebody has pointed at the same store must not do that.
+ *
+ * This file reads manifests only. `predecessors.ts` gathers the evidence when a backup is made.
+ */
+
+/**
+ * A cluster with more than twice the keys of another, plus this many, does not look restored from
+ * it.
+ */
 const MORE_KEYS = 100;
 
 /**
@@ -38,6 +50,10 @@ export function clustersWarning(chains: readonly Chain[]): string | undefined {
   return `this place has backups of ${ids.length} clusters (${ids.join(', ')}), so a restore needs the name of a file; give each cluster a place of its own`;
 }
 
+/**
+ * Whether the first backup of a new cluster id continues an older cluster. The old cluster must
+ * have stored nothing since that backup began, or the new one is a copy that runs beside it.
+ */
 function succeeds(first: Manifest, cluster: readonly Chain[]): boolean {
   const last = cluster.at(-1) as Chain;
   const startedMillis = Date.parse(first.startedAt);
@@ -45,16 +61,20 @@ function succeeds(first: Manifest, cluster: readonly Chain[]): boolean {
   const isMisdated = ({ manifest }: Chain): boolean =>
     first.made_after?.includes(manifest.name) === true &&
     isInFuture(Date.parse(manifest.startedAt), startedMillis);
-  // Only these can still be written to. Earlier ones may have times from a clock that was ahead.
+  // Only two chains can still grow: the last one, and the last one that has segments. Earlier
+  // chains are not looked at, because their times may come from a clock that was ahead.
   const ends = [last, cluster.findLast(({ segments }) => segments.length > 0) ?? last];
   if (ends.some((chain) => lastMillis(chain) > startedMillis && !isMisdated(chain))) return false;
+  // A manifest without a sample of rows is from an earlier release, which recorded no predecessors.
   if (first.row_sample === undefined) return looksRestoredFrom(first, cluster);
   return first.succeeds?.includes(clusterIdOf(last)) === true;
 }
 
 /**
- * Judges by numbers alone, where there are no rows to compare. A cluster that has more revisions
- * than entries of the log was restored, because a restore starts the log again.
+ * Whether the numbers in a manifest suggest that its cluster was restored from an older cluster.
+ * This is used where there are no rows to compare. A cluster with more revisions than Raft entries
+ * was restored, because a restore starts the log again. Its revision and its number of keys must
+ * also be plausible for the older cluster.
  */
 export function looksRestoredFrom(first: Manifest, cluster: readonly Chain[]): boolean {
   const [oldest, latest] = [cluster[0], cluster.at(-1)] as [Chain, Chain];

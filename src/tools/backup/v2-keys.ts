@@ -2,9 +2,16 @@ import { isError } from '../../base/errors.js';
 import type { HttpServer } from '../../client/http-request.js';
 import type { Manifest } from './manifest.js';
 
+/*
+ * Up to release 3.5, etcd has a second, separate store of keys for its old v2 API. No snapshot
+ * includes those keys. A backup therefore looks whether the member has any, and warns if so.
+ */
+
 /** Time limit of the whole search. */
 const SEARCH_MILLIS = 5000;
-/** After this many directories without a key, the others are assumed to have some. */
+/**
+ * If the v2 store has more directories than this, the search stops and assumes that it has keys.
+ */
 const MAX_DIRECTORIES = 32;
 
 interface V2Node {
@@ -25,7 +32,8 @@ export async function servesV2Keys(server: HttpServer, serverVersion: string): P
   for (const directory of directories) {
     const path = `/v2/keys${directory.split('/').map(encodeURIComponent).join('/')}`;
     const answer = await httpRequest(server, { path }, signal).catch(noAnswer);
-    // The API is served, and a directory that takes so long is not empty.
+    // The root has answered, so the API is served. A subdirectory without an answer is probably too
+    // large to be listed in time, and so is not empty.
     if (answer === undefined && directory !== '/') return true;
     const { node, errorCode } = parsed(answer?.body ?? '');
     // The v2 API has users of its own. Somebody who has set them up has keys to protect.
@@ -46,7 +54,9 @@ export function v2Warning({ omits_v2_keys }: Pick<Manifest, 'omits_v2_keys'>): s
   );
 }
 
-/** A port or a proxy may serve only gRPC. */
+/**
+ * Treats a failed request as "no answer". That is normal: a port or a proxy may serve only gRPC.
+ */
 function noAnswer(error: unknown): undefined {
   if (!isError(error)) throw error;
 }

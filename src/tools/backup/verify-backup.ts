@@ -10,6 +10,12 @@ import { type SnapshotFacts, snapshotFacts } from './snapshot-facts.js';
 import type { BackupStore } from './store.js';
 import { type UnpackOptions, unpackBackup } from './unpack.js';
 
+/*
+ * Checks one full backup, and records the result in its manifest, where `backup list`, retention
+ * and restores see it. `restore/check-backups.ts` chooses the backups and checks their stored
+ * changes.
+ */
+
 export interface VerifyBackupOptions extends Omit<UnpackOptions, 'path'> {
   /** An empty directory with space for the uncompressed snapshot. */
   readonly temporaryDirectory: string;

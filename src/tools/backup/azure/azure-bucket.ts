@@ -16,7 +16,9 @@ import type { Requests } from '../bucket/requests.js';
 import { StoreError } from '../store.js';
 import type { AzureCredentials } from './azure-credentials.js';
 
-/** How often the end of a copy is awaited, with growing pauses: up to half a minute in all. */
+/**
+ * How often the status of a copy is polled. With growing pauses, that takes up to half a minute.
+ */
 const MAX_COPY_CHECKS = 9;
 /** The codes with which the service says that a blob exists. */
 const TAKEN_CODES = ['BlobAlreadyExists', 'ConditionNotMet'];
@@ -63,7 +65,8 @@ export class AzureBucket implements Bucket {
       blob.download(remainder?.from, undefined, options),
     );
     const { readableStreamBody, contentLength: bytes, etag: version, contentRange: range } = answer;
-    // The reader of the body gets the error, even if it starts later.
+    // Without a listener, an error before the caller starts to read would end the process. The
+    // caller still gets the error when it reads.
     const body = (readableStreamBody as Readable).on('error', () => {});
     return { body, bytes, version, range };
   }
@@ -89,7 +92,8 @@ export class AzureBucket implements Bucket {
   }
 
   async beginUpload(request: ObjectRequest): Promise<PartUpload> {
-    // All uploads to a name share its blocks, whose ids must have the same length.
+    // Azure keeps the parts ("blocks") of all uploads to one name together, so each upload gives
+    // its blocks a random prefix. All ids of blocks must have the same length.
     const upload = this.#random.bytes(8).toString('hex');
     const blocks: string[] = [];
     const send = async (part: Uint8Array): Promise<void> => {
@@ -113,7 +117,10 @@ export class AzureBucket implements Bucket {
     };
   }
 
-  /** A copy has the size of its source before it has the content, so only its status counts. */
+  /**
+   * Copies a blob, and waits until the service reports success. The size would not show that,
+   * because a copy has the size of its source before it has the content.
+   */
   async copy(from: string, key: string): Promise<void> {
     await this.#requests.run({ key }, (container) =>
       container.getBlobClient(key).beginCopyFromURL(container.getBlobClient(from).url),

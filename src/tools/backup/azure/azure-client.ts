@@ -18,6 +18,11 @@ import { loadOptionalSdk } from '../bucket/optional-sdk.js';
 import type { AzureCredentials } from './azure-credentials.js';
 import type { AzureLocation } from './azure-location.js';
 
+/*
+ * Sets up Azure's SDK to send its requests through our HTTP transport, and says what the error
+ * responses of Blob Storage mean.
+ */
+
 /** The codes for a blob under an immutability policy, a legal hold or another program's lease. */
 const LOCK_CODES = ['BlobImmutableDueToPolicy', 'BlobImmutableDueToLegalHold', 'LeaseIdMissing'];
 const ARCHIVE_CODES = ['BlobArchived', 'BlobBeingRehydrated'];
@@ -55,7 +60,8 @@ function httpClient(transport: HttpTransport, token: string | undefined): IHttpC
       }
       const text = bareXml(await limitedText(body));
       if (status >= 300) throw new Refusal({ status, headers, body: text });
-      // The SDK takes anything else for an empty listing.
+      // The SDK would take a cut-off or foreign response for an empty listing, and the store would
+      // seem to have no backups.
       const isListing = text.startsWith('<EnumerationResults') && isWholeElement(text);
       if (url.searchParams.get('comp') === 'list' && !isListing) throw noResult(status);
       return { ...response, bodyAsText: text };
@@ -90,7 +96,7 @@ function reason(
   if (code === 'ContainerNotFound') return `there is no container ${bucket}`;
   if (code === 'BlobNotFound') return 'no such file';
   if (code === 'BlobArchived') return 'the file is archived; restore it from the archive first';
-  // The other lines have the id and the time of the request.
+  // Only the first line is of use. The others have the id and the time of the request.
   const [message = ''] = elementText(body, 'Message').split('\n');
   const details = `${message} ${elementText(body, 'AuthenticationErrorDetail')}`;
   const answer = code === '' ? `the HTTP status ${status}` : oneLine(code);

@@ -12,8 +12,17 @@ import { transportFor } from '../bucket/requests.js';
 import { StoreError } from '../store.js';
 import { type AzureLocation, connectionOf, noAccount } from './azure-location.js';
 
+/*
+ * Chooses where the credentials for Azure come from. The first of these that is configured is used:
+ * a key or signature in a variable, an application (service principal or workload identity), the
+ * machine's managed identity if the URL has `instance-role=true`, and `az login`.
+ */
+
 const SCOPE = 'https://storage.azure.com/.default';
-/** How `az login --identity` marks its account. */
+/**
+ * Marks an account of `az login --identity`. Such a login is not used, because it would ask the
+ * metadata service without `instance-role=true`.
+ */
 const MANAGED_LOGIN = /"assignedIdentityInfo"/;
 
 /** One of an account's key, a shared access signature and an access token. */
@@ -160,8 +169,9 @@ function tokenSource(
 }
 
 /**
- * Carries the requests for tokens. Only the services of the machine itself use plain HTTP. The SDK
- * would also ask them for a region, if a variable tells it to.
+ * Returns the HTTP client with which the SDK fetches tokens. Plain HTTP is refused unless the token
+ * is for a managed identity, because only the machine's metadata service is reached that way.
+ * Without this check, a variable could make the SDK ask that service for a region.
  */
 function identityClient(transport: HttpTransport, isManaged: boolean): HttpClient {
   const client: HttpClient = {

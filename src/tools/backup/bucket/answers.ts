@@ -2,6 +2,13 @@ import type { Readable } from 'node:stream';
 import { errorMessage, isError } from '../../../base/errors.js';
 import { type FileRefusal, StoreError, unlessRefused } from '../store.js';
 
+/*
+ * What all three clouds share for reading the responses of their services. A cloud's client throws
+ * `Refusal` or `IncompleteAnswer` from inside its SDK, the cloud's own code says what the response
+ * means (`Explanation`), and `storeErrorOf` makes the error that users see. The helpers at the end
+ * read the XML of S3 and Azure.
+ */
+
 const ENTITIES: Readonly<Record<string, string>> = {
   amp: '&',
   lt: '<',
@@ -96,7 +103,9 @@ export function unlessMissing(error: unknown): undefined {
 }
 
 /**
- * Some services refuse to remove a locked object with the same code as for a missing permission.
+ * Handles a failed removal. Some services refuse to remove a locked object with the same code as
+ * for a missing permission. Pruning must tell the two apart, because a lock is no failure: the
+ * backup goes in a later run.
  * @param isProtected asks the service for the object's retention and holds
  * @throws the error, marked as a lock if the object is protected
  */
@@ -109,14 +118,18 @@ export async function throwDeniedRemoval(
   throw new StoreError(error.message, error, 'locked');
 }
 
-/** Adds what the service says to our words. Often only the service knows what is missing. */
+/**
+ * Appends the service's own message to our explanation, because often only the service knows which
+ * permission or setting is missing.
+ */
 export function withMessage(reason: string, message: string): string {
   const text = oneLine(message).trim();
   return text === '' ? reason : `${reason}: ${text}`;
 }
 
 /**
- * Describes why an attempt failed. The SDKs wrap the errors that they get from us.
+ * Describes why an attempt failed. It looks at the innermost cause, because the SDKs wrap the
+ * errors that our transport throws in errors of their own.
  * @param host the host of the service
  */
 export function storeErrorOf(

@@ -3,14 +3,16 @@ import { isSystemError } from '../../../base/platform/errno.js';
 import type { BucketOptions } from './bucket.js';
 
 /**
- * Returns the certificate authorities in `SSL_CERT_FILE` and, for S3, `AWS_CA_BUNDLE`; undefined if
- * there are none.
+ * Returns the additional certificate authorities to trust for the connection to a bucket, for
+ * example that of a company's own S3 service or proxy. They come from `SSL_CERT_FILE` and, for S3,
+ * `AWS_CA_BUNDLE`, as with other cloud tools. Returns undefined if there are none.
  */
 export async function trustedAuthorities(
   location: string,
   { environment, readText, onWarning }: BucketOptions,
 ): Promise<string[] | undefined> {
-  // Such variables are often stale. Without their files, fewer servers are trusted, never more.
+  // Such variables often name files that no longer exist, so an unreadable file is no error. That
+  // is safe: without the file, fewer servers are trusted, never more.
   const certificatesIn = async (path: string | undefined): Promise<string[]> => {
     if (!path) return [];
     const text = await readText(path).catch((error: unknown) => {
@@ -25,6 +27,7 @@ export async function trustedAuthorities(
   }
   own.push(...(await certificatesIn(environment.SSL_CERT_FILE)));
   if (own.length === 0) return undefined;
-  // A list of authorities replaces what Node.js has read from this variable.
+  // Node.js ignores NODE_EXTRA_CA_CERTS for a connection that is given its own list of authorities,
+  // so the list must include that file too.
   return [...(await certificatesIn(environment.NODE_EXTRA_CA_CERTS)), ...own];
 }

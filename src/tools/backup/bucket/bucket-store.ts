@@ -64,7 +64,10 @@ export class BucketStore implements BackupStore, ClaimFiles {
     return publishedFiles(await this.entries());
   }
 
-  /** Resumes after a lost or stalled connection. */
+  /**
+   * Yields the content of a file. After a lost or stalled connection, the download resumes where it
+   * stopped, but only from the same version of the object.
+   */
   async *read(name: string): AsyncGenerator<Uint8Array> {
     const key = this.#key(name);
     const lost = (cause: unknown) =>
@@ -83,7 +86,7 @@ export class BucketStore implements BackupStore, ClaimFiles {
       } catch (error) {
         problem = error;
       }
-      // Without a length, an answer that was cut off can look complete.
+      // If the response had no length, one that was cut off can look complete, so ask for the size.
       const size = bytes ?? (await this.#bucket.sizeOf({ key }));
       if (size !== undefined && at >= size && (problem === undefined || size > 0)) return;
       if (version === undefined || failures === MAX_RESUMES) throw lost(problem);
@@ -150,17 +153,7 @@ export class BucketStore implements BackupStore, ClaimFiles {
     const tokens = new Set<string>();
     for (let token: string | undefined; ; ) {
       const page = await this.#page(prefix, token);
-      for (const { key, bytes, ageMillis, version, isArchived } of page.objects) {
-        const name = key.slice(prefix.length);
-        if (name === '' || name.includes('/')) continue;
-        entries.push({
-          name,
-          bytes,
-          ageMillis,
-          ...(name === manifestFile(backupOf(name) ?? '') && { version }),
-          ...(isArchived && { isArchived }),
-        });
-      }
+      entries.push(...entriesOf(page, prefix));
       token = page.next || undefined;
       if (token === undefined && page.isTruncated !== true) return entries;
       if (token === undefined || tokens.has(token)) {
@@ -182,4 +175,21 @@ export class BucketStore implements BackupStore, ClaimFiles {
   #key(name: string): string {
     return this.#location.prefix + name;
   }
+}
+
+/** Returns the objects of a page that lie directly below the store's prefix, as files. */
+function entriesOf(page: Page, prefix: string): StoreEntry[] {
+  return page.objects.flatMap(({ key, bytes, ageMillis, version, isArchived }) => {
+    const name = key.slice(prefix.length);
+    if (name === '' || name.includes('/')) return [];
+    // Only manifests are cached, so only they need a version (see `manifest-index.ts`).
+    const isManifest = name === manifestFile(backupOf(name) ?? '');
+    return {
+      name,
+      bytes,
+      ageMillis,
+      ...(isManifest && { version }),
+      ...(isArchived && { isArchived }),
+    };
+  });
 }

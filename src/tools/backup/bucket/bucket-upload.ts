@@ -45,11 +45,11 @@ export class BucketUpload implements UnpublishedFile {
   async write(chunk: Uint8Array): Promise<void> {
     for (let at = 0; at < chunk.length; ) {
       if (this.#part.size === PART_BYTES) await this.#startPart();
-      const piece = chunk.subarray(at, at + PART_BYTES - this.#part.size);
-      this.#part.bytes.set(piece, this.#part.size);
-      this.#part.size += piece.length;
-      this.#bytes += piece.length;
-      at += piece.length;
+      const fitting = chunk.subarray(at, at + PART_BYTES - this.#part.size);
+      this.#part.bytes.set(fitting, this.#part.size);
+      this.#part.size += fitting.length;
+      this.#bytes += fitting.length;
+      at += fitting.length;
     }
   }
 

@@ -1,6 +1,12 @@
 import { parseGoDuration } from '../../../base/go-format.js';
 import { StoreLocationError } from '../store.js';
 
+/*
+ * Parses the parts of a bucket's URL that are the same for all clouds, as in
+ * `s3://backups/prod?endpoint=minio:9000&timeout=30s`. Each cloud's own location file adds its
+ * options.
+ */
+
 const COMMON_OPTIONS = ['instance-role', 'timeout'];
 const DEFAULT_TIMEOUT_MILLIS = 20_000;
 const MAX_TIMEOUT_MILLIS = 60 * 60 * 1000;
@@ -84,7 +90,8 @@ export function endpointOf(
   const endpoint = options.get('endpoint') || configured();
   if (!endpoint) {
     if (!options.has('endpoint')) return undefined;
-    // An unset variable in the URL must not send the backups to the cloud.
+    // `endpoint=$VARIABLE` with an unset variable must not send backups that were meant for a
+    // private service to the public cloud.
     throw new StoreLocationError(`the endpoint is empty; leave it out for a bucket at ${cloud}`);
   }
   const text = endpoint.includes('://') ? endpoint : `https://${endpoint}`;
@@ -93,7 +100,7 @@ export function endpointOf(
     throw new StoreLocationError('the endpoint must not contain a user name or a password');
   }
   if (url === undefined || !/^https?:$/.test(url.protocol)) {
-    // The query may be a signature.
+    // The query is left out of the message, because it may be a secret signature.
     const shown = endpoint.replace(/\?.*/s, '');
     throw new StoreLocationError(`the endpoint "${shown}" is not an http or https URL`);
   }
@@ -106,7 +113,8 @@ export function rootOf({ origin, pathname }: URL): string {
 }
 
 /**
- * Whoever reads a bearer token can use it, unlike a signature.
+ * Requires HTTPS or loopback for an endpoint that gets an access token. Anybody who sees a token
+ * can use it for any request, whereas a signature, as S3 uses it, is valid only for one request.
  * @throws StoreLocationError if the token would cross the network in the clear
  */
 export function requireSafeForTokens({ protocol, hostname }: URL): void {

@@ -5,6 +5,11 @@ import type { Clock } from '../../../base/platform/time/clock.js';
 import type { Environment } from '../../../client/proxy.js';
 import type { HttpTransport } from '../../../client/transport/http-transport.js';
 
+/*
+ * The interface that each cloud implements (`../s3`, `../azure`, `../google`). It has only the
+ * single requests of a storage service. `bucket-store.ts` builds a backup store from them.
+ */
+
 /** What the store in a bucket needs from this machine. */
 export interface BucketOptions {
   readonly environment: Environment;
@@ -18,9 +23,9 @@ export interface BucketOptions {
   readonly random: Random;
   /** The certificate authorities to trust, beside those that are built in. */
   readonly ca?: string[] | undefined;
-  /** Gets the settings that are passed over. */
+  /** Is told about settings that are present but cannot be used, and are ignored. */
   readonly onWarning?: ((warning: string) => void) | undefined;
-  /** Replaces the network. */
+  /** Sends the HTTP requests instead of the real network. For tests. */
   readonly transport?: HttpTransport | undefined;
   /** How long an upload is retried after a lost connection. */
   readonly uploadRetryMillis?: number | undefined;
@@ -68,7 +73,7 @@ export interface Page {
   readonly isTruncated?: boolean | undefined;
 }
 
-/** The rest of one version of an object. */
+/** Asks a download to resume: it must be of this version of the object, from the byte `from` on. */
 export interface Remainder {
   readonly version: string;
   readonly from: number;
@@ -84,7 +89,10 @@ export interface Download {
 
 /** An object that is sent in parts, one after the other. It is invisible until it is finished. */
 export interface PartUpload {
-  /** The request's signal aborts this at once, because a part does not make the object visible. */
+  /**
+   * Sends a part. The request's signal aborts even a part in flight. That is safe, because a part
+   * does not make the object visible.
+   */
   send(part: Uint8Array): Promise<void>;
   finish(lastPart: Uint8Array): Promise<void>;
   abort(): Promise<void>;

@@ -2,6 +2,11 @@ import { createRequire } from 'node:module';
 import { errorMessage } from '../../../base/errors.js';
 import { StoreError } from '../store.js';
 
+/*
+ * The SDKs of Azure and Google are not installed with etcdkit. This file loads one when a bucket
+ * needs it, or tells the user what to install.
+ */
+
 interface Sdks {
   '@azure/identity': typeof import('@azure/identity');
   '@azure/storage-blob': typeof import('@azure/storage-blob');
@@ -16,7 +21,8 @@ export const SDK_VERSIONS: Readonly<Record<keyof Sdks, string>> = {
 };
 
 /**
- * Loads an SDK that users install beside etcdkit. `import` would put it into our bundles.
+ * Loads an SDK that users install beside etcdkit. It uses `require`, because the build would copy
+ * an imported package into our bundles.
  * @throws StoreError if it is not installed, or cannot be loaded
  */
 export function loadOptionalSdk<Name extends keyof Sdks>(name: Name): Sdks[Name] {

@@ -31,7 +31,10 @@ export interface RenewedCredentialsOptions<Credentials> {
   readonly limitMillis: number;
 }
 
-/** Keeps the credentials of a store, and renews them when they expire or are refused. */
+/**
+ * Keeps the credentials for a bucket, and fetches new ones when they expire or are refused. `backup
+ * follow` runs for months, whereas cloud tokens often last only an hour.
+ */
 export class RenewedCredentials<Credentials extends Expiring> {
   readonly #options: RenewedCredentialsOptions<Credentials>;
   #held: Credentials | undefined;
@@ -50,7 +53,8 @@ export class RenewedCredentials<Credentials extends Expiring> {
     if (held === undefined || clock.wallMillis() >= expiryOf(held)) return this.#renew();
     if (clock.wallMillis() < this.#dueMillis) return held;
     return this.#renew().catch((error: unknown) => {
-      // The source may be back before the credentials expire.
+      // An early renewal has failed. Go on with the old credentials while they are valid, and try
+      // again later, because their source may be back before they expire.
       if (clock.wallMillis() >= expiryOf(held)) throw error;
       this.#dueMillis = clock.wallMillis() + MIN_INTERVAL_MILLIS;
       return held;
@@ -58,7 +62,8 @@ export class RenewedCredentials<Credentials extends Expiring> {
   }
 
   /**
-   * Asks the source again after the service refused credentials. Returns whether there are others.
+   * Asks the source again after the service has refused credentials. Returns whether it now gives
+   * different ones, with which another attempt is worthwhile.
    * @throws StoreError
    */
   async replace(refused: Credentials): Promise<boolean> {

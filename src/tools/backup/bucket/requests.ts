@@ -50,6 +50,7 @@ export class Requests<Credentials extends Expiring, Client> {
   readonly #transport: HttpTransport;
   readonly #credentials: RenewedCredentials<Credentials>;
   #latest: { readonly credentials: Credentials; readonly client: Client } | undefined;
+  /** The time by the service's clock, from the `Date` header of its latest response. */
   #serviceMillis = Number.NaN;
 
   constructor(service: Service<Credentials, Client>, options: BucketOptions) {
@@ -93,11 +94,13 @@ export class Requests<Credentials extends Expiring, Client> {
           this.#service.explain(answer, credentials, key),
         );
         if (error instanceof ServiceError && !error.isTemporary) {
+          // A lasting refusal gets one more attempt, and only if there are new credentials.
           if (!mayRenew || !error.concernsCredentials) throw error;
           mayRenew = false;
           if (await unlessAborted(this.#credentials.replace(credentials), signal)) continue;
           throw error;
         }
+        // The time for retries counts from the first temporary failure.
         end ??= clock.monotonicMillis() + retryMillis;
         if (clock.monotonicMillis() >= end) throw error;
       }
@@ -119,7 +122,10 @@ export class Requests<Credentials extends Expiring, Client> {
     signal.throwIfAborted();
   }
 
-  /** A client of an SDK cannot be told to forget its credentials, so each set gets its own. */
+  /**
+   * Returns the SDK's client for some credentials. A client cannot be told to forget its
+   * credentials, so a new one is made whenever they change.
+   */
   #clientFor(credentials: Credentials): Client {
     if (this.#latest?.credentials !== credentials) {
       this.#latest = { credentials, client: this.#service.connect(credentials, this.#transport) };

@@ -104,7 +104,10 @@ export class GoogleBucket implements Bucket {
     return true;
   }
 
-  /** A part that is sent again does no harm: the service skips the bytes that it has. */
+  /**
+   * Begins a resumable upload. After a lost connection a whole part is simply sent again, because
+   * the service skips the bytes that it already has.
+   */
   async beginUpload(request: ObjectRequest): Promise<PartUpload> {
     const { key, signal } = request;
     const url = await this.#openSession(request);
@@ -204,12 +207,17 @@ export class GoogleBucket implements Bucket {
     return this.#requests.run(request, async ({ objects, options }) => {
       const { status, headers } = await objects.insert(input, { ...options, url });
       if (headers.location === undefined) throw noResult(status);
-      // The token goes only to the endpoint, whichever host the service names.
+      // Only the query, which identifies the upload, is taken from the service's URL. The access
+      // token must go to the configured endpoint, whichever host the service names.
       return new URL(url + new URL(headers.location, url).search);
     });
   }
 
-  /** Google refuses content that does not match the checksum, but a gateway may drop the header. */
+  /**
+   * Compares the MD5 that the service has computed with ours, and removes the object if they
+   * differ. Google itself refuses content that does not match the checksum in the request, but a
+   * gateway may drop that header.
+   */
   async #requireIntact(
     key: string,
     { md5Hash }: storage_v1.Schema$Object,

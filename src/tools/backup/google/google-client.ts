@@ -18,6 +18,11 @@ import { loadOptionalSdk } from '../bucket/optional-sdk.js';
 import type { GoogleCredentials } from './google-credentials.js';
 import type { GoogleLocation } from './google-location.js';
 
+/*
+ * Sets up Google's SDK to send its requests through our HTTP transport, and says what the error
+ * responses of Cloud Storage mean.
+ */
+
 /** The service has stored a part of an upload, and waits for the next. */
 export const RESUME_INCOMPLETE = 308;
 

@@ -9,6 +9,13 @@ import { transportFor } from '../bucket/requests.js';
 import { StoreError } from '../store.js';
 import type { GoogleLocation } from './google-location.js';
 
+/*
+ * Chooses where the access token for Google Cloud Storage comes from. An emulator needs none.
+ * Otherwise the first of these is used: a token in a variable, a file of credentials (named by a
+ * variable, or written by `gcloud`), and the machine's service account if the URL has
+ * `instance-role=true`.
+ */
+
 const SCOPE = 'https://www.googleapis.com/auth/cloud-platform';
 const METADATA_HOST = '169.254.169.254';
 const METADATA_TOKEN = '/computeMetadata/v1/instance/service-accounts/default/token';
@@ -80,7 +87,8 @@ function fileSource(location: GoogleLocation, path: string, text: string): Sourc
       const { defaults, interceptors } = client.transporter;
       defaults.timeout = location.timeoutMillis;
       const { token_uri: issuer } = file;
-      // Unlike Google's SDKs for other languages, this one ignores the field.
+      // Unlike Google's SDKs for other languages, this one ignores `token_uri`, so its request is
+      // redirected there.
       if (issuer && DIRECT_TYPES.includes(file.type)) {
         const url = new URL(issuer);
         requireSafeForTokens(url);
@@ -112,7 +120,10 @@ function needsMetadata(file: CredentialsFile): boolean {
   return Boolean(inner && needsMetadata(inner));
 }
 
-/** The SDK would send this request through a proxy, and wait for the answer without a limit. */
+/**
+ * Returns the source that asks the machine's metadata service. It does not use the SDK, which would
+ * send this request through a proxy, and wait for the answer without a limit.
+ */
 function machineSource(location: GoogleLocation, options: BucketOptions): Source {
   const { environment, clock } = options;
   const title = 'the service account of this machine';

@@ -40,16 +40,23 @@ import { v2Warning } from '../v2-keys.js';
 import { recordVerification, verifyBackup } from '../verify-backup.js';
 import { requireLatest, storedChains, type UnpackSettings } from './recovered-snapshot.js';
 
+/*
+ * The work of `backup verify`. It chooses the backups to check, checks the stored changes and the
+ * snapshot of each, writes the results into the manifests, and finally judges whether the store
+ * meets `--window` and `--max-age`. Results are yielded one by one, so that the command can print
+ * them as they come.
+ */
+
 export interface CheckOptions extends UnpackSettings, IndexCheckOptions {
   /** Whether all backups of a store are checked. */
   readonly all?: boolean | undefined;
-  /** Otherwise the backup with this state is checked. Default: the latest. */
+  /** Without `all`, the backup that has this state is checked. Default: the latest state. */
   readonly state?: RecoveryTarget | undefined;
   /** Prepares a drill in a temporary directory. Without it, there is no drill. */
   readonly drillIn?: ((directory: string) => Promise<DrillOptions>) | undefined;
-  /** Or the backups that a window needs are checked, and then the window itself. */
+  /** If it is set, the backups that the window needs are checked, and then the window itself. */
   readonly demand?: WindowDemand | undefined;
-  /** Gets the outcome of the drill, and the newest span. */
+  /** The file that gets the outcome of the drill, and the period that can be restored. */
   readonly metricsFile?: string | undefined;
 }
 
@@ -81,14 +88,19 @@ export type BackupCheck = { readonly name: string } & (
 /** The result for a {@link WindowDemand}. */
 export interface WindowCheck {
   readonly part: 'window';
-  /** `unreadable`: the listing meets the demand, but a key is missing to prove it. */
+  /**
+   * `unreadable`: going by the names of the files the demand is met, but a backup that it needs
+   * could not be checked, because its decryption key is missing.
+   */
   readonly state: 'sound' | 'damaged' | 'unreadable';
   readonly problems: readonly string[];
   /** The newest span. */
   readonly span: Span | undefined;
 }
 
-/** What a check can find instead of a result. */
+/**
+ * An error that concerns only one backup. It is reported, and the other backups are still checked.
+ */
 type Problem = BackupDamage | BackupKeyError | StoreError;
 
 /**
@@ -127,16 +139,11 @@ export async function* checkBackups(
     if (last === undefined || states.size === 0) {
       throw new ToolError('failed', 'no backup was checked');
     }
-    // The manifests have changed, and a follower may have gone on.
+    // Read the store again: the checks have changed the manifests, and a backup follower may have
+    // stored more changes meanwhile.
     const after = last.inventory && (await readInventory(last.store, { index: 'rebuild', lost }));
     if (demand !== undefined && after !== undefined) {
-      const problems = windowProblems(after.spans, demand, after.nowMillis);
-      const needed = neededChains(await withoutOtherKeys(last.store, after, options), demand);
-      const listed = needed.some(({ manifest }) => unread.has(manifest.name))
-        ? 'unreadable'
-        : 'sound';
-      const state = problems.length === 0 ? listed : 'damaged';
-      yield { part: 'window', state, problems, span: after.spans.at(-1) };
+      yield await checkWindow(last.store, after, demand, unread, options);
     }
     const bytes = last.manifest instanceof Error ? undefined : last.manifest?.file.bytes;
     const isSound = states.size === 1 && states.has('sound');
@@ -149,6 +156,27 @@ export async function* checkBackups(
   }
 }
 
+/**
+ * Judges whether a store meets a demand, after its backups have been checked.
+ * @param unread the backups that could not be checked for lack of a decryption key
+ */
+async function checkWindow(
+  store: BackupStore,
+  inventory: Inventory,
+  demand: WindowDemand,
+  unread: ReadonlySet<string>,
+  options: CheckOptions,
+): Promise<WindowCheck> {
+  const { spans, nowMillis } = inventory;
+  const problems = windowProblems(spans, demand, nowMillis);
+  const needed = neededChains(await withoutOtherKeys(store, inventory, options), demand);
+  let state: WindowCheck['state'] = 'sound';
+  if (problems.length > 0) state = 'damaged';
+  else if (needed.some(({ manifest }) => unread.has(manifest.name))) state = 'unreadable';
+  return { part: 'window', state, problems, span: spans.at(-1) };
+}
+
+/** Returns the backups to check: all of them, the one with a chosen state, or the needed ones. */
 async function chosenTargets(
   location: string,
   options: CheckOptions,
@@ -185,7 +213,9 @@ async function chosenTargets(
 }
 
 /**
- * Leaves out the backups that the keys do not open, if the others have all that is asked for.
+ * Returns the inventory without the backups that the user's decryption keys do not open, provided
+ * that the remaining backups still have the newest state and meet the demand. A stray backup for
+ * somebody else's key then does not fail the check. Otherwise returns the inventory unchanged.
  * @throws StoreError
  */
 async function withoutOtherKeys(
@@ -230,7 +260,11 @@ function neededChains({ histories, spans, nowMillis }: Inventory, demand?: Windo
   );
 }
 
-/** @param lost gets the files that turn out to be damaged or refused */
+/**
+ * Checks each backup. If the latest state of a store is wanted, also reports newer changes that the
+ * store once had and can no longer restore.
+ * @param lost collects the names of the files that turn out to be damaged or refused
+ */
 async function* checkTargets(
   targets: readonly BackupTarget[],
   lost: Set<string>,
@@ -247,65 +281,105 @@ async function* checkTargets(
   yield { name, part: 'changes', state: 'damaged', problem: 'their backup is missing or damaged' };
 }
 
+/** What the check of one backup has found. */
+interface Findings {
+  /** Undefined if the backup has no usable manifest. */
+  readonly chain: Chain | undefined;
+  readonly snapshot: SnapshotFacts | Problem;
+  /** Undefined if no changes are stored after the backup. */
+  readonly changes: Awaited<ReturnType<typeof verifyChanges>> | Problem | undefined;
+  readonly durationMillis: number;
+}
+
+/** Checks one backup, records the result, and yields it for the snapshot and for the changes. */
 async function* checkTarget(
   target: BackupTarget,
   lost: Set<string>,
   options: CheckOptions,
 ): AsyncGenerator<BackupCheck> {
-  const { name, file, store, inventory } = target;
-  const started = nodeClock.monotonicMillis();
-  const chain = inventory?.chains.find(({ manifest }) => manifest === target.manifest);
-  const indexes = chain && new IndexCheck(store, chain.manifest, inventory?.files ?? [], options);
-  const changes =
-    chain &&
-    (await verifyChanges(store, chain.manifest, options.keys, chain, indexes?.see).catch(
-      asProblem,
-    ));
-  indexes?.report();
-  const sound = changes instanceof Error ? undefined : chain;
-  const found = await checkSnapshot(target, sound, options).catch(asProblem);
-  const durationMillis = Math.round(nodeClock.monotonicMillis() - started);
-  const [damage, changesDamage] = [found, changes].map((result) =>
-    result instanceof BackupDamage ? result : undefined,
-  );
-  if ((damage ?? changesDamage) && (await isRemoved(target))) {
+  const { name, file } = target;
+  const findings = await examine(target, options);
+  const { chain, snapshot, changes } = findings;
+  // A backup that another program prunes during the check looks damaged, but is not.
+  const looksDamaged = snapshot instanceof BackupDamage || changes instanceof BackupDamage;
+  if (looksDamaged && (await isRemoved(target))) {
     options.onNotice?.(`${name} was removed before it was checked`);
     return;
   }
-  if (found instanceof Error) {
-    if (!(found instanceof BackupKeyError)) lost.add(file);
-    const { state, problem } = stateOf(found);
-    const key = state === 'unreadable' && chain?.manifest.key_ids && keyText(chain.manifest);
-    yield {
-      name,
-      part: 'snapshot',
-      state,
-      problem: key ? `${problem}; it needs the key ${key}` : problem,
-    };
+
+  if (snapshot instanceof Error) {
+    if (!(snapshot instanceof BackupKeyError)) lost.add(file);
+    yield { name, part: 'snapshot', ...snapshotProblem(snapshot, chain) };
   } else {
     const omitted = chain && v2Warning(chain.manifest);
     if (omitted !== undefined) options.onNotice?.(`Warning: ${omitted}`);
-    yield { name, part: 'snapshot', state: 'sound', revision: found.revision, keys: found.keys };
+    const { revision, keys } = snapshot;
+    yield { name, part: 'snapshot', state: 'sound', revision, keys };
   }
   if (changes instanceof SegmentDamage || changes instanceof SegmentRefusal) {
     lost.add(changes.segment.file);
   }
-  const isChecked = !(found instanceof Error) && (sound ?? changesDamage) !== undefined;
-  if (chain !== undefined && (damage !== undefined || isChecked)) {
-    const result = {
-      damage,
-      changesDamage,
-      isDrilled: options.drillIn !== undefined,
-      durationMillis,
-    };
-    await recordVerification(store, nodeClock, name, result).catch((error: unknown) => {
-      if (!(error instanceof StoreError)) throw error;
-      options.onNotice?.(`the result is not in the manifest: ${error.message}`);
-    });
-  }
-  if (found instanceof Error || changes === undefined) return;
+  if (isConclusive(findings)) await recordFindings(target, findings, options);
+
+  // Without their snapshot the changes cannot be restored, so their result would mislead.
+  if (snapshot instanceof Error || changes === undefined) return;
   if (changes instanceof Error) yield { name, part: 'changes', ...stateOf(changes) };
   else yield { name, part: 'changes', state: 'sound', ...changes };
+}
+
+/** Checks the stored changes first, because a drill includes them only if they are sound. */
+async function examine(target: BackupTarget, options: CheckOptions): Promise<Findings> {
+  const { store, inventory } = target;
+  const started = nodeClock.monotonicMillis();
+  const chain = inventory?.chains.find(({ manifest }) => manifest === target.manifest);
+  let changes: Findings['changes'];
+  if (chain !== undefined) {
+    const { manifest } = chain;
+    const indexes = new IndexCheck(store, manifest, inventory?.files ?? [], options);
+    changes = await verifyChanges(store, manifest, options.keys, chain, indexes.see).catch(
+      asProblem,
+    );
+    indexes.report();
+  }
+  const soundChain = changes instanceof Error ? undefined : chain;
+  const snapshot = await checkSnapshot(target, soundChain, options).catch(asProblem);
+  const durationMillis = Math.round(nodeClock.monotonicMillis() - started);
+  return { chain, snapshot, changes, durationMillis };
+}
+
+/**
+ * Whether the findings belong into the backup's manifest. A missing decryption key or a refused
+ * file says nothing about the backup, and must not replace the result of an earlier check.
+ */
+function isConclusive({ chain, snapshot, changes }: Findings): boolean {
+  if (chain === undefined) return false;
+  if (snapshot instanceof Error) return snapshot instanceof BackupDamage;
+  return !(changes instanceof Error) || changes instanceof BackupDamage;
+}
+
+/** Writes the findings into the manifest. A store that may only be read gets a notice instead. */
+async function recordFindings(
+  { store, name }: BackupTarget,
+  { snapshot, changes, durationMillis }: Findings,
+  options: CheckOptions,
+): Promise<void> {
+  const result = {
+    damage: snapshot instanceof BackupDamage ? snapshot : undefined,
+    changesDamage: changes instanceof BackupDamage ? changes : undefined,
+    isDrilled: options.drillIn !== undefined,
+    durationMillis,
+  };
+  await recordVerification(store, nodeClock, name, result).catch((error: unknown) => {
+    if (!(error instanceof StoreError)) throw error;
+    options.onNotice?.(`the result is not in the manifest: ${error.message}`);
+  });
+}
+
+/** Describes why a snapshot has not passed, and names the decryption key if that is the reason. */
+function snapshotProblem(error: Problem, chain: Chain | undefined): ReturnType<typeof stateOf> {
+  const { state, problem } = stateOf(error);
+  const key = state === 'unreadable' && chain?.manifest.key_ids && keyText(chain.manifest);
+  return { state, problem: key ? `${problem}; it needs the key ${key}` : problem };
 }
 
 /** Returns an error that concerns only one backup, and throws any other. */
@@ -321,7 +395,11 @@ function stateOf(error: Problem): { state: 'damaged' | 'unreadable' | 'refused';
   return { state: error instanceof BackupDamage ? 'damaged' : 'unreadable', problem };
 }
 
-/** @param chain if it is given, the drill includes its changes */
+/**
+ * Checks the snapshot of a backup in a temporary directory, with a drill if the options ask for
+ * one.
+ * @param chain if it is given, the drill restores its stored changes too
+ */
 async function checkSnapshot(
   { store, name, file, manifest }: BackupTarget,
   chain: Chain | undefined,

@@ -22,6 +22,12 @@ import {
 } from '../../files/snapshot-restore/snapshot-restore.js';
 import { storedMembers } from '../stored-members.js';
 
+/*
+ * The second half of a restore: makes data directories from a snapshot file, for one member or for
+ * all members of a cluster. `files/snapshot-restore` writes each directory; this file works out the
+ * members for it, and turns its errors into those of etcd's tools.
+ */
+
 export interface DirectoryOptions
   extends OperationOptions,
     Pick<
@@ -35,7 +41,9 @@ export interface DirectoryOptions
       | 'disablesAuth'
       | 'initialMemoryMapBytes'
     > {
-  /** Sets the new cluster apart from others. */
+  /**
+   * The value of `--initial-cluster-token`, which goes into the ids of the new cluster and members.
+   */
   readonly token: string;
   /** Whether the log and the database of a new directory are compared afterwards. */
   readonly verifies?: boolean | undefined;

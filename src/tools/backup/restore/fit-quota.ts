@@ -12,12 +12,26 @@ import type { Manifest } from '../manifest.js';
 import { RowSet } from '../snapshot-facts.js';
 import type { RecoveredSnapshot } from './recovered-snapshot.js';
 
-/** The rest of the quota is room for the writes until the cluster's next compaction. */
+/*
+ * Keeps a restored database below its quota. A cluster compacts its history all the time, but the
+ * stored changes have every revision. A full backup with a day of changes added can therefore be
+ * much larger than the cluster's database ever was, and the restored cluster would at once refuse
+ * writes with NOSPACE. In that case the history is dropped from the restored file.
+ */
+
+/**
+ * A restored database may fill this share of the quota. The rest is room for the writes until the
+ * cluster's next compaction.
+ */
 const QUOTA_SHARE = 0.75;
 const DEFAULT_QUOTA_BYTES = 2 * 1024 ** 3;
-/** If the quota is unknown, a database may grow by this factor, or up to a size that fits any. */
+/**
+ * If the quota is unknown, the restored database may be larger than the snapshot by this factor.
+ */
 const UNKNOWN_GROWTH = 1.25;
+/** A database up to this size is assumed to fit any quota. */
 const SMALL_BYTES = 4 * 1024 * 1024;
+/** The rows of the bucket `meta` that record the revision of the last compaction. */
 const COMPACTION_MARKS = ['finishedCompactRev', 'scheduledCompactRev'];
 
 /** Returns the size up to which a database with stored changes keeps its earlier revisions. */
@@ -31,8 +45,8 @@ export function sizeLimit({
 }
 
 /**
- * Stored changes include those that the cluster has compacted since. If they make a database too
- * large, this compacts its file at the restored revision, and returns a notice for the user.
+ * If stored changes have made a database too large, compacts its file at the restored revision, and
+ * returns a notice for the user.
  * @throws ErrnoException
  */
 export async function fitQuota(
@@ -49,6 +63,7 @@ export async function fitQuota(
   return `The database was compacted at revision ${revision}, from ${humanizeBytes(before)} to ${humanizeBytes(after)}, so that it fits its quota. The backups still have the earlier states.`;
 }
 
+/** Yields the buckets of a database as they would be after a compaction at `revision`. */
 async function* compactedBuckets(
   fs: Fs,
   path: string,
@@ -57,7 +72,8 @@ async function* compactedBuckets(
   const live = await liveRows(fs, path);
   async function* keys(bucket: DatabaseBucket): AsyncGenerator<readonly Row[]> {
     let row = 0;
-    // As in etcd, the deletions of the compacted revision stay, so that a row has that revision.
+    // As in etcd, deletions at the compacted revision itself stay, so that the database still has
+    // a row with its current revision.
     for await (const rows of bucket.rows()) {
       yield rows.filter(([key]) => live.has(row++) || mainRevisionOf(key) === revision);
     }

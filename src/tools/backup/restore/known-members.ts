@@ -7,7 +7,11 @@ import type { MemberTarget } from './data-directories.js';
 /** Who a restored member is, and who the others are. */
 type MemberSettings = Pick<MemberTarget, 'name' | 'peerUrls' | 'initialCluster'>;
 
-/** The members that a snapshot knows, for the restore of one data directory. */
+/**
+ * The members that a snapshot records. When one data directory is restored, they let `--name` alone
+ * bring back a member with its peer URLs, and show when the default settings would give a different
+ * cluster than the one that was backed up.
+ */
 export class KnownMembers {
   readonly #members: readonly Member[];
 
@@ -15,7 +19,10 @@ export class KnownMembers {
     this.#members = members;
   }
 
-  /** It knows none if one has never started, and so has no name, or cannot be read. */
+  /**
+   * Reads the members of a snapshot. An incomplete list is of no use, so the result is empty if a
+   * member cannot be read, or has never started and so has no name.
+   */
   static async of(snapshot: string): Promise<KnownMembers> {
     const members = await storedMembers(nodeFs, snapshot).catch((error: unknown) => {
       if (error instanceof SyntaxError) return [];
@@ -38,7 +45,10 @@ export class KnownMembers {
     return `Restore ${others.map(shellWord).join(', ')} in the same way: the backup has them as members too.`;
   }
 
-  /** Says how to keep the known members, if default settings have replaced them. */
+  /**
+   * For a restore that creates a cluster of the one given member: returns a warning if the backup
+   * has other members, and says how to keep those.
+   */
   replacementWarning({
     name,
     peerUrls,
@@ -50,7 +60,8 @@ export class KnownMembers {
       const names = this.#members.map((each) => shellWord(each.name)).join(', ');
       return `${restored}, but the backup has ${names}; to keep them, restore with --all-members, or each with its --name`;
     }
-    // A member that no other machine can reach has nothing to keep but its name.
+    // If the backup's only member has the same name and listens on loopback, nothing is lost: no
+    // other machine can depend on its peer URL.
     const isLocal = only.peerUrls.every((url) => /^\w+:\/\/(localhost|127\.0\.0\.1):/.test(url));
     if (only.name === name && isLocal) return undefined;
     const had = `the member ${shellWord(only.name)} with ${only.peerUrls.map(shellWord).join()}`;

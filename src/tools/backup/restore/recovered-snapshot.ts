@@ -11,6 +11,7 @@ import { type BackupTarget, backupTargets } from '../backup-location.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys } from '../encryption-keys.js';
 import { historiesOf } from '../history-change.js';
+import type { Inventory } from '../inventory.js';
 import { KeyTrial } from '../key-ids.js';
 import { type Manifest, manifestFile } from '../manifest.js';
 import { isLatest, type RecoveryTarget } from '../recovery-target.js';
@@ -32,6 +33,13 @@ import {
   withKeyAdvice,
 } from './restore-advice.js';
 
+/*
+ * The first half of every restore: finds the backup that has the wanted state, and writes that
+ * state to a plain snapshot file. If the state is later than the full backup, the stored changes up
+ * to it are added. `data-directories.ts` then makes data directories from the file, and commands
+ * that read a backup with `--from` open it as a source.
+ */
+
 const UNPACKED = 'snapshot.db';
 const REBUILT = 'rebuilt.db';
 /** Number of backups that are tried for one state. */
@@ -52,7 +60,7 @@ export interface RecoveredSnapshot {
   readonly isChosen: boolean;
   /** Whether the cluster may have had other users or roles at that revision than the snapshot. */
   readonly hasOtherUsers: boolean;
-  /** The same for its members. */
+  /** Whether the cluster may have had other members at that revision than the snapshot. */
   readonly hasOtherMembers: boolean;
 }
 
@@ -67,42 +75,69 @@ export interface UnpackSettings extends OperationOptions {
 interface UnpackOptions extends UnpackSettings {
   /** An empty directory for the snapshot. */
   readonly directory: string;
-  /** An empty directory for a result that the caller keeps. It gets no other file. */
+  /**
+   * An empty directory for the final snapshot, if the caller is going to keep that. Files of
+   * intermediate steps still go into `directory`.
+   */
   readonly keptDirectory?: string | undefined;
 }
 
 export interface RecoverOptions extends UnpackOptions {
   readonly location: string;
   readonly state: RecoveryTarget;
-  /** Whether the caller reads an earlier revision of a snapshot without a manifest by itself. */
+  /**
+   * Set if the caller can itself read an earlier revision from the history within a snapshot. A
+   * revision may then be chosen even for a snapshot without a manifest.
+   */
   readonly readsRevisions?: boolean | undefined;
 }
 
 /**
- * Writes a state of the cluster to a snapshot file. The default is the
- * latest state in the store or, if the location is a single backup, the state in that backup.
+ * Writes a state of the cluster to a snapshot file. The default is the latest state in the store
+ * or, if the location is a single backup, the state in that backup.
  * @throws ToolError, StoreError, and the errors of damaged databases
  */
 export async function recoverSnapshot(options: RecoverOptions): Promise<RecoveredSnapshot> {
-  const { location, keys, state, readsRevisions } = options;
+  const { location, state, readsRevisions } = options;
   const targets = await backupTargets(location);
   const chains = await storedChains(location, targets, state);
   const latest = targets.at(-1);
   if (latest === undefined) throw new Error('no backup was found');
-  const { store, manifest: latestManifest, inventory, isNamed = false } = latest;
-  if (latestManifest === undefined) {
+  const { manifest, inventory, isNamed = false } = latest;
+  if (manifest === undefined) {
     requireLatest(location, readsRevisions ? { timeMillis: state.timeMillis } : state);
   }
-  if (
-    inventory === undefined ||
-    ((isNamed || isLatest(state)) && latestManifest instanceof Error)
-  ) {
-    const path = await unpack(latest, options).catch((error: unknown) => {
-      throw isNamed ? error : withAdvice(error, store, inventory, latest.name);
-    });
-    await refuseUnusedDatabase(nodeFs, path, location);
-    return { ...NO_MANIFEST, path };
-  }
+  // If the wanted backup has a damaged manifest, an older one must not be restored in silence.
+  const isWantedUnusable = (isNamed || isLatest(state)) && manifest instanceof Error;
+  if (inventory === undefined || isWantedUnusable) return recoverWithoutManifest(latest, options);
+  return recoverFromChains(latest, inventory, chains, options);
+}
+
+/**
+ * Unpacks a snapshot that has no manifest. For a backup whose manifest is damaged or refused, this
+ * fails with advice on what can be restored instead.
+ */
+async function recoverWithoutManifest(
+  target: BackupTarget,
+  options: RecoverOptions,
+): Promise<RecoveredSnapshot> {
+  const { store, inventory, name, isNamed } = target;
+  const path = await unpack(target, options).catch((error: unknown) => {
+    throw isNamed ? error : withAdvice(error, store, inventory, name);
+  });
+  await refuseUnusedDatabase(nodeFs, path, options.location);
+  return { ...NO_MANIFEST, path };
+}
+
+/** Chooses among the backups that have the wanted state, unpacks one, and warns about the choice. */
+async function recoverFromChains(
+  { store, isNamed = false }: BackupTarget,
+  inventory: Inventory,
+  chains: readonly Chain[],
+  options: RecoverOptions,
+): Promise<RecoveredSnapshot> {
+  const { keys, state } = options;
+  // The name of a file alone means that full backup, without the changes that are stored after it.
   const named = isNamed && isLatest(state) ? chains[0] : undefined;
   const wanted = named ? { revision: named.manifest.revision } : state;
   const first = await planRecovery(store, chains, wanted, keys);
@@ -156,7 +191,8 @@ async function unpackAny(
       }
       return { plan, path };
     } catch (error) {
-      // The first plan has the best key, so another one may be for somebody else.
+      // The first plan was chosen because the user's keys suit it best. So a wrong key ends the
+      // restore only there. A later plan may be a backup for somebody else, and is passed over.
       const isForOtherKey = error instanceof ToolError && error.cause instanceof BackupKeyError;
       if (!isLostFile(error) && !(isForOtherKey && plan !== first)) throw error;
       failures.push(error);
@@ -169,7 +205,10 @@ async function unpackAny(
   throw failures[0];
 }
 
-/** @throws ToolError if a state is chosen, which needs a manifest */
+/**
+ * For a snapshot without a manifest, which has only one state to restore.
+ * @throws ToolError if the user has chosen a revision or a time
+ */
 export function requireLatest(location: string, state: RecoveryTarget): void {
   if (isLatest(state)) return;
   throw new ToolError(
@@ -218,36 +257,19 @@ const NO_MANIFEST = {
   hasOtherMembers: false,
 };
 
-async function unpack(
-  { store, name, file, manifest }: BackupTarget,
-  options: UnpackOptions,
-): Promise<string> {
+/** Unpacks the snapshot of a backup, and returns its path. */
+async function unpack(target: BackupTarget, options: UnpackOptions): Promise<string> {
+  const { store, name, file, manifest } = target;
   const { keys, maxBytes, directory, keptDirectory } = options;
   const path = join(keptDirectory ?? directory, UNPACKED);
   const isKept = keptDirectory !== undefined;
   const places = { path, isKept, temporaryPrefix: join(directory, 'layer') };
   try {
     if (manifest instanceof Error) throw manifest.refusal ?? new BackupDamage(manifest.message);
+    const backup = { fs: nodeFs, store, file, manifest, keys, maxBytes, ...places };
     await runStep('unpacking', options, (onProgress) =>
-      unpackBackup({
-        fs: nodeFs,
-        store,
-        file,
-        manifest,
-        keys,
-        maxBytes,
-        ...places,
-        onProgress,
-      }).catch((error: unknown) => {
-        if (!isErrno(error, 'ENOSPC')) throw error;
-        const hint = 'the snapshot is unpacked in the temporary directory, which TMPDIR sets';
-        const full = (isSystemError(error) && error.path) || path;
-        const message = fileErrorText('write', full, error);
-        throw new ToolError(
-          'io',
-          message,
-          isKept && full === path ? { cause: error } : { cause: error, hint },
-        );
+      unpackBackup({ ...backup, onProgress }).catch((error: unknown) => {
+        throw isErrno(error, 'ENOSPC') ? fullDiskError(error, path, isKept) : error;
       }),
     );
     return path;
@@ -258,13 +280,26 @@ async function unpack(
     }
     if (!(error instanceof BackupDamage)) throw error;
     const message = `the backup ${name} is damaged: ${error.message}`;
-    const hasSnapshot =
-      manifest instanceof Error && (await store.list()).some((stored) => stored.name === file);
-    const isMissing = manifest instanceof Error && manifest.isMissing;
-    const removal = isMissing ? '' : `remove ${store.locate(manifestFile(name))} and `;
-    const hint = `its snapshot may still be sound: to restore it without the manifest, ${removal}name ${store.locate(file)}`;
-    throw new ToolError('failed', message, { cause: error, hint: hasSnapshot ? hint : undefined });
+    throw new ToolError('failed', message, { cause: error, hint: await lostManifestHint(target) });
   }
+}
+
+/** Names the file that did not fit. If that is a temporary file, says how to choose another disk. */
+function fullDiskError(cause: unknown, path: string, isKept: boolean): ToolError {
+  const full = (isSystemError(cause) && cause.path) || path;
+  const message = fileErrorText('write', full, cause);
+  if (isKept && full === path) return new ToolError('io', message, { cause });
+  const hint = 'the snapshot is unpacked in the temporary directory, which TMPDIR sets';
+  return new ToolError('io', message, { cause, hint });
+}
+
+/** If only the manifest of a backup is damaged or missing, says how to restore its snapshot alone. */
+async function lostManifestHint(target: BackupTarget): Promise<string | undefined> {
+  const { store, name, file, manifest } = target;
+  if (!(manifest instanceof Error)) return undefined;
+  if (!(await store.list()).some((stored) => stored.name === file)) return undefined;
+  const removal = manifest.isMissing ? '' : `remove ${store.locate(manifestFile(name))} and `;
+  return `its snapshot may still be sound: to restore it without the manifest, ${removal}name ${store.locate(file)}`;
 }
 
 /** Builds a database with the state at the plan's revision, then removes the `snapshot` file. */

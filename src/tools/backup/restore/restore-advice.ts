@@ -16,6 +16,12 @@ import { type BackupStore, isFileRefusal } from '../store.js';
 import { clusterIdOf, clustersOf } from '../succession.js';
 import { v2Warning } from '../v2-keys.js';
 
+/*
+ * What a restore tells the user besides its result: warnings that the chosen state may not be the
+ * one they want, refusals where a choice would be a guess, and hints that name another state to try
+ * after a failure. `recovered-snapshot.ts` calls these functions.
+ */
+
 /** Which state of a store is restored. */
 interface Choice {
   readonly store: BackupStore;
@@ -30,30 +36,45 @@ interface Choice {
 
 /** Yields the reasons for which the user may want another state. */
 export function* choiceWarnings(choice: Choice): Generator<string> {
-  const { store, inventory, chosen, revision, state } = choice;
-  const { chains, entries } = inventory;
-  const { manifest, end, untilMillis } = chosen.restorable ?? chosen;
-  const omitted = v2Warning(manifest);
+  const { chosen, state, isNamed } = choice;
+  const omitted = v2Warning(chosen.manifest);
   if (omitted !== undefined) yield omitted;
-  if (choice.isNamed) {
-    if (!isLatest(state) || end.revision === revision) return;
-    yield `this file has revision ${revision}; add --rev=${end.revision} for the changes that are stored after it, until ${isoText(untilMillis)}`;
-    return;
-  }
-  const rival = state.revision === undefined ? undefined : rivalOf(chains, chosen, revision);
-  if (rival !== undefined) {
-    const [used, other] = [manifest, rival.manifest].map(({ file }) => store.locate(file.name));
-    yield `the cluster was restored, so revision ${revision} may differ between ${used}, which is used, and ${other}; name one of these files to choose`;
-  }
-  if (state.revision !== undefined) return;
+  if (isNamed) yield* namedFileWarnings(choice);
+  else if (state.revision !== undefined) yield* revisionWarnings(choice);
+  else yield* timeWarnings(choice);
+}
+
+/** The user has named a file, and may not know that later changes are stored after it. */
+function* namedFileWarnings({ chosen, revision, state }: Choice): Generator<string> {
+  const { end, untilMillis } = chosen.restorable ?? chosen;
+  if (!isLatest(state) || end.revision === revision) return;
+  yield `this file has revision ${revision}; add --rev=${end.revision} for the changes that are stored after it, until ${isoText(untilMillis)}`;
+}
+
+/** The user has chosen a revision, which after a restore may stand for two different states. */
+function* revisionWarnings({ store, inventory, chosen, revision }: Choice): Generator<string> {
+  const rival = rivalOf(inventory.chains, chosen, revision);
+  if (rival === undefined) return;
+  const [used, other] = [chosen, rival].map(({ manifest }) => store.locate(manifest.file.name));
+  yield `the cluster was restored, so revision ${revision} may differ between ${used}, which is used, and ${other}; name one of these files to choose`;
+}
+
+/**
+ * The user wants the latest state, or that of a time. That state may be from after a loss of data,
+ * may have been found by a wrong clock, or may be older than the newest that was once stored.
+ */
+function* timeWarnings({ store, inventory, chosen, revision, state }: Choice): Generator<string> {
+  const { chains, entries } = inventory;
+  const { manifest } = chosen;
   const changes = historyChanges(chains.slice(0, chains.indexOf(chosen) + 1));
   const change = unrecoveredChange(changes, manifest) ?? changes.at(-1);
   if (change !== undefined) yield `${changeText(store, change)}; name that file to use it`;
   const clock = clockWarning(inventory);
   if (clock !== undefined) yield clock;
-  const lostEnd = isLatest(state) ? lostEndWarning(inventory) : undefined;
+  if (!isLatest(state)) return;
+  const lostEnd = lostEndWarning(inventory);
   if (lostEnd !== undefined) yield lostEnd;
-  if (isLatest(state) && chains.at(-1)?.restorable === undefined && chains.at(-1) !== chosen) {
+  if (chains.at(-1)?.restorable === undefined && chains.at(-1) !== chosen) {
     yield `the backup ${entries.at(-1)?.name} is damaged or archived; revision ${revision} comes from ${manifest.name} instead`;
   }
 }
@@ -82,8 +103,9 @@ export function hasOtherMembers(
 }
 
 /**
- * Adds to the failure of a backup for another key which key it needs, and what the given keys can
- * restore instead.
+ * If a restore has failed because the decryption key is wrong or missing, adds a hint: which key
+ * the backup needs, and the newest state that the user's keys can restore. Returns other errors
+ * unchanged.
  * @throws StoreError
  */
 export async function withKeyAdvice(
@@ -109,13 +131,20 @@ export async function withKeyAdvice(
   return new ToolError(error.kind, error.message, { cause: error.cause, hint });
 }
 
-/** Whether a restore has failed for a file that another backup does not need. */
+/**
+ * Whether a restore has failed because one file is damaged or refused, so that another backup may
+ * still work.
+ */
 export function isLostFile(error: unknown): error is Error {
   const cause = error instanceof ToolError ? error.cause : error;
   return cause instanceof BackupDamage || isFileRefusal(cause);
 }
 
-/** Adds to the failure of the latest backup how to get the newest state without it. */
+/**
+ * If a restore has failed because a file is damaged or refused, adds a hint that names the newest
+ * state in the other backups. Returns other errors unchanged.
+ * @param failed the name of the backup that has failed
+ */
 export function withAdvice(
   error: unknown,
   store: BackupStore,
@@ -132,7 +161,11 @@ export function withAdvice(
   return new ToolError(known?.kind ?? 'io', error.message, { cause: known?.cause ?? error, hint });
 }
 
-/** @throws ToolError if the cluster had later states than a history has */
+/**
+ * Refuses to restore "the latest state" if the store has newer changes whose full backup is lost.
+ * The user would otherwise get an older state than they expect, without knowing it.
+ * @throws ToolError
+ */
 export function requireNoLaterChanges(inventory: Inventory, history: readonly Chain[]): void {
   const newest = furthestOf(history);
   const orphan = newest && laterOrphan(inventory, newest);
@@ -142,7 +175,11 @@ export function requireNoLaterChanges(inventory: Inventory, history: readonly Ch
   throw new ToolError('failed', message, { hint });
 }
 
-/** @throws ToolError if there are backups of several clusters. It names the file of each. */
+/**
+ * Refuses to choose a backup from a store that several clusters share, because it might be that of
+ * the wrong cluster.
+ * @throws ToolError whose hint names the file to restore for each cluster
+ */
 export function requireOneCluster(
   location: string,
   store: BackupStore,
@@ -176,6 +213,7 @@ function argumentsFor(store: BackupStore, chain: Chain): string {
   return `${fileWord(store, chain)}${end.revision > manifest.revision ? ` --rev=${end.revision}` : ''}`;
 }
 
+/** Returns the path or URL of a backup's file, quoted for a shell. */
 function fileWord(store: BackupStore, backup?: Pick<Chain, 'manifest'>): string | undefined {
   return backup && shellWord(store.locate(backup.manifest.file.name));
 }

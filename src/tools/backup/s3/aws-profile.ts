@@ -6,6 +6,12 @@ import { StoreError } from '../store.js';
 import { loadSdk } from './aws-sdk.js';
 import type { ProfileDefaults } from './s3-location.js';
 
+/*
+ * Reads `~/.aws/credentials` and `~/.aws/config`, so that a profile that works with Amazon's
+ * command line works for backups too. The SDK parses the files; this file makes up for the ways in
+ * which the SDK reads them differently.
+ */
+
 /** The settings of a profile. A nested setting has a name such as `s3.addressing_style`. */
 export type Profile = Environment;
 
@@ -72,6 +78,7 @@ function withPlainNames(text: string, isConfig: boolean): string {
     .replace(SOURCE_PROFILE, (_line, start: string, name: string) => start + plainName(name));
 }
 
+/** Escapes the characters that the SDK does not accept in the name of a profile. */
 function plainName(name: string): string {
   return name
     .replace(/\s+/g, ' ')

@@ -14,8 +14,9 @@ const PACKAGES = ['@aws-sdk/client-s3', '@aws-sdk/credential-providers', '@smith
 let loaded: Sdk | undefined;
 
 /**
- * Loads Amazon's SDK. `import` would put a copy into each of our bundles, and into that of every
- * program that uses etcdkit as a library.
+ * Loads Amazon's SDK from the one file into which the build has bundled it. It uses `require`,
+ * because `import` would put a copy into each of our bundles, and into that of every program that
+ * uses etcdkit as a library.
  */
 export function loadSdk(): Sdk {
   // Otherwise the SDK prints a notice about the versions of Node.js that its later releases support.

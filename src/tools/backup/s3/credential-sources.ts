@@ -9,6 +9,13 @@ import type { S3Credentials } from './s3-errors.js';
 import type { S3Location } from './s3-location.js';
 import { requestHandler } from './s3-transport.js';
 
+/*
+ * Chooses where the access keys for S3 come from. The first of these that is configured is used:
+ * variables with keys, an AWS profile, a web identity (as on EKS), the role of a container, and the
+ * role of the machine. The last one asks the metadata service, and needs `instance-role=true` in
+ * the bucket's URL.
+ */
+
 /** A profile with one of these settings is meant to supply the credentials. */
 const CREDENTIAL_SETTINGS = [
   'aws_access_key_id',

@@ -55,8 +55,10 @@ export class S3Bucket implements Bucket {
   }
 
   /**
-   * An object that is restored from the archive keeps its class, and a listing tells of the restore
-   * only on request. That is asked only where it matters, because compatible services may refuse it.
+   * Lists a page, and finds out which of its archived objects can be read. An object that was
+   * brought back from Glacier keeps its storage class, and a listing says that it is back only if
+   * asked for `RestoreStatus`. Compatible services may refuse that, so it is asked only for a page
+   * that has archived objects.
    */
   async #list(input: ListObjectsV2Request): Promise<ListObjectsV2Output> {
     const page = await this.#requests.run({}, (sdk) => sdk.listObjectsV2(input));
@@ -78,7 +80,8 @@ export class S3Bucket implements Bucket {
       return (await this.#requests.run(request, (sdk) => sdk.headObject(input))).ContentLength ?? 0;
     } catch (error) {
       if (!(error instanceof ServiceError && error.concernsCredentials)) return unlessAbsent(error);
-      // The answer to HEAD has no body. The same refusal of GET has the reason.
+      // The response to HEAD has no body, and so gives no reason. Repeat the request as a GET,
+      // which is refused in the same way but says why.
       const reason = await this.download(request.key).then(
         ({ body }) => void body.destroy(),
         (refusal: unknown) => refusal,
@@ -168,8 +171,8 @@ export class S3Bucket implements Bucket {
 
   async #isLocked(key: string): Promise<boolean> {
     const head = await this.#requests.run({ key }, (sdk) => sdk.headObject(this.#object(key)));
-    // A lock only protects a version, which a removal hides behind a marker. So where there are
-    // versions, the lock is not the cause of the refusal.
+    // In a bucket with versions, a removal only adds a delete marker, which a lock does not
+    // prevent. So there the refusal must have another cause than a lock.
     if (head.VersionId !== undefined && head.VersionId !== 'null') return false;
     const millisSinceEnd = this.#requests.ageMillis(head.ObjectLockRetainUntilDate) ?? 0;
     return head.ObjectLockLegalHoldStatus === 'ON' || millisSinceEnd < 0;
@@ -205,7 +208,10 @@ export class S3Bucket implements Bucket {
   }
 }
 
-/** Compatible services have their own codes for an object that does not exist. */
+/**
+ * Ignores an error which says that the object does not exist, and throws any other. It goes by the
+ * status 404, because compatible services have their own codes for this.
+ */
 function unlessAbsent(error: unknown): undefined {
   const isNotFound = error instanceof ServiceError && error.status === 404;
   if (isNotFound && error.code !== 'NoSuchBucket') return undefined;

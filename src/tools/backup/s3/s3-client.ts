@@ -40,8 +40,9 @@ export function s3Client(
     ...SDK_SETTINGS,
     credentials: { ...credentials },
     requestHandler: requestHandler(transport),
-    // The endpoint has the region that counts. Here the SDK accepts only names like Amazon's, and
-    // without a region it would ask the metadata service.
+    // This region is a placeholder. Requests are signed for the real one, which the endpoint below
+    // has. The real one cannot go here, because the SDK accepts only names like Amazon's, and
+    // without any region it would ask the metadata service.
     region: 'us-east-1',
     endpointProvider: () => ({
       url: new URL(location.bucketUrl),
@@ -59,8 +60,9 @@ export function s3Client(
   });
   sdk.middlewareStack.add(
     (next) => (args) => {
-      // Leave out what S3 does not need and compatible services may stumble over. Node.js adds the
-      // length again, but then it is not signed: a gateway may replace it with chunks.
+      // Remove what S3 does not need and compatible services may stumble over. Node.js adds
+      // `Content-Length` again, but after signing. So the signature stays valid if a gateway
+      // replaces that header with chunked encoding.
       const { query, headers } = args.request as Record<'query' | 'headers', object>;
       Reflect.deleteProperty(query, 'x-id');
       Reflect.deleteProperty(headers, 'content-length');

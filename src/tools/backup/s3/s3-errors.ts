@@ -8,6 +8,11 @@ import {
 } from '../bucket/answers.js';
 import type { S3Location } from './s3-location.js';
 
+/*
+ * Says what an error response of S3, or of a compatible service, means: whether to retry, whether
+ * the file is missing or locked, and what to tell the user.
+ */
+
 const RETRIED_CODES = ['InternalError', 'RequestTimeout', 'SlowDown', 'OperationAborted'];
 /** Codes with the status 400 that new credentials may cure. The answer to HEAD has no code. */
 const CREDENTIAL_CODES = ['ExpiredToken', 'InvalidToken', 'TokenRefreshRequired', ''];
@@ -15,8 +20,9 @@ const CREDENTIAL_CODES = ['ExpiredToken', 'InvalidToken', 'TokenRefreshRequired'
 /** The codes for a protected object: of Cloudflare R2, and of Google's interface for S3 clients. */
 const LOCK_CODES = ['ObjectLockedByBucketPolicy', 'RetentionPolicyNotMet', 'ObjectUnderActiveHold'];
 /**
- * Amazon and MinIO have no code for it, but one fixed sentence each. Only the whole sentence counts,
- * because other messages quote the names of roles, buckets and files.
+ * Amazon and MinIO have no code for a protected object, but one fixed sentence each. Only the whole
+ * sentence counts, because other messages quote the names of roles, buckets and files, which may
+ * contain the same words.
  */
 const LOCK_SENTENCES = [
   /^(Access Denied because )?object protected by object lock\.?$/i,
@@ -39,7 +45,8 @@ export function explainS3(
   const { status } = answer;
   const code = elementText(answer.body, 'Code');
   const message = elementText(answer.body, 'Message');
-  // An error without a code after a success was cut off.
+  // A slow operation sends a success status first and its outcome later. If that body has no error
+  // code, or says that the service is unavailable, the response was cut off.
   const isCutOff = status < 300 && (code === '' || code === 'ServiceUnavailable');
   return {
     code,

@@ -12,7 +12,10 @@ interface SdkRequest {
   readonly body?: string | Uint8Array | undefined;
 }
 
-/** Returns a request handler for Amazon's SDK. */
+/**
+ * Returns a request handler that makes Amazon's SDK send its requests through our HTTP transport,
+ * so that all clouds have the same rules for proxies and for stalled connections.
+ */
 export function requestHandler(transport: HttpTransport) {
   return {
     async handle(request: SdkRequest, options?: { readonly abortSignal?: unknown }) {
