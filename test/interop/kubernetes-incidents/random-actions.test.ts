@@ -1,8 +1,10 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import type { Random } from '../../../src/base/platform/random/random.js';
 import { Client } from '../../../src/client/client.js';
 import { actionsIn } from '../../commands/actions/support.js';
 import { commandsFor, output } from '../../commands/time/support.js';
@@ -11,6 +13,7 @@ import {
   kubernetesProgram,
   startControlPlane,
 } from '../../support/control-plane.js';
+import type { ApiObject } from '../../support/kubernetes-api.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -19,16 +22,27 @@ import { CHART, pathsOf } from './incidents.js';
 /*
  * Random actions of kubectl and Helm run in a namespace, and one is taken back with the command that
  * `history` prints. The oracle is another namespace, which gets the same actions without that one.
+ * The command may name a conflict instead, but only for an object that a later action has changed.
  */
 
-const SEEDS = Number(process.env.ETCDKIT_KUBERNETES_SEEDS ?? 3);
+const SEED_COUNT = Number(process.env.ETCDKIT_KUBERNETES_SEEDS ?? 3);
 const FIRST_SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
+const SEEDS =
+  process.env.ETCDKIT_KUBERNETES_ONLY_SEEDS?.split(',').map(Number) ??
+  Array.from({ length: SEED_COUNT }, (_, index) => FIRST_SEED + index);
 const ROUNDS = 5;
-/** So many seeds share the pauses between their actions. */
-const CONCURRENT_SEEDS = 8;
+/** A seed spends most of its time in the pauses between its actions, so this many run at once. */
+const CONCURRENT_SEEDS = 16;
 /** Leases are renewed every two seconds, so a shorter pause may not show in their times. */
 const PAUSE_MILLIS = 8000;
-const KINDS = ['configMaps', 'secrets', 'services', 'deployments', 'autoscalers'] as const;
+/** The collections that are compared, each with its kind and its directory in etcd. */
+const COLLECTIONS = [
+  ['configMaps', 'ConfigMap', 'configmaps'],
+  ['secrets', 'Secret', 'secrets'],
+  ['services', 'Service', 'services/specs'],
+  ['deployments', 'Deployment', 'deployments'],
+  ['autoscalers', 'HorizontalPodAutoscaler', 'horizontalpodautoscalers'],
+] as const;
 
 const APPLY = 'kubectl apply --validate=false --openapi-patch=false -f -';
 const HELM = 'web chart --disable-openapi-validation';
@@ -36,7 +50,17 @@ const HELM = 'web chart --disable-openapi-validation';
 interface Command {
   readonly line: string;
   readonly input?: readonly object[];
+  /** The object whose pending deletion the command finishes, as the controller of a finalizer does. */
+  readonly finishes?: string;
 }
+
+interface ObjectState {
+  readonly finalizers?: readonly string[];
+  readonly isEnding: boolean;
+}
+
+/** The fields that users have set in a namespace, by names such as `ConfigMap/api`. */
+type State = Readonly<Record<string, ObjectState>>;
 
 const deployment = (name: string, image: string) => ({
   apiVersion: 'apps/v1',
@@ -69,14 +93,21 @@ const patch = (object: string, changes: object): Command => ({
   line: `kubectl patch ${object} -p '${JSON.stringify(changes)}'`,
 });
 
+/** Removes the finalizers that a ConfigMap has now. */
+function removeFinalizers(name: string, state: State): Command {
+  const object = `ConfigMap/${name}`;
+  const { finalizers = [], isEnding = false } = state[object] ?? {};
+  const command = patch(object, { metadata: { '$deleteFromPrimitiveList/finalizers': finalizers } });
+  return isEnding ? { ...command, finishes: object } : command;
+}
+
 const SET_UP: readonly Command[] = [
   { line: APPLY, input: [...files('v0'), deployment('scaled', 'v0'), configMap('held', 'v0')] },
-  patch('cm/held', { metadata: { finalizers: ['example.com/first'] } }),
   { line: `helm install ${HELM}` },
 ];
 
 /** No two rounds write the same value. */
-const ACTIONS: readonly ((round: number) => Command)[] = [
+const ACTIONS: readonly ((round: number, state: State) => Command)[] = [
   (round) => ({ line: APPLY, input: files(`v${round}`) }),
   (round) => ({
     line: APPLY,
@@ -89,14 +120,47 @@ const ACTIONS: readonly ((round: number) => Command)[] = [
   (round) => patch('cm/api', { data: { patched: `v${round}` } }),
   (round) => patch('cm/held', { data: { patched: `v${round}` } }),
   (round) => patch('cm/api', { metadata: { finalizers: [`example.com/round${round}`] } }),
+  (_, state) => removeFinalizers(state['ConfigMap/api']?.finalizers ? 'api' : 'held', state),
   () => ({ line: 'kubectl delete deploy/api' }),
   () => ({ line: 'kubectl delete deploy/scaled --cascade=foreground' }),
   () => ({ line: 'kubectl delete cm/held --wait=false' }),
-  () => ({ line: 'kubectl delete --ignore-not-found --wait=false -f -', input: files('v0') }),
+  () => ({ line: 'kubectl delete --wait=false -f -', input: files('v0') }),
   (round) => ({ line: `helm upgrade ${HELM} --set image=v${round}` }),
   () => ({ line: 'helm uninstall web' }),
   () => ({ line: 'kubectl autoscale deploy/scaled --min=2 --max=3' }),
 ];
+
+/** A pending deletion is finished in every second round, which chance alone would hardly ever do. */
+function nextCommand(random: Random, round: number, state: State): Command {
+  const ending = ['api', 'held'].find((name) => state[`ConfigMap/${name}`]?.isEnding);
+  if (ending !== undefined && random.integer(2) === 0) return removeFinalizers(ending, state);
+  return ACTIONS[random.integer(ACTIONS.length)]?.(round, state) ?? { line: 'false' };
+}
+
+const autoscalersOf = (namespace: string) =>
+  `/apis/autoscaling/v2/namespaces/${namespace}/horizontalpodautoscalers`;
+
+/** Returns the fields of an object that users have set. */
+function userFields({ metadata, spec, data }: ApiObject): ObjectState {
+  const { name, labels, finalizers, deletionTimestamp } = metadata as Record<string, unknown>;
+  const fields = {
+    labels,
+    finalizers: (finalizers as string[] | undefined)?.toSorted(),
+    isEnding: deletionTimestamp !== undefined,
+    // An autoscaler may set these replicas.
+    spec: name === 'scaled' ? { ...spec, replicas: undefined } : spec,
+    // Helm's records have times in them.
+    data: String(name).startsWith('sh.helm.') ? undefined : data,
+  };
+  const isAssigned = (field: string) => /^(clusterIPs?|(created|modified)At)$/.test(field);
+  return JSON.parse(JSON.stringify(fields, (field, value) => (isAssigned(field) ? undefined : value)));
+}
+
+function changedObjects(before: State, after: State): string[] {
+  return Object.keys({ ...before, ...after }).filter(
+    (object) => !isDeepStrictEqual(before[object], after[object]),
+  );
+}
 
 async function startPlane() {
   const directory = await tempDir();
@@ -146,29 +210,19 @@ async function startPlane() {
     async createNamespace(name: string) {
       await api.create('/api/v1/namespaces', { metadata: { name } });
       for (const command of SET_UP) expect(await sh(name, command)).toMatchObject({ exitCode: 0 });
+      const finalizers = ['example.com/first'];
+      await api.patch(`${pathsOf(name).configMaps}/held`, { metadata: { finalizers } });
     },
-    /** Returns the fields that users have set. */
-    async stateOf(namespace: string): Promise<string> {
-      const autoscalers = `/apis/autoscaling/v2/namespaces/${namespace}/horizontalpodautoscalers`;
-      const paths = { ...pathsOf(namespace), autoscalers };
-      const objects = (await Promise.all(KINDS.map((kind) => api.list(paths[kind])))).flat();
-      const states = objects.map(({ metadata, spec, data }) => {
-        const { name, labels, finalizers, deletionTimestamp } = metadata as Record<string, unknown>;
-        const isRecord = String(name).startsWith('sh.helm.');
-        const ownSpec = name === 'scaled' ? { ...spec, replicas: undefined } : spec;
-        const isEnding = deletionTimestamp !== undefined;
-        return {
-          name,
-          labels,
-          finalizers,
-          isEnding,
-          spec: ownSpec,
-          data: isRecord ? undefined : data,
-        };
-      });
-      const users = states.filter(({ name }) => name !== 'kube-root-ca.crt');
-      const isAssigned = (name: string) => /^(clusterIPs?|(created|modified)At)$/.test(name);
-      return JSON.stringify(users, (name, value) => (isAssigned(name) ? undefined : value), 1);
+    /** Autoscalers that find no metrics keep the controllers busy for all later seeds. */
+    removeAutoscalers: (namespace: string) => api.delete(autoscalersOf(namespace)),
+    async stateOf(namespace: string): Promise<State> {
+      const paths = { ...pathsOf(namespace), autoscalers: autoscalersOf(namespace) };
+      const lists = COLLECTIONS.map(async ([collection, kind]) =>
+        (await api.list(paths[collection]))
+          .filter(({ metadata }) => metadata.name !== 'kube-root-ca.crt')
+          .map((object) => [`${kind}/${object.metadata.name}`, userFields(object)]),
+      );
+      return Object.fromEntries((await Promise.all(lists)).flat());
     },
   };
 }
@@ -181,78 +235,147 @@ interface Outcome {
   readonly result: 'equal' | 'conflict' | 'nothing to take back';
 }
 
+/** A command that has changed something. */
+interface Step {
+  readonly command: Command;
+  /** The revisions that were made while it ran, also by other seeds. */
+  readonly first: number;
+  readonly last: number;
+  readonly hasFailed: boolean;
+  readonly before: State;
+  readonly changed: readonly string[];
+}
+
+async function runRandomCommands(plane: Plane, namespace: string, random: Random) {
+  await plane.createNamespace(namespace);
+  await sleep(PAUSE_MILLIS);
+  const steps: Step[] = [];
+  let state = await plane.stateOf(namespace);
+  for (let round = 1; round <= ROUNDS; round++) {
+    const before = state;
+    const command = nextCommand(random, round, before);
+    const first = (await plane.revision()) + 1;
+    const { failed: hasFailed } = await plane.sh(namespace, command);
+    const last = await plane.revision();
+    await sleep(PAUSE_MILLIS);
+    state = await plane.stateOf(namespace);
+    const changed = changedObjects(before, state);
+    if (changed.length > 0) steps.push({ command, first, last, hasFailed, before, changed });
+  }
+  return { steps, finalState: state };
+}
+
+/** Returns the object that each complaint of a revert is about, or the whole line if it has none. */
+function conflictsIn(text: string, namespace: string): string[] {
+  const complaints = text.split('\n').filter((line) => /^(!|Not restored:) /.test(line));
+  return complaints.map((line) => {
+    for (const [, kind, directory] of COLLECTIONS) {
+      const key = `! "/registry/${directory}/${namespace}/([^"]+)" was (?:changed again|created, and)`;
+      const object = `Not restored: ${kind} ${namespace}/([^:]+): .*later`;
+      const [, ofKey, ofObject] = new RegExp(`^(?:${key}|${object})`).exec(line) ?? [];
+      if (ofKey ?? ofObject) return `${kind}/${ofKey ?? ofObject}`;
+    }
+    return line;
+  });
+}
+
 async function play(plane: Plane, seed: number): Promise<Outcome> {
   const random = seededRandom(seed);
   const [namespace, twin] = [`seed-${seed}`, `twin-${seed}`];
-  await plane.createNamespace(namespace);
-  await sleep(PAUSE_MILLIS);
-  const done: { command: Command; first: number; last: number; hasFailed: boolean }[] = [];
-  for (let round = 1; round <= ROUNDS; round++) {
-    const command = ACTIONS[random.integer(ACTIONS.length)]?.(round) ?? { line: 'false' };
-    const [before, first] = [await plane.stateOf(namespace), (await plane.revision()) + 1];
-    const { failed } = await plane.sh(namespace, command);
-    const last = await plane.revision();
-    await sleep(PAUSE_MILLIS);
-    if ((await plane.stateOf(namespace)) !== before)
-      done.push({ command, first, last, hasFailed: failed });
-  }
-  const flags = `-n=${namespace} --start-rev=${done[0]?.first ?? 1} --actions -w=jsonl`;
+  const { steps, finalState } = await runRandomCommands(plane, namespace, random);
+  // The end of a deletion is no action of its own: etcd has only a deletion without a writer for it.
+  const actions = steps.filter(({ command }) => command.finishes === undefined);
+  const flags = `-n=${namespace} --start-rev=${steps[0]?.first ?? 1} --actions -w=jsonl`;
   const entries = actionsIn(await output(plane.kit(`history ${flags}`)));
-  const entriesOf = ({ first, last }: (typeof done)[number]) =>
+  const entriesOf = ({ first, last }: Step) =>
     entries.filter(({ changes }) =>
       changes.some(({ revision }) => first <= revision && revision <= last),
     );
-  const entryCounts = done.map((action) => {
+  const entryCounts = actions.map((action) => {
     const own = entriesOf(action);
-    const isShared = done.some(
+    const isShared = actions.some(
       (other) => other !== action && entriesOf(other).some((one) => own.includes(one)),
     );
     return isShared ? 0 : own.length;
   });
+  const stepsAfter = (step: Step) => steps.slice(steps.indexOf(step) + 1);
   // What a command does after it has failed for one object depends on the actions before it.
-  const candidates = done.filter(
-    (_, index) =>
-      entryCounts[index] === 1 && !done.slice(index + 1).some(({ hasFailed }) => hasFailed),
+  const candidates = actions.filter(
+    (action, index) =>
+      entryCounts[index] === 1 && !stepsAfter(action).some(({ hasFailed }) => hasFailed),
   );
   const chosen = candidates[random.integer(candidates.length)];
   if (chosen === undefined) return { entryCounts, result: 'nothing to take back' };
 
   const line = `${entriesOf(chosen)[0]?.command} --kubeconfig=${plane.kubeconfig} --yes`;
   const { exitCode, stdout, stderr } = await plane.kit(line);
-  const story = done.map((action) => `${action === chosen ? '*' : ' '} ${action.command.line}`);
+  const story = steps.map(
+    (step) =>
+      `${step === chosen ? '*' : ' '} ${step.first}..${step.last} ${step.command.line} # ${step.changed}`,
+  );
   const message = [`seed ${seed}`, ...story, line, stdout, stderr].join('\n');
+  const expectState = (wanted: () => State | Promise<State>) =>
+    vi.waitFor(async () => expect(await plane.stateOf(namespace), message).toEqual(await wanted()), {
+      timeout: 60_000,
+      interval: 1000,
+    });
+
   if (exitCode !== 0) {
-    expect([exitCode, stdout + stderr], message).toEqual([
-      7,
-      expect.stringMatching(/^(! ".*" was (changed again|created, and)|Not restored: .*later)/m),
-    ]);
-    expect(chosen, `nothing came later: ${message}`).not.toBe(done.at(-1));
+    const conflicts = conflictsIn(`${stdout}\n${stderr}`, namespace);
+    expect([exitCode, conflicts.length > 0], message).toEqual([7, true]);
+    const changedLater = stepsAfter(chosen).flatMap(({ changed }) => changed);
+    const isRealConflict = (object: string) =>
+      chosen.changed.includes(object) && changedLater.includes(object);
+    expect(conflicts.filter(isRealConflict), message).toEqual(conflicts);
+    // A conflict stays as it is, and the rest of the action goes back. Only a twin could tell what
+    // the merge of an object must yield, and a twin has no conflicts, so merges are taken as they are.
+    await expectState(async () => {
+      const now = await plane.stateOf(namespace);
+      const takenBack = chosen.changed
+        .filter((object) => !conflicts.includes(object))
+        .map((object) => [object, (changedLater.includes(object) ? now : chosen.before)[object]]);
+      return { ...finalState, ...Object.fromEntries(takenBack) };
+    });
     return { entryCounts, result: 'conflict' };
   }
+
   await plane.createNamespace(twin);
-  for (const { command } of done.filter((action) => action !== chosen))
+  for (const { command } of steps.filter((step) => step !== chosen)) {
+    const { finishes } = command;
+    // A controller removes its finalizer only from an object that is being deleted.
+    if (finishes && !(await plane.stateOf(twin))[finishes]?.isEnding) continue;
     await plane.sh(twin, command);
-  const isLikeTwin = async () =>
-    expect(await plane.stateOf(namespace), message).toBe(await plane.stateOf(twin));
-  await vi.waitFor(isLikeTwin, { timeout: 60_000, interval: 1000 });
+  }
+  await expectState(() => plane.stateOf(twin));
+  await plane.removeAutoscalers(twin);
   return { entryCounts, result: 'equal' };
 }
 
 it.skipIf(!hasKubernetes || !hasRealEtcd)(
-  `one of some random actions is taken back on a real control plane, for ${SEEDS} seeds`,
-  { timeout: 10 * 60_000 + 60_000 * SEEDS },
+  `one of some random actions is taken back on a real control plane, for ${SEEDS.length} seeds`,
+  { timeout: 10 * 60_000 + 60_000 * SEEDS.length },
   async ({ annotate }) => {
     const plane = await startPlane();
-    const seeds = Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index).values();
-    const [outcomes, failures]: [Outcome[], unknown[]] = [[], []];
+    const seeds = SEEDS.values();
+    const outcomes: Outcome[] = [];
+    const failures: unknown[] = [];
     const work = async (): Promise<void> => {
-      for (const seed of seeds)
-        await play(plane, seed).then(
-          (one) => outcomes.push(one),
-          (error) => failures.push(error),
-        );
+      for (const seed of seeds) {
+        try {
+          outcomes.push(await play(plane, seed));
+        } catch (error) {
+          failures.push(error);
+          // A long run shows its failures before it ends.
+          process.stderr.write(`seed ${seed} has failed: ${error}\n`);
+        }
+        await plane.removeAutoscalers(`seed-${seed}`);
+      }
     };
-    await Promise.all(Array.from({ length: CONCURRENT_SEEDS }, work));
+    // Seeds that began together would run all their commands together, and slow each other down.
+    const workers = Array.from({ length: Math.min(CONCURRENT_SEEDS, SEEDS.length) }, (_, index) =>
+      sleep((index * PAUSE_MILLIS) / CONCURRENT_SEEDS).then(work),
+    );
+    await Promise.all(workers);
     const counts = outcomes.flatMap(({ entryCounts }) => entryCounts);
     const single = counts.filter((count) => count === 1).length;
     const results = outcomes.map(({ result }) => result);
