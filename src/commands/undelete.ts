@@ -7,11 +7,13 @@ import { PREFIX_SWITCH } from '../cli/frame/args/grammar.js';
 import { periodOf, requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import type { Session } from '../cli/frame/connection/session.js';
 import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../cli/kubernetes/restore-flags.js';
 import { OBJECT_FLAGS, selectionScope } from '../cli/kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../cli/logs/log-flags.js';
 import { noticesOn } from '../cli/sources/named-source.js';
+import { withOpenKeys } from '../cli/sources/open-keys.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { tellLeftOut } from '../cli/write/left-out.js';
@@ -28,7 +30,7 @@ import { WRITE_FLAGS, type WriteTarget, writeTarget } from '../cli/write/write-t
 import type { Selection } from '../tools/decoding/object-selector.js';
 import { requireSound } from '../tools/sources/completeness.js';
 import { olderBackups } from '../tools/sources/open/stored-history.js';
-import { ALL_KEYS, type SourceRange } from '../tools/sources/source.js';
+import { ALL_KEYS, type KeySource, type SourceRange } from '../tools/sources/source.js';
 import type { SourceState } from '../tools/sources/source-diff.js';
 import { rangeCoverage } from '../tools/write/actions/coverage.js';
 import { planKeyRestore } from '../tools/write/key-restore-plan.js';
@@ -65,7 +67,7 @@ type Input = ParsedArguments<typeof FLAGS>;
 export default class Undelete extends SourceCommand<typeof FLAGS> {
   static override summary = 'Brings back deleted keys or Kubernetes objects';
   static override description =
-    'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last deletion of the key, or reads the latest state of a single --from. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption, and names what else was deleted in the same action. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
+    'Writes the keys that existed at --rev or --time and are gone now, with their values and leases of then. A key is taken as a prefix, unless --exact is set. Without a revision or time, takes back the last deletion of the key, or reads the latest state of a single --from; if that is from after the deletion, its history and older backups are searched. Keys that exist now keep their content, unless --overwrite is set. It can be repeated after an interruption, and names what else was deleted in the same action. --since brings back all that was deleted after a time. --namespace, --kind, --name, --selector and --release select Kubernetes objects instead of a prefix. Objects return with their UIDs and with what they owned, in an order that running controllers accept. The exit code is 7 if some could not be restored.';
   static override knownAs = [
     'restore|recover|unrm|undel|resurrect [KEY] => KEY # To bring back a deleted key',
     'restore|recover|undelete KIND NAME => --kind KIND --name NAME',
@@ -127,7 +129,7 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
       isChosen || flags.since !== '' || onlySource !== undefined,
     );
     const scope = selection ? selectionScope(selection) : range;
-    await this.withKeys([request], scope, async ([source], session) => {
+    const undelete = async (source: KeySource, session: Session): Promise<void> => {
       const opened = await writeTarget(await session.at(flags.to), input, terminal, scope);
       const cluster = request || flags.to ? opened.cluster : source;
       const target = { ...opened, cluster };
@@ -148,6 +150,13 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
         onNotice: noticesOn(terminal),
       });
       switch (choice.kind) {
+        case 'needs-older-backups': {
+          const requests = [{ ...request, readsChanges: true }] as const;
+          const settings = { scope, purpose: 'write' } as const;
+          return withOpenKeys(this.readerOf(session), requests, settings, ([all]) =>
+            undelete(all, session),
+          );
+        }
         case 'deletions': {
           const settings = { onlyDeletions: true, asks: false, bareKey };
           return runRevert({ ...choice, ...settings, source, selection }, target);
@@ -164,7 +173,8 @@ export default class Undelete extends SourceCommand<typeof FLAGS> {
           );
         }
       }
-    });
+    };
+    await this.withKeys([request], scope, ([source], session) => undelete(source, session));
   }
 
   async #restoreKeys(from: SourceState, range: SourceRange, target: WriteTarget): Promise<void> {

@@ -12,7 +12,7 @@ import { selectKeys } from '../sources/selected-objects.js';
 import { keyAt, type SourceChange } from '../sources/source.js';
 import type { ChosenChanges, RevisionRun } from './touched-keys.js';
 
-interface Search
+export interface ChangeSearch
   extends Pick<ChosenChanges, 'source' | 'range' | 'selection' | 'onlyDeletions' | 'decoding'> {
   /**
    * Whether the user has not said if the key is a prefix. It then stands for itself or else for its
@@ -21,10 +21,10 @@ interface Search
   readonly isBare: boolean;
 }
 
-type LastChange = Pick<ChosenChanges, 'range' | 'runs'>;
+export type LastChange = Pick<ChosenChanges, 'range' | 'runs'>;
 
 /** Finds the last change or deletion in a range. Heartbeats and statuses do not count. */
-export async function findLastChange(search: Search): Promise<LastChange | undefined> {
+export async function findLastChange(search: ChangeSearch): Promise<LastChange | undefined> {
   const { source, isBare } = search;
   const { key } = search.range;
   const directory = prefixRange(Buffer.concat([key, Buffer.from('/')]));
@@ -37,9 +37,14 @@ export async function findLastChange(search: Search): Promise<LastChange | undef
 }
 
 /** @throws ToolError if {@link findLastChange} finds none */
-export async function lastChange(search: Search): Promise<LastChange> {
+export async function lastChange(search: ChangeSearch): Promise<LastChange> {
   const found = await findLastChange(search);
   if (found !== undefined) return found;
+  throw await noChangeError(search);
+}
+
+/** Returns the error for a search that has found nothing, with the likely reasons as its hint. */
+export async function noChangeError(search: ChangeSearch): Promise<ToolError> {
   const { source, range, onlyDeletions, isBare } = search;
   const { compacted, gaps = [] } = await source.revisions();
   const gap = gaps.at(-1);
@@ -51,7 +56,7 @@ export async function lastChange(search: Search): Promise<LastChange> {
     isBare && '--prefix takes all keys that begin with it',
     compacted > 0 && '--from reads older changes from backups or a data directory',
   ];
-  throw new ToolError(
+  return new ToolError(
     'failed',
     `${source.name} shows no ${what}${compacted > 0 ? ` after revision ${compacted}` : ''}`,
     {
@@ -60,7 +65,7 @@ export async function lastChange(search: Search): Promise<LastChange> {
   );
 }
 
-async function lastRun(search: Search): Promise<RevisionRun | undefined> {
+async function lastRun(search: ChangeSearch): Promise<RevisionRun | undefined> {
   const { source, selection, onlyDeletions, decoding } = search;
   const { selector } = selection ? await selectKeys([{ source }], selection, decoding) : {};
   const [directory, other] = selector?.directories ?? [];

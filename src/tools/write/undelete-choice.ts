@@ -1,16 +1,14 @@
-import { joinKeys } from '../../base/key-join.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isLatest } from '../backup/recovery-target.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { lastUninstall } from '../kubernetes/objects/last-uninstall.js';
-import { hasLog } from '../sources/abilities.js';
 import { gapAround } from '../sources/gaps.js';
-import { lastBackupRevision } from '../sources/open/stored-history.js';
-import { eachKey, type KeySource, type SourceRange } from '../sources/source.js';
+import type { KeySource, SourceRange } from '../sources/source.js';
 import type { SourceState } from '../sources/source-diff.js';
 import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
-import { findLastChange, lastChange } from './last-change.js';
+import { findDeletionInBackups } from './deletion-in-backups.js';
+import { lastChange } from './last-change.js';
 import { runsBetween, type SpanEnds } from './runs-between.js';
 import type { ChosenChanges } from './touched-keys.js';
 
@@ -48,7 +46,9 @@ type Undeletion =
       readonly kind: 'objects';
       readonly selection: Selection;
       readonly revision: number | undefined;
-    };
+    }
+  /** The caller has to open all backups of the store as one history, and to ask again. */
+  | { readonly kind: 'needs-older-backups' };
 
 /**
  * Reads a source to find out what `undelete` brings back.
@@ -61,7 +61,7 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Undele
     return { kind: 'deletions', range, runs: await runsBetween(source, period, times) };
   const isStateChosen = !isLatest(wanted.state) || wanted.moment !== undefined;
   const last = selection || isStateChosen ? undefined : await lastDeletion(request);
-  if (last) return { kind: 'deletions', ...last };
+  if (last) return last;
   const state = await chosenStateOf(source, wanted, times);
   if (selection === undefined) {
     for (const line of await doubtsAbout(state, range)) onNotice?.(line);
@@ -81,31 +81,16 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Undele
 }
 
 /** Returns undefined if the latest state of the source is meant. */
-async function lastDeletion(request: UndeleteRequest): ReturnType<typeof findLastChange> {
-  const { source, range, isBare, decoding, origin } = request;
-  const search = { source, range, isBare, decoding, onlyDeletions: true };
-  if (origin !== 'single') return lastChange(search);
-  // The latest state of a log, or of the changes that a follower stores, is that after the deletion.
-  const isEmpty = (await source.count(range)) === 0;
-  if (hasLog(source)) return isEmpty ? findLastChange(search) : undefined;
-  const backedUp = await lastBackupRevision(request.location ?? '');
-  if (backedUp >= (await source.revisions()).current) return undefined;
-  if (!isEmpty && !(await hasAllKeys(request))) return undefined;
-  // What was deleted before the last full backup may have been deleted on purpose long ago.
-  const last = await findLastChange(search);
-  return (last?.runs[0]?.first ?? 0) > backedUp ? last : undefined;
-}
-
-/** Whether the cluster still has each key of the source's latest state, so that this has none to offer. */
-async function hasAllKeys(request: UndeleteRequest): Promise<boolean> {
-  const { source, cluster, range } = request;
-  const [stored, present] = [eachKey(source, { range }), eachKey(cluster, { range })];
-  for await (const { kind, before, after } of joinKeys(stored, present, 'lease')) {
-    // A key that was created again may be the work of an earlier run of this command.
-    if (kind !== 'added' && before?.createRevision !== after?.createRevision) return false;
-    if (kind === 'changed' && request.overwrites) return false;
+async function lastDeletion(request: UndeleteRequest): Promise<Undeletion | undefined> {
+  const { source, range, isBare, decoding, origin, location = '' } = request;
+  if (origin !== 'single') {
+    const last = await lastChange({ source, range, isBare, decoding, onlyDeletions: true });
+    return { kind: 'deletions', ...last };
   }
-  return true;
+  // What another running cluster has deleted is no loss of this one.
+  if (source.kind === 'cluster') return undefined;
+  const found = await findDeletionInBackups({ ...request, location });
+  return found.kind === 'latest-state' ? undefined : found;
 }
 
 /** Returns the signs that the user has meant an earlier state. */

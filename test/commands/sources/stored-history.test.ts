@@ -142,11 +142,11 @@ it('diff compares the states in two backups', async () => {
   expect(exitCode).toBe(1);
 });
 
-it('undelete says if the latest backup is from after the deletion', async () => {
+it('undelete says if the chosen backup is from after the deletion', async () => {
   const { cluster, backups } = await compactedBackups();
   const undelete = (...flags: string[]) =>
     runCommand(Undelete, ['/k', `--from=${backups}`, cluster.endpoints, ...flags]);
-  expect((await undelete()).stderr).toContain('has none of these keys at revision 9');
+  expect((await undelete('--at=9')).stderr).toContain('has none of these keys at revision 9');
   expect(await undelete('--at=4')).toMatchObject({
     exitCode: 1,
     stderr: expect.stringContaining('do not have revision 4'),

@@ -1,0 +1,114 @@
+import { startsWith } from '../../base/bytes.js';
+import { differenceOf, joinKeys } from '../../base/key-join.js';
+import { shownKey } from '../../base/shown-key.js';
+import { ToolError } from '../../base/tool-error.js';
+import { hasLog, isJoined } from '../sources/abilities.js';
+import { requireSound } from '../sources/completeness.js';
+import { knownKey, revisionBefore } from '../sources/gaps.js';
+import { backupsAt } from '../sources/open/open-source.js';
+import { lastBackupRevision } from '../sources/open/stored-history.js';
+import { eachKey, type KeySource, keyAt } from '../sources/source.js';
+import { type ChangeSearch, findLastChange, type LastChange, noChangeError } from './last-change.js';
+
+/*
+ * Decides what `undelete KEY --from SOURCE` means when the user names neither a revision nor a time.
+ * Usually the source is older than the loss, and its latest state has the keys. But backups go on
+ * after a loss, so the latest state may already lack them. The deletion must then be found in the
+ * history of the source, or else the command would restore nothing and report success.
+ */
+
+interface Request extends Pick<ChangeSearch, 'source' | 'range' | 'isBare' | 'decoding'> {
+  /** The source as the user has named it: a file, a directory or a bucket. */
+  readonly location: string;
+  /** The cluster that is written to. */
+  readonly cluster: KeySource;
+  /** Whether keys that have changed are reset too. */
+  readonly overwrites: boolean;
+  readonly onNotice?: ((line: string) => void) | undefined;
+}
+
+type Finding =
+  /** The keys come from the latest state of the source. */
+  | { readonly kind: 'latest-state' }
+  /** This deletion is taken back. */
+  | ({ readonly kind: 'deletions' } & LastChange)
+  /** Only the latest backup is open. The caller opens all backups as one history, and asks again. */
+  | { readonly kind: 'needs-older-backups' };
+
+/**
+ * @throws ToolError if the source has never had the keys, or if it is doubtful whether the user
+ * means the deletion that was found
+ */
+export async function findDeletionInBackups(request: Request): Promise<Finding> {
+  const { source, range, location } = request;
+  const isEmpty = (await source.count(range)) === 0;
+  if (!isEmpty && (await isLatestStateMeant(request))) return { kind: 'latest-state' };
+
+  const search = { ...request, onlyDeletions: true };
+  const deletion = await findLastChange(search);
+  if (deletion === undefined) {
+    const backupCount = isJoined(source) ? 0 : ((await backupsAt(location))?.length ?? 0);
+    if (backupCount > 1) return { kind: 'needs-older-backups' };
+    if (!isEmpty) return { kind: 'latest-state' };
+    await requireSound(source);
+    throw await noChangeError(search);
+  }
+
+  // Nothing is left of what the user has named, so there is nothing else that they could mean.
+  if ((await source.count(deletion.range)) === 0) return { kind: 'deletions', ...deletion };
+  // The latest full backup has these keys, so the user can expect them from this store.
+  const backedUp = hasLog(source) ? Infinity : await lastBackupRevision(location);
+  if ((deletion.runs[0]?.first ?? 0) > backedUp) return { kind: 'deletions', ...deletion };
+  await reportOldDeletion(deletion, request);
+  return { kind: 'latest-state' };
+}
+
+/**
+ * Whether the latest state of the source has keys to restore, or an earlier run of the same command
+ * may have restored them. A repeated command must not go on to an older deletion.
+ */
+async function isLatestStateMeant(request: Request): Promise<boolean> {
+  const { source, cluster, range, isBare, overwrites } = request;
+  const directory = Buffer.concat([range.key, Buffer.from('/')]);
+  // `/app/db` names that key and `/app/db/host`, whereas `/app/db2` only begins alike.
+  const isNamed = (key: Buffer) => !isBare || key.equals(range.key) || startsWith(key, directory);
+  const pairs = joinKeys(eachKey(source, { range }), eachKey(cluster, { range }), 'lease');
+  for await (const { kind, key, before: stored, after: present } of pairs) {
+    if (stored === undefined) continue;
+    if (present === undefined || (overwrites && kind === 'changed')) return true;
+    const mayBeRestored =
+      stored.createRevision !== present.createRevision ||
+      (overwrites && stored.modRevision !== present.modRevision);
+    if (mayBeRestored && isNamed(key)) return true;
+  }
+  return false;
+}
+
+/**
+ * Some keys of a prefix were deleted before the latest backup, and the others are still there. That
+ * may have been done on purpose long ago, so the keys are named but not restored.
+ * @throws ToolError if the cluster lacks one of the deleted keys
+ */
+async function reportOldDeletion({ range, runs }: LastChange, request: Request): Promise<void> {
+  const { source, cluster, onNotice } = request;
+  let warning: string | undefined;
+  for (const { first, last } of runs) {
+    for await (const changes of source.changes({ range, from: first, to: last })) {
+      for (const change of changes.filter(({ isDelete }) => isDelete)) {
+        const { key } = change.keyValue;
+        const before = revisionBefore(change);
+        const present = await keyAt(cluster, key);
+        if (present === undefined) {
+          const message = `the cluster has all of these keys that the latest state of ${source.name} has`;
+          throw new ToolError('failed', message, {
+            hint: `deleted earlier: ${shownKey(key)}; --rev ${before} is from before that, and --since takes the deletions of a period`,
+          });
+        }
+        const deleted = warning ? undefined : await knownKey(source, key, before);
+        if (deleted !== undefined && differenceOf(deleted, present, 'lease'))
+          warning = `Warning: ${shownKey(key)} was deleted earlier, and exists again with other content; --rev ${before} --overwrite resets it`;
+      }
+    }
+  }
+  if (warning !== undefined) onNotice?.(warning);
+}
