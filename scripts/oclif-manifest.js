@@ -9,7 +9,10 @@ export async function createManifest(root) {
   const plugin = new Plugin({ root, ignoreManifest: true, errorOnManifestCreate: true });
   await plugin.load();
   await addBooleanDefaults(plugin);
-  const { commands, version } = plugin.manifest;
+  const { manifest } = plugin;
+  // In the order in which oclif has sorted them, so that the program need not sort at each start.
+  const commands = Object.fromEntries(plugin.commands.map(({ id }) => [id, manifest.commands[id]]));
+  const { version } = manifest;
   return {
     text: JSON.stringify({ commands, version }, withoutDefaults),
     commands: Object.values(commands).sort((left, right) => (left.id < right.id ? -1 : 1)),

@@ -96,7 +96,8 @@ export class CodeLoader {
   /**
    * @param entry the path of the first file; the cache is stored beside it
    * @param root the directory with the program's own files
-   * @param packages the packages to cache, with their dependencies. Node.js loads other packages
+   * @param packages the packages to cache, with their dependencies. Node.js loads other packages.
+   *   Their files must export objects, because one loads another only when it first uses it
    * @param onDemand modules that export an object, and are loaded when it is first used
    * @param checksum with it, the loader verifies the whole cache and replaces a damaged one
    */
@@ -274,8 +275,12 @@ export class CodeLoader {
         this.#packages.some((each) => `${name}/`.startsWith(`${each}/`));
       return isCached ? this.#load(resolve(name)) : this.#nodeRequire(name);
     };
-    const require = (name: string): unknown =>
-      this.#onDemand.includes(name) ? loadedOnDemand(() => load(name) as object) : load(name);
+    const isOfPackage = this.#packages.some((each) => parent.includes(`/node_modules/${each}/`));
+    const require = (name: string): unknown => {
+      const isOnDemand =
+        this.#onDemand.includes(name) || (isOfPackage && isPath(name) && !name.endsWith('.json'));
+      return isOnDemand ? loadedOnDemand(() => load(name) as object) : load(name);
+    };
     return Object.assign(require, { resolve });
   }
 }

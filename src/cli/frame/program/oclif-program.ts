@@ -57,13 +57,28 @@ async function loadConfig(pluginNames: string): Promise<Config> {
   const root = join(fileURLToPath(import.meta.url), '../../..');
   const pjson = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const own = new Plugin({ root, pjson, isRoot: true });
-  await own.load();
+  await withoutSorting(() => own.load());
   const plugins = [own, ...(await loadPlugins(pluginNames, own.root))];
   // If oclif is given the plugins, it does not search for others.
   const byName = new Map(plugins.map((plugin) => [plugin.name, plugin]));
   const config = new StrictConfig({ root: own.root, plugins: byName });
   await config.load();
   return config;
+}
+
+/**
+ * oclif sorts the commands of a plugin with `localeCompare`, whose first call loads the tables of
+ * all locales. That takes a tenth of the start of a command. The build writes our own manifest in
+ * that order already, so the comparison is turned off while oclif reads it. Nothing else runs then.
+ */
+async function withoutSorting(loadManifest: () => Promise<void>): Promise<void> {
+  const { localeCompare } = String.prototype;
+  String.prototype.localeCompare = () => 0;
+  try {
+    await loadManifest();
+  } finally {
+    String.prototype.localeCompare = localeCompare;
+  }
 }
 
 /** Finds a command among oclif's by cobra's rules, and lets oclif load and run it. */

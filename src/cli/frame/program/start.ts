@@ -23,6 +23,7 @@ const SELDOM_USED = [
   'node:child_process',
   'node:crypto',
   'node:http',
+  'node:perf_hooks',
   'node:readline',
   'node:tls',
   'node:tty',
