@@ -242,12 +242,31 @@ async function buildCommonJs(name, always, settings) {
     ...settings,
   });
   const convert = async ({ path, contents }) => {
-    const { code, map } = await transform(contents, TO_COMMONJS);
+    const { code, map } = await (name === 'program' && path.includes('program-chunk-')
+      ? transformSharedChunk(contents)
+      : transform(contents, TO_COMMONJS));
     writeOutput(path, `${code}//# sourceMappingURL=${basename(path)}.map\n`);
     writeOutput(`${path}.map`, map);
   };
   await Promise.all(outputFiles.map(convert));
   return metafile.outputs;
+}
+
+/**
+ * Converts a chunk that commands share. esbuild would add a kilobyte of helpers that define a getter
+ * for each export. A command loads up to a hundred such chunks, so their exports are written as a
+ * plain object instead.
+ */
+function transformSharedChunk(contents) {
+  const source = Buffer.from(contents).toString();
+  const clause = /\bexport\s*\{([^{}]*)\};?(?=\s*\/\/# sourceMappingURL=)/.exec(source);
+  if (clause === null) return transform(source, TO_COMMONJS);
+  const properties = clause[1].replaceAll(/([\w$]+)\s+as\s+([\w$]+)/g, '$2:$1');
+  const plain = `module.exports={${properties}};`;
+  return transform(
+    source.slice(0, clause.index) + plain + source.slice(clause.index + clause[0].length),
+    { ...TO_COMMONJS, footer: '' },
+  );
 }
 
 /**

@@ -72,6 +72,20 @@ describe('CodeLoader', () => {
     expect(state).toEqual({ loads: 1 });
   });
 
+  it('lets a file of a cached package load another one only when it uses it', () => {
+    write('dist/code.cjs', "module.exports = require('cached');");
+    write(
+      'node_modules/cached/index.js',
+      "const help = require('./help'); exports.loaded = []; exports.help = () => help.text;",
+    );
+    write('node_modules/cached/help.js', "require('.').loaded.push('help'); exports.text = 'a';");
+    const loader = new CodeLoader(join(directory, 'code.cjs'), directory, ['cached']);
+    const { loaded, help } = loader.load() as { loaded: string[]; help(): string };
+    expect(loaded).toEqual([]);
+    expect(help()).toBe('a');
+    expect(loaded).toEqual(['help']);
+  });
+
   it('loads a deferred file at the first use of an export, or when it is told to', () => {
     write(
       'dist/code.cjs',
