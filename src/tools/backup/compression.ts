@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
-import { createGunzip, gzip } from 'node:zlib';
+import { createGunzip, gzip, type ZlibOptions } from 'node:zlib';
 import { noteBufferGarbage } from '../../base/platform/process/buffer-garbage.js';
 import { parallelTasks } from '../../base/platform/process/thread-pool.js';
 import { inParallel } from './chunks.js';
@@ -12,12 +12,16 @@ export const BLOCK_BYTES = 1024 * 1024;
 /** Number of bytes that zlib returns at once when it decompresses. */
 const CHUNK_BYTES = 1024 * 1024;
 
+/** zlib's default, 6, takes 40% more time for a file that is 2% smaller. */
+const GZIP_LEVEL = 5;
+
 type Compress = (block: Uint8Array) => Promise<Uint8Array>;
 
-const compress = promisify<Uint8Array, { readonly chunkSize: number }, Buffer>(gzip);
+const compress = promisify<Uint8Array, ZlibOptions, Buffer>(gzip);
 
 /** Incompressible data grows a little. With room for that, zlib finishes in one call. */
-const gzipBlock: Compress = (block) => compress(block, { chunkSize: block.length + 4096 });
+const gzipBlock: Compress = (block) =>
+  compress(block, { level: GZIP_LEVEL, chunkSize: block.length + 4096 });
 
 /** @throws ToolError if this installation cannot compress in that way */
 async function compressor(compression: Compression): Promise<Compress> {

@@ -58,8 +58,8 @@ export interface Download {
  * latest backup has the same data, the new backup gets a duplicate of that backup's file.
  *
  * The download must be quick, because the member cannot reuse old pages of its database meanwhile.
- * So it only writes to the temporary file. Hashing and packing read that file while it grows, and
- * go on while the pages are checked. Nothing is published before all checks have passed.
+ * So it only writes to the temporary file. Packing reads that file while it grows. The hash and the
+ * pages are checked side by side after the download. Nothing is published before all checks have passed.
  * @throws SnapshotSaveError, StoreError, and the errors of the source
  * @throws what snapshotFacts throws if the snapshot is damaged
  */
@@ -83,8 +83,9 @@ export async function storeSnapshot(
     // then waits until the content of both has been compared.
     const isChanged = latest === undefined || (source.revision ?? 0) > latest.revision;
     let packing = isChanged ? steps.start(pack()) : undefined;
-    const hashing = steps.start(checkHash(download));
     await steps.start(fetchSnapshot(download, options, steps.signal));
+    // The check of the pages uses one core, so the hash gets another one for free.
+    const hashing = steps.start(checkHash(download));
     const rows = new ContentHash();
     const sample = new RowSample(keys !== undefined, secret);
     const reading = snapshotFacts(fs, file.partPath, {
