@@ -26,7 +26,10 @@ export interface UnpackOptions {
   readonly maxBytes?: number | undefined;
   /** Path of the new file. */
   readonly path: string;
-  /** Whether the caller is going to make the file durable. The disk then gets it early. */
+  /**
+   * Whether the caller is going to sync the file. Syncs then begin while it is written, so that the
+   * caller's sync is short.
+   */
   readonly isKept?: boolean | undefined;
   /** Start of the paths of temporary files. Default: `path`. */
   readonly temporaryPrefix?: string | undefined;

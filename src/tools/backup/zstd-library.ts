@@ -16,7 +16,7 @@ const LEVEL = 1;
 /** zstd's numbers of the parameters. */
 const LEVEL_PARAMETER = 100;
 const CHECKSUM_PARAMETER = 201;
-/** Where a frame says that it has a checksum. */
+/** The offset in a frame of the byte whose flag says that the frame ends with a checksum. */
 const DESCRIPTOR_AT = 4;
 const CHECKSUM_FLAG = 4;
 const OUTPUT_BYTES = 1024 * 1024;
@@ -131,7 +131,8 @@ async function wasmStream(): Promise<StreamDecompressor> {
   const waiting: Uint8Array[] = [];
   /** How often the library has returned since it took its last input or gave its last output. */
   let idleSteps = 0;
-  // The library pulls its input, and cannot wait for it. So it is kept one part behind.
+  // The library pulls its input from a synchronous iterator, and takes an empty one for the end of
+  // the file. So `push` stops calling it as soon as it has taken the last part that has arrived.
   const decoding = decoder.decodeStreaming(
     (function* () {
       for (let part = waiting.shift(); part !== undefined; part = waiting.shift()) {
@@ -159,7 +160,10 @@ async function wasmStream(): Promise<StreamDecompressor> {
   };
 }
 
-/** The library would decode its own program with `fetch`, which takes 60 ms to load. */
+/**
+ * Hides `fetch` while `work` runs. The library would use it to decode its embedded WebAssembly, and
+ * Node.js takes long to load `fetch`.
+ */
 function withoutFetch<T>(work: () => T): T {
   const property = Object.getOwnPropertyDescriptor(globalThis, 'fetch');
   if (property?.configurable !== true) return work();

@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
-import { dirname, isAbsolute, resolve as resolvePath, sep } from 'node:path';
+import { dirname, extname, isAbsolute, resolve as resolvePath, sep } from 'node:path';
 import { Script } from 'node:vm';
 import { isErrno } from '../errno.js';
 
@@ -277,8 +277,9 @@ export class CodeLoader {
     };
     const isOfPackage = this.#packages.some((each) => parent.includes(`/node_modules/${each}/`));
     const require = (name: string): unknown => {
-      const isOnDemand =
-        this.#onDemand.includes(name) || (isOfPackage && isPath(name) && !name.endsWith('.json'));
+      // The modules of a package name each other without an extension, unlike its data files.
+      const isSibling = isOfPackage && isPath(name) && extname(name) === '';
+      const isOnDemand = isSibling || this.#onDemand.includes(name);
       return isOnDemand ? loadedOnDemand(() => load(name) as object) : load(name);
     };
     return Object.assign(require, { resolve });

@@ -1,3 +1,7 @@
+/**
+ * The first code that runs in the process, called by the files in `bin/`. It guesses the command,
+ * and loads the program in the fastest way that can run it. src/cli/DESIGN.md explains the ways.
+ */
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { CodeLoader, type Require } from '../../../base/platform/process/code-loader.js';
@@ -47,7 +51,10 @@ interface Shortcut {
   run(program: ProgramName, ids: readonly string[], argv: readonly string[]): Promise<boolean>;
 }
 
-/** A server changes V8's flags, so no other process could use code that is saved after its start. */
+/**
+ * Whether this process runs a server, and so must not save the compile cache when it exits. A server
+ * changes V8's flags, and V8 accepts cached code only under the flags with which it was compiled.
+ */
 let isServer = false;
 
 /**
@@ -116,8 +123,8 @@ export function loadServer(): typeof serverProgram {
 }
 
 /**
- * Guesses the id of the command, to choose what to load. The exact rules take too long to compile
- * here, outside the cache. A wrong guess only costs time.
+ * Guesses the id of the command, to choose what to load. This file is not in the compile
+ * cache, so the exact rules would take too long to compile here. A wrong guess only costs time.
  */
 function likelyCommand(ids: readonly string[], argv: readonly string[]): string {
   const all = `\n${ids.join('\n')}\n`;

@@ -6,7 +6,7 @@ import { UnpackRefusal } from './refusal.js';
 const MAGIC = 0xfd2fb528;
 /** The magic numbers of skippable frames differ in their lowest four bits. */
 const SKIPPABLE_MAGIC = 0x184d2a50;
-/** The place in a frame of the byte with the size of its window. */
+/** The offset in a frame of the byte that declares its window: how far back content may refer. */
 const WINDOW_AT = 5;
 const MIN_WINDOW_BITS = 10;
 /** The decoders refuse larger windows, as the program `zstd` does without `--long`. */
@@ -70,7 +70,9 @@ async function* partsOfFrame(input: Input): AsyncGenerator<FramePart> {
     }
     if (isLast && (descriptor & 4) !== 0) await input.pass(CHECKSUM_BYTES);
     const bytes = input.take();
-    // Content that fits into a smaller window refers to nothing outside it.
+    // `zstd --long` declares a large window even for a small file, and the decoders would refuse it.
+    // Content that fits into the allowed window cannot refer to anything outside it, so the header
+    // is rewritten to declare that window. Longer content is refused above.
     if (isLong && isFirst) bytes[WINDOW_AT] = (MAX_WINDOW_BITS - MIN_WINDOW_BITS) * 8;
     yield { bytes, isFirst, isLast };
   }

@@ -21,9 +21,10 @@ export interface PlaceOptions {
 }
 
 /**
- * Puts the pages of a snapshot into a new file, and checks that file. The hash follows the copy on
- * another thread, and the disk works while `check` runs.
- * @throws SnapshotChecksumError, which goes before the errors of `check`
+ * Copies or moves a snapshot to `path`, where it becomes the database of a restored member, and
+ * checks the new file. Another thread hashes the file while it grows. The file is synced while
+ * `check` examines its pages.
+ * @throws SnapshotChecksumError for a wrong hash, even if `check` has failed too
  * @throws ErrnoException
  */
 export async function placeSnapshot(
@@ -79,7 +80,7 @@ async function copy(
   appender: FileAppender,
   onCopied: () => void,
 ): Promise<void> {
-  // One is read into while the other is written.
+  // Two buffers take turns: one is filled from the source while the other is written.
   const memory = [0, 1].map(() => Buffer.allocUnsafe(Math.min(COPY_BYTES, bytes)));
   while (appender.size < bytes) {
     const length = Math.min(COPY_BYTES, bytes - appender.size);

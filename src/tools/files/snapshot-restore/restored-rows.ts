@@ -1,3 +1,8 @@
+/**
+ * A restored member begins a new cluster with the old keys. This file works out which rows of the
+ * snapshot must change for that: the members, the position in the Raft log and, on request, the
+ * latest revision and the switch for authentication.
+ */
 import { FollowState } from '../../../protocol/proto/gen/etcdkitpb/follow.js';
 import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/backend/backend.js';
 import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
@@ -60,8 +65,9 @@ export async function latestRevision(file: BboltFile): Promise<number> {
 }
 
 /**
- * Returns the revision that a following cluster had reached, or 0 for any other cluster. It is above
- * that of the last row if the source has changed only other keys since.
+ * Returns the revision of its source that a standby had reached, or 0 for any other cluster. A
+ * standby may copy only some prefixes. If the source has since changed only other keys, this
+ * revision is higher than that of the standby's last row.
  */
 export function standbyRevision(meta: readonly Row[]): number {
   const row = meta.find(([key]) => key.equals(FOLLOW_STATE_KEY));
@@ -117,7 +123,7 @@ function restoredMeta(
   peers: readonly RestoredMember[],
   compacted: Buffer | undefined,
 ): Row[] {
-  // The snapshot of a cluster that follows another gives an independent cluster.
+  // A restored standby is an independent cluster, so the rows that name its source are dropped.
   const kept = meta.filter(([key]) => !isFollowRow(key));
   const rows = new Map<string, Buffer>(
     kept.map(([key, value]) => [key.toString('latin1'), Buffer.from(value)]),

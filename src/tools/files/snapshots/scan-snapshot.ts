@@ -4,7 +4,7 @@ import { PageUse } from '../../../storage/bbolt/page-use.js';
 import { countUserKeys } from '../keys/key-rows.js';
 import type { LiveKeyCount } from '../keys/live-key-count.js';
 
-/** Is called at the start of each bucket. Returns what gets the leaves of that bucket. */
+/** Is called at the start of each bucket. Returns the function to call with each of its leaves. */
 type BucketListener = (name: string) => (leaf: LeafPlaces) => void;
 
 /**

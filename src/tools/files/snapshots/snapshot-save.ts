@@ -19,8 +19,9 @@ export class SnapshotSaveError extends Error {
 
 export interface SnapshotFileOptions extends WholeFileOptions {
   /**
-   * Set for a file that is only read back, and never gets its name. The caller follows its growth,
-   * and checks the hash with `verifyHash`.
+   * Set by a backup, whose snapshot is only a temporary file that is never renamed. Each write is
+   * reported here, so that the backup can read the file while it grows. The caller then checks the
+   * hash itself, with `verifyHash`.
    */
   readonly growth?: FileGrowth;
 }
