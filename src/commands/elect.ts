@@ -13,7 +13,7 @@ import {
   ElectionError,
   observeLeaders,
 } from '../client/concurrency/election.js';
-import { Session } from '../client/concurrency/session.js';
+import { Session as Lease } from '../client/concurrency/session.js';
 import { errorText } from '../client/errors.js';
 import { RangeResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 
@@ -65,7 +65,7 @@ export default class Elect extends ClientCommand<typeof FLAGS> {
    */
   async #campaign(name: Buffer, proposal: Buffer, context: ClientContext): Promise<void> {
     const { client, printer, session } = context;
-    const lease = await Session.open(client);
+    const lease = await Lease.open(client);
     const work = new LeasedWork(client, lease, session.flags['command-timeout']);
     const election = new Election(lease, name);
     const { interrupted: signal } = work;

@@ -1,10 +1,10 @@
-import { constants } from 'node:os';
 import { boolFlag, type FlagValues, type ValueType, valueFlag } from '../base/flags/declaration.js';
 import { nodeFs } from '../base/platform/files/node-fs.js';
-import { readBytes } from '../base/platform/files/whole-file.js';
 import { shellWord } from '../base/shell-word.js';
+import { failureAsInShell } from '../cli/exec/program-exit.js';
+import { seedKind, writeSeedKeys } from '../cli/exec/seed.js';
+import { serverArguments } from '../cli/exec/server-flags.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
-import { fileFailure } from '../cli/file-failure.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { OfflineCommand } from '../cli/frame/bases/offline-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
@@ -16,7 +16,7 @@ import type { Cluster, ClusterRequest } from '../testing/cluster.js';
 import { type KeptRun, keepRunIn } from '../testing/kept-run.js';
 import { PLACEHOLDER_LIST, ProgramEnvironment } from '../testing/program-environment.js';
 import { withSource } from '../tools/sources/open/open-source.js';
-import { needsUnpacking, requireNoBackups } from '../tools/sources/open/source-kind.js';
+import { requireNoBackups } from '../tools/sources/open/source-kind.js';
 
 /** Each use of the flag gives one item, which may contain commas and quotes. */
 const REPEATED: ValueType<'strings'> = { kind: 'strings', repeats: true, read: (text) => [text] };
@@ -61,13 +61,6 @@ const FLAGS = {
   ...SOURCE_FLAGS,
 };
 
-/** Exit codes as in a shell: 127 for a missing program, 128 + N if signal N killed it. */
-const EXIT_MISSING = 127;
-const EXIT_SIGNAL = 128;
-/** Number of bytes read from the start of a seed file to detect its format. */
-const SNIFFED_BYTES = 4;
-/** The lowest byte that text begins with. */
-const TAB = 9;
 /** A larger database on disk gets no checkpoint at the start, which would copy it into memory. */
 const MAX_CHECKPOINT_BYTES = 32 * 1024 * 1024;
 
@@ -106,18 +99,21 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     const failure = await this.#runWith(cluster, positionals, environment).finally(() =>
       cluster.stopAtOnce(),
     );
+    // The log and the data can explain a failure only if the program has run.
     if (failure === undefined || failure.isMissing === true) await kept?.discard();
-    if (failure === undefined) return;
-    if (failure.isMissing === true) throw new CommandFailure(EXIT_MISSING, failure.message);
-    if (kept !== undefined) {
-      const data = shellWord(cluster.member(0).dataDirectory ?? '');
-      this.terminal.error(
-        `The server's log is ${shellWord(kept.logFile)}. To see its data: etcdkit ui ${data}\n`,
-      );
-    }
-    throw new CommandFailure(exitCodeOf(failure));
+    else if (kept !== undefined) this.#tellKeptFiles(kept, cluster);
+    if (failure !== undefined) throw failureAsInShell(failure);
   }
 
+  /** Says where the files are that `--keep-failed` has kept. */
+  #tellKeptFiles({ logFile }: KeptRun, cluster: Cluster): void {
+    const data = shellWord(cluster.member(0).dataDirectory ?? '');
+    this.terminal.error(
+      `The server's log is ${shellWord(logFile)}. To see its data: etcdkit ui ${data}\n`,
+    );
+  }
+
+  /** Runs the program, and meanwhile serves the requests that it makes with `etcdkit fault`. */
   async #runWith(
     cluster: Cluster,
     argv: readonly string[],
@@ -143,28 +139,28 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   ): Promise<Cluster> {
     const { seed, tls, auth } = flags;
     const state = chosenState(flags);
-    const isSnapshot = seed !== '' && ((await needsUnpacking(seed)) || !(await isText(seed)));
+    const kind = await seedKind(seed);
     const request: ClusterRequest = {
       members: Number(flags.members),
       port: Number(flags.port),
       tls,
       auth,
-      flags: withWholeValues(flags['server-flags']),
+      flags: serverArguments(flags['server-flags']),
       storage: kept,
       logFile: kept?.logFile,
-      skipsSyncs: isSnapshot || kept !== undefined,
+      // In these two cases the data is on disk, but a test does not need it to survive a power cut.
+      skipsSyncs: kind === 'snapshot' || kept !== undefined,
       onWarning: (text) => this.terminal.error(`Warning: ${text}\n`),
     };
-    if (isSnapshot) {
+    if (kind === 'snapshot') {
       const source = namedSource(seed, { terminal: this.terminal, flags, format: 'simple', state });
       return withSource(source, async (snapshot) =>
         this.#restoreCluster(await snapshot.path(), request),
       );
     }
     requireNoBackups('--seed', state);
-    return start(
-      seed === '' ? request : { ...request, seed: (endpoint) => this.#writeKeys(seed, endpoint) },
-    );
+    if (kind === 'none') return start(request);
+    return start({ ...request, seed: (endpoint) => writeSeedKeys(seed, endpoint, this.terminal) });
   }
 
   async #restoreCluster(snapshot: string, options: ClusterRequest): Promise<Cluster> {
@@ -183,13 +179,6 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       throw error;
     }
   }
-
-  async #writeKeys(path: string, endpoint: string): Promise<void> {
-    const { Client } = await import('../client/client.js');
-    const { seedKeys } = await import('../cli/write/import-file.js');
-    const client = new Client({ endpoints: [endpoint] });
-    await seedKeys(path, client, this.terminal).finally(() => client.close());
-  }
 }
 
 async function start(request: ClusterRequest): Promise<Cluster> {
@@ -201,41 +190,4 @@ async function start(request: ClusterRequest): Promise<Cluster> {
       cause: error,
     });
   });
-}
-
-/**
- * Whether a file is treated as text. This is the case if it starts with text, is empty, or is a pipe
- * or stdin. Snapshots and databases start with a page number of eight zero bytes.
- * @throws CommandFailure if the file cannot be read
- */
-async function isText(path: string): Promise<boolean> {
-  try {
-    const found = await nodeFs.stat(path);
-    // A pipe reports size 0. Do not read it to detect the format, because it can be read only once.
-    if (found?.size === 0 || path === '-') return true;
-    if (found?.isDirectory) return false;
-    const head = await readBytes(nodeFs, path, SNIFFED_BYTES);
-    // Text in UTF-16 has zero bytes too, but only between its characters.
-    return head.some((byte) => byte >= TAB);
-  } catch (error) {
-    throw fileFailure('open', path, error);
-  }
-}
-
-function exitCodeOf({ exitCode, signal }: { exitCode: number; signal?: string | undefined }) {
-  if (signal === undefined) return exitCode;
-  const numbers: Readonly<Record<string, number>> = constants.signals;
-  return EXIT_SIGNAL + (numbers[signal] ?? 0);
-}
-
-/** Joins again what was split at the commas of a value, as in `--cors=a,b` and `--cors,a,b`. */
-function withWholeValues(pieces: readonly string[]): string[] {
-  const words: string[] = [];
-  for (const piece of pieces) {
-    const last = words.at(-1);
-    const hasValue = last !== undefined && (last.includes('=') || !last.startsWith('-'));
-    if (hasValue && !piece.startsWith('-')) words[words.length - 1] = `${last},${piece}`;
-    else words.push(piece);
-  }
-  return words;
 }

@@ -1,6 +1,6 @@
 import { decodeOptions, requireDecrypted } from '../cli/decoding/decode-flags.js';
 import { GET_FLAGS, GET_USAGE, type GetFlags, rangeRequest } from '../cli/etcdctl/kv/get.js';
-import { badArguments, type CommandFailure } from '../cli/exit.js';
+import { badArguments } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
@@ -9,6 +9,7 @@ import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 import { writeOutput } from '../cli/output/output.js';
 import { type OutputFormat, RESPONSE_FORMATS } from '../cli/output/output-format.js';
 import type { Printer } from '../cli/output/printer.js';
+import type { ExtendedGet } from '../cli/read/extended-get.js';
 import { OWN_GET_FLAGS } from '../cli/read/get-flags.js';
 import type { RangeResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 
@@ -51,43 +52,50 @@ export default class Get extends ClientCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const { flags, positionals, given } = input;
-    const { terminal } = this;
-    const isOwn = this.invocation.program === 'etcdkit';
-    const extended = async () =>
-      new (await import('../cli/read/extended-get.js')).ExtendedGet(input);
-    const run = (get: Awaited<ReturnType<typeof extended>>, session: Session, printer: Printer) =>
-      get.run({ session, terminal, flags, format: printer.format }, (response) =>
-        this.#print(response, flags, printer),
-      );
-    if (isOwn && positionals[1] !== undefined && !given.has('from')) {
+    const isEtcdkit = this.invocation.program === 'etcdkit';
+    if (isEtcdkit && positionals[1] !== undefined && !given.has('from')) {
       const { rangeEndWarning } = await import('../cli/sources/misplaced-source.js');
-      terminal.error(await rangeEndWarning(positionals[1]));
+      this.terminal.error(await rangeEndWarning(positionals[1]));
     }
     if (Get.etcdkitFlags.some((name) => given.has(name))) {
-      const get = await extended();
+      const get = await loadExtendedGet(input);
       return this.withSession((session, printer) => {
         this.checkFormat(printer.format);
         checkValues(flags, printer.format);
-        return run(get, session, printer);
+        return this.#runExtended(get, flags, session, printer);
       });
     }
     const request = rangeRequest(positionals, flags);
     await this.withClient('before-setup', async ({ client, printer, session, options }) => {
       checkValues(flags, printer.format);
-      const hasPast = session.context?.backups ?? session.context?.['data-dir'];
-      if (isOwn && hasPast && flags.rev > 0) return run(await extended(), session, printer);
+      // The cluster may have compacted the revision of `--rev`. If the context names backups or a
+      // data directory, the revision can still be read from there.
+      const olderHistory = session.context?.backups ?? session.context?.['data-dir'];
+      if (isEtcdkit && olderHistory && flags.rev > 0) {
+        return this.#runExtended(await loadExtendedGet(input), flags, session, printer);
+      }
       const response = await client.kv[flags.stream ? 'rangeStream' : 'range'](request, options);
       await this.#print(response, flags, printer);
     });
   }
 
+  #runExtended(
+    get: ExtendedGet,
+    flags: ParsedArguments<typeof FLAGS>['flags'],
+    session: Session,
+    printer: Printer,
+  ): Promise<void> {
+    const reader = { session, terminal: this.terminal, flags, format: printer.format };
+    return get.run(reader, (response) => this.#print(response, flags, printer));
+  }
+
   async #print(response: RangeResponse, flags: GetFlags, printer: Printer): Promise<void> {
     // etcdctl rejects these two combinations only after the server has answered.
     if (flags['count-only'] && !WITH_COUNT.includes(printer.format)) {
-      throw wrongFormat('--count-only is only for `--write-out=fields`');
+      throw badArguments('--count-only is only for `--write-out=fields`');
     }
     if (flags['print-value-only'] && printer.format !== 'simple') {
-      throw wrongFormat('print-value-only is only for `--write-out=simple`');
+      throw badArguments('print-value-only is only for `--write-out=simple`');
     }
     const parts = {
       valueOnly: flags['print-value-only'],
@@ -99,6 +107,12 @@ export default class Get extends ClientCommand<typeof FLAGS> {
   }
 }
 
+/** Loads the code for etcdkit's own flags of `get`. A plain `get` starts faster without it. */
+async function loadExtendedGet(input: ParsedArguments<typeof FLAGS>): Promise<ExtendedGet> {
+  const { ExtendedGet } = await import('../cli/read/extended-get.js');
+  return new ExtendedGet(input);
+}
+
 /** Formats that can print a count. */
 const WITH_COUNT: readonly OutputFormat[] = ['fields', 'csv', 'jsonl', 'yaml'];
 /** Formats that print only values. */
@@ -108,9 +122,5 @@ const ONLY_VALUES: readonly OutputFormat[] = ['k8s', 'raw'];
 function checkValues(flags: GetFlags, format: OutputFormat): void {
   const flag = (['keys-only', 'count-only'] as const).find((name) => flags[name]);
   if (flag === undefined || !ONLY_VALUES.includes(format)) return;
-  throw wrongFormat(`--${flag} cannot be used with -w ${format}, which prints only values`);
-}
-
-function wrongFormat(message: string): CommandFailure {
-  return badArguments(message);
+  throw badArguments(`--${flag} cannot be used with -w ${format}, which prints only values`);
 }

@@ -1,20 +1,15 @@
-import { aborted } from '../base/aborted.js';
-import { argumentBytes } from '../base/argument-bytes.js';
 import { boolFlag, valueFlag } from '../base/flags/declaration.js';
 import { formatGoMillis } from '../base/go-format.js';
-import { nodeClock } from '../base/platform/time/node-clock.js';
 import { shownText } from '../base/shown-key.js';
-import { LeasedWork } from '../cli/cluster/leased-work.js';
+import { acquireLock, holdUntilSignal } from '../cli/etcdctl/lock/held-lock.js';
+import { runUnderLock } from '../cli/etcdctl/lock/run-under-lock.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
-import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
-import { ETCD_SIGNALS, ignoringSignals } from '../cli/frame/terminal/interruption.js';
 import { ToolLogger } from '../cli/frame/terminal/tool-log.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
-import { heldAt, isLostBefore } from '../client/concurrency/key-loss.js';
-import { Lock, LockError } from '../client/concurrency/lock.js';
-import { DEFAULT_SESSION_TTL_SECONDS, Session } from '../client/concurrency/session.js';
+import { DEFAULT_SESSION_TTL_SECONDS } from '../client/concurrency/session.js';
 
 const FLAGS = {
   ttl: valueFlag('int', '10', 'seconds after which the lock is freed if this command dies'),
@@ -27,8 +22,6 @@ const FLAGS = {
 };
 
 type Input = ParsedArguments<typeof FLAGS>;
-
-const EXPIRED = 'mutex: session is expired';
 
 /**
  * `lock`: acquires a lock and holds it until a signal arrives or a program has ended (etcd:
@@ -54,35 +47,22 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
     if (name === undefined) {
       throw badArguments('lock takes a lock name argument and an optional command to execute');
     }
-    const patience = patienceOf(input);
+    const { flags } = input;
+    checkFlags(input);
+    // With `--try`, `--timeout` has its default of 0.
+    const maxWaitMillis = flags.try || input.given.has('timeout') ? flags.timeout : undefined;
     // Import the module before acquiring the lock, so that other clients do not wait for the
     // import.
     if (words.length > 0) await import('../cli/frame/terminal/run-program.js');
     await this.withClient('none', async (context) => {
-      const { client, session } = context;
-      const started = nodeClock.monotonicMillis();
-      const callMillis = session.flags['command-timeout'];
-      // However short the patience, the cluster gets the usual time to answer.
-      const options =
-        patience === undefined ? {} : { deadlineMillis: started + Math.max(patience, callMillis) };
-      const lease = await Session.open(client, this.#ttl(input.flags.ttl), options);
-      const work = new LeasedWork(client, lease, callMillis);
-      const lock = new Lock(lease, argumentBytes(name));
-      if (patience === undefined) {
-        await work.wait(lock.acquire({ signal: work.interrupted }), EXPIRED);
-      } else if (!(await acquireUntil(started + patience, lock, work))) {
-        // This also removes the key from the queue.
-        await work.finish(lease.close());
-        const held = `the lock ${shownText(name)} is held by another`;
-        throw input.flags.try
-          ? new CommandFailure(ExitCode.LockBusy, held)
-          : new CommandFailure(
-              ExitCode.TimedOut,
-              `timed out after ${formatGoMillis(patience)}: ${held}`,
-            );
-      }
-      if (words.length === 0) await this.#hold(lock, work, context);
-      else await this.#run(words, lock, work, input.flags);
+      const ttlSeconds = this.#ttl(flags.ttl);
+      const held = await acquireLock(context, { name, ttlSeconds, maxWaitMillis });
+      if (held === undefined) throw busyFailure(name, flags);
+      if (words.length === 0) return holdUntilSignal(held, context, this.terminal);
+      await runUnderLock(words, held, this.terminal, {
+        stopsOnLoss: flags['stop-on-loss'],
+        graceMillis: flags['kill-after'],
+      });
     });
   }
 
@@ -95,77 +75,10 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
     });
     return DEFAULT_SESSION_TTL_SECONDS;
   }
-
-  /** Prints the key of the lock, then holds the lock until a signal arrives. */
-  async #hold(lock: Lock, work: LeasedWork, { client, printer }: ClientContext): Promise<void> {
-    const response = await work.wait(client.kv.range({ key: lock.key }), 'session expired');
-    if (response.kvs.length === 0) throw new CommandFailure(ExitCode.Error, 'lock lost on init');
-    this.terminal.out(printer.get(response));
-    await work.hold(response, 'session expired');
-    await work.finish(lock.release());
-  }
-
-  /** Runs a program while this process holds the lock, and passes on its exit code. */
-  async #run(
-    words: readonly string[],
-    lock: Lock,
-    work: LeasedWork,
-    { 'stop-on-loss': stops, 'kill-after': graceMillis }: Input['flags'],
-  ): Promise<void> {
-    const { runProgram } = await import('../cli/frame/terminal/run-program.js');
-    const { client, lost: leaseLost } = lock.session;
-    const [running, loss] = [new AbortController(), new AbortController()];
-    const lose = (): void => {
-      if (loss.signal.aborted || running.signal.aborted) return;
-      const next = stops ? 'stopping the command' : 'the command is still running';
-      const cause = 'its lease has expired or its key was deleted';
-      this.terminal.error(`Warning: the lock is lost because ${cause}; ${next}.\n`);
-      loss.abort();
-    };
-    void aborted(leaseLost).then(lose);
-    // A lock that can no longer be watched counts as lost.
-    isLostBefore(running.signal, client, lock, lock.header?.revision ?? 0).then(lose, lose);
-    const environment = {
-      ETCD_LOCK_KEY: lock.key.toString(),
-      ETCD_LOCK_REV: String(lock.header?.revision ?? 0),
-      // As in etcdctl, variables that already exist take precedence.
-      ...this.terminal.environment,
-    };
-    const stop = stops ? { signal: loss.signal, graceMillis } : undefined;
-    const failure = await ignoringSignals(
-      () => runProgram(words, environment, { stop }),
-      ETCD_SIGNALS,
-    );
-    running.abort();
-    const isStopped = stops && loss.signal.aborted;
-    // Only the cluster knows whether the key was there all the time.
-    const released = work.finish(
-      heldAt(client, lock).then(async (revision) => {
-        await lock.release();
-        return revision !== undefined;
-      }),
-    );
-    const wasHeld = await released.catch((error: unknown) => {
-      // Report what happened to the program instead. The lock becomes free when the lease expires.
-      if (failure === undefined && !loss.signal.aborted) throw error;
-      return false;
-    });
-    if (isStopped) {
-      throw new CommandFailure(ExitCode.LockLost, 'the lock was lost, so the command was stopped');
-    }
-    if (failure !== undefined) throw new CommandFailure(failure.exitCode, failure.message);
-    if (wasHeld) return;
-    throw new CommandFailure(ExitCode.LockLost, 'the lock was lost while the command ran', {
-      hint: 'another may have held it meanwhile; --stop-on-loss stops a command that loses its lock',
-    });
-  }
 }
 
-/**
- * Returns how long to wait for the lock, or undefined for no limit.
- * @throws CommandFailure if the flags contradict each other
- */
-function patienceOf({ flags, given, positionals }: Input): number | undefined {
+/** @throws CommandFailure if the flags contradict each other */
+function checkFlags({ flags, given, positionals }: Input): void {
   if (flags.try && given.has('timeout'))
     throw badArguments('--try and --timeout exclude each other');
   if (flags.timeout < 0 || flags['kill-after'] < 0) {
@@ -177,20 +90,12 @@ function patienceOf({ flags, given, positionals }: Input): number | undefined {
   if (given.has('kill-after') && !flags['stop-on-loss']) {
     throw badArguments('--kill-after needs --stop-on-loss');
   }
-  return flags.try || given.has('timeout') ? flags.timeout : undefined;
 }
 
-/** Tries once, then waits until `endMillis`. Returns whether the lock was acquired. */
-async function acquireUntil(endMillis: number, lock: Lock, work: LeasedWork): Promise<boolean> {
-  const { interrupted: signal } = work;
-  try {
-    await work.finish(lock.tryAcquire());
-    return true;
-  } catch (error) {
-    if (!(error instanceof LockError)) throw error;
-  }
-  const millis = endMillis - nodeClock.monotonicMillis();
-  if (millis <= 0) return false;
-  const late = new Promise<boolean>((resolve) => nodeClock.setTimer(millis, () => resolve(false)));
-  return work.wait(Promise.race([lock.acquire({ signal }).then(() => true), late]), EXPIRED);
+/** Returns the failure for a lock that another client did not release in time. */
+function busyFailure(name: string, flags: Input['flags']): CommandFailure {
+  const held = `the lock ${shownText(name)} is held by another`;
+  if (flags.try) return new CommandFailure(ExitCode.LockBusy, held);
+  const waited = formatGoMillis(flags.timeout);
+  return new CommandFailure(ExitCode.TimedOut, `timed out after ${waited}: ${held}`);
 }

@@ -1,4 +1,3 @@
-import { decodeOptions } from '../cli/decoding/decode-flags.js';
 import {
   WATCH_FLAGS,
   WATCH_VARIABLES,
@@ -9,16 +8,15 @@ import {
 } from '../cli/etcdctl/watch/arguments.js';
 import { watchInteractively } from '../cli/etcdctl/watch/interactive.js';
 import { showWatch } from '../cli/etcdctl/watch/show.js';
+import { firstRevisionAfter } from '../cli/etcdctl/watch/start-revision.js';
 import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { FROM_CLUSTER_FLAG } from '../cli/frame/args/grammar.js';
 import { momentOf, requireAtMostOne, timeFlag } from '../cli/frame/args/time-flags.js';
-import { ClientCommand, type ClientContext } from '../cli/frame/bases/client-command.js';
+import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { Section } from '../cli/frame/catalog/programs.js';
 import { ENCODING_FLAGS } from '../cli/output/encoding-flags.js';
 import { RESPONSE_FORMATS } from '../cli/output/output-format.js';
-import type { WatchOptions } from '../client/watcher.js';
-import type { Moment } from '../tools/sources/time/moment.js';
 
 const OWN_FLAGS = {
   ...FROM_CLUSTER_FLAG,
@@ -77,46 +75,15 @@ export default class Watch extends ClientCommand<typeof FLAGS> {
       'none',
       async (context) => {
         const { client, printer } = context;
-        const start = since && { startRevision: await this.#firstAfter(since, options, context) };
-        await showWatch(client.watch.watch({ ...options, ...start }), exec, this.terminal, printer);
+        const { terminal } = this;
+        const start = since && {
+          startRevision: await firstRevisionAfter(since, options, context, { terminal, flags }),
+        };
+        await showWatch(client.watch.watch({ ...options, ...start }), exec, terminal, printer);
+        // The user ends a watch with a signal. If it ends by itself, the server has canceled it.
         throw new CommandFailure(ExitCode.Interrupted, 'watch is canceled by the server');
       },
       given.has('from') ? flags.from : '',
-    );
-  }
-
-  /** Returns the first revision that may have been made after a time. */
-  async #firstAfter(
-    since: Moment,
-    { key, rangeEnd = '' }: WatchOptions,
-    { client, session }: ClientContext,
-  ): Promise<number> {
-    const { ClusterSource } = await import('../tools/sources/cluster-source.js');
-    const { TimeReport } = await import('../tools/sources/time/time-report.js');
-    const { noticesOn } = await import('../cli/sources/named-source.js');
-    const scope = { key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) };
-    const name = session.endpoints.join();
-    const source = new ClusterSource({
-      client,
-      name,
-      scope,
-      callOptions: () => session.deadline(),
-    });
-    const decoding = await decodeOptions(this.parsedArguments.flags);
-    const times = await TimeReport.of(
-      source,
-      { onNotice: noticesOn(this.terminal), decoding },
-      since,
-    );
-    const { low } = times.around(since, '--since');
-    const { compacted } = await source.revisions();
-    if (low >= compacted) return low + 1;
-    throw new CommandFailure(
-      ExitCode.Interrupted,
-      `the changes up to revision ${compacted} are compacted`,
-      {
-        hint: `--rev ${compacted + 1} begins with the oldest that is left, and "etcdkit history" also reads backups and logs`,
-      },
     );
   }
 }

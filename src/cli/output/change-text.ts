@@ -25,33 +25,39 @@ export interface ChangeTextOptions extends ShownOptions {
 
 /** Describes a change of a key in one line, followed by lines that show its value. */
 export function changeText(change: OriginalChange, options: ChangeTextOptions): string {
-  const { isDelete, keyValue, previous, origin } = change;
-  const { key, modRevision, version, lease, value } = keyValue;
-  const name = options.showsKey ? ` ${shownKey(key)}` : '';
-  const facts: string[] = [];
-  if (isDelete) {
-    facts.push(`deleted${causeText(change)}`);
-  } else {
-    // A log does not tell the version of a key that is older than itself.
-    facts.push(version === 1 ? 'created' : version === 0 ? 'written' : `version ${version}`);
-    const more = previous === undefined ? 0 : value.length - previous.value.length;
-    const growth = more === 0 ? '' : ` (${more > 0 ? '+' : ''}${more})`;
-    facts.push(`${value.length} ${value.length === 1 ? 'byte' : 'bytes'}${growth}`);
-    if (lease !== 0n) facts.push(`lease ${leaseId(lease)}`);
-  }
-  const { when } = options;
-  if (origin !== undefined)
-    facts.push(...originFacts(when === undefined ? origin : { ...origin, notBefore: undefined }));
-  if (when !== undefined) facts.push(when);
-  if (change.gap) facts.push(`net of revisions ${change.gap.from}..${change.gap.to}`);
-  const heading = `revision ${modRevision}${name}: ${facts.join(', ')}`;
+  const { isDelete, keyValue, previous, gap } = change;
+  const name = options.showsKey ? ` ${shownKey(keyValue.key)}` : '';
+  const facts = isDelete ? [`deleted${causeText(change)}`] : putFacts(keyValue, previous);
+  facts.push(...originFacts(change.origin, options.when));
+  if (gap) facts.push(`net of revisions ${gap.from}..${gap.to}`);
+  const heading = `revision ${keyValue.modRevision}${name}: ${facts.join(', ')}`;
   if (!options.showsValues) return heading;
-  const after = isDelete ? undefined : keyValue;
-  const lines = contentDiff(previous, after, options);
-  // Omit the hunk header if there is only one hunk and it begins at the first line.
-  const isFirst = /^@@ -[01],\d+ \+[01],/.test(lines[0] ?? '');
-  const hasOne = lines.findLastIndex((line) => line.startsWith('@@')) === 0;
-  return [heading, ...(isFirst && hasOne ? lines.slice(1) : lines)].join(`\n${INDENT}`);
+  const lines = contentDiff(previous, isDelete ? undefined : keyValue, options);
+  return [heading, ...withoutNeedlessHunkHeader(lines)].join(`\n${INDENT}`);
+}
+
+/** Describes a put, for example `version 3`, `12 bytes (+2)` and the key's lease. */
+function putFacts({ version, value, lease }: KeyValue, previous: KeyValue | undefined): string[] {
+  const size = `${value.length} ${value.length === 1 ? 'byte' : 'bytes'}`;
+  const growth = previous === undefined ? 0 : value.length - previous.value.length;
+  const sign = growth > 0 ? '+' : '';
+  const facts = [versionText(version), growth === 0 ? size : `${size} (${sign}${growth})`];
+  if (lease !== 0n) facts.push(`lease ${leaseId(lease)}`);
+  return facts;
+}
+
+function versionText(version: number): string {
+  // The version is unknown if the change was read from a write-ahead log, and the key was created
+  // before the log's first entry.
+  if (version === 0) return 'written';
+  return version === 1 ? 'created' : `version ${version}`;
+}
+
+/** Omits the `@@` line of a diff that has only one hunk, if that hunk begins at the first line. */
+function withoutNeedlessHunkHeader(lines: readonly string[]): readonly string[] {
+  const beginsAtFirstLine = /^@@ -[01],\d+ \+[01],/.test(lines[0] ?? '');
+  const hasOneHunk = lines.findLastIndex((line) => line.startsWith('@@')) === 0;
+  return beginsAtFirstLine && hasOneHunk ? lines.slice(1) : lines;
 }
 
 /** Returns the lines of a unified diff between the shown values of a key. */
@@ -122,11 +128,15 @@ function causeMembers(change: OriginalChange): Members {
   return deletedRangeOf(change) === undefined ? [] : [['deleted_with', 'range']];
 }
 
-function originFacts({ user, notBefore }: RequestOrigin): string[] {
-  return [
-    ...(user === '' ? [] : [`by ${shownKey(Buffer.from(user))}`]),
-    ...(notBefore === undefined ? [] : [`not before ${new Date(notBefore).toISOString()}`]),
-  ];
+/** Says who made a change, and when. The caller's `when` is preferred to the time in the log. */
+function originFacts(origin: RequestOrigin | undefined, when: string | undefined): string[] {
+  const facts: string[] = [];
+  if (origin !== undefined && origin.user !== '')
+    facts.push(`by ${shownKey(Buffer.from(origin.user))}`);
+  if (when !== undefined) facts.push(when);
+  else if (origin?.notBefore !== undefined)
+    facts.push(`not before ${new Date(origin.notBefore).toISOString()}`);
+  return facts;
 }
 
 function originMembers({ index, user, notBefore }: RequestOrigin): Members {

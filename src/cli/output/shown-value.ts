@@ -27,11 +27,13 @@ export function shownValue(
   if (encoding === 'hex' || encoding === 'base64') return bytes.toString(encoding);
   if (encoding === 'auto') {
     const decoded = decodeValue(key, bytes, options);
-    if (decoded !== undefined)
-      return objectDocument(options.hidesBookkeeping ? withoutBookkeeping(decoded) : decoded).slice(
-        0,
-        -1,
+    if (decoded !== undefined) {
+      const document = objectDocument(
+        options.hidesBookkeeping ? withoutBookkeeping(decoded) : decoded,
       );
+      // The document ends with a line break.
+      return document.slice(0, -1);
+    }
   }
   const text = plainText(bytes);
   if (text !== undefined) return text;

@@ -48,8 +48,8 @@ export class TablePrinter extends Printer {
   }
 
   override endpointStatus(entries: readonly EndpointStatus[]): Buffer {
-    const follows = entries.some(({ status }) => status.follow !== undefined);
-    const columns = follows ? [...STATUS_COLUMNS, 'FOLLOW'] : STATUS_COLUMNS;
+    const hasStandby = entries.some(({ status }) => status.follow !== undefined);
+    const columns = hasStandby ? [...STATUS_COLUMNS, 'FOLLOW'] : STATUS_COLUMNS;
     const rows = entries.map(statusRow).map((row) => columns.map((_, at) => row[at] ?? ''));
     return table(columns, rows);
   }

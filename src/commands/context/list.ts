@@ -6,9 +6,9 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { BaseCommand } from '../../cli/frame/bases/base-command.js';
 import type { ProgramName } from '../../cli/frame/catalog/programs.js';
 import {
+  ADDRESS_SETTINGS,
   type Context,
   ContextsFile,
-  PLACE_SETTINGS,
   READ_ONLY,
 } from '../../cli/frame/connection/contexts-file.js';
 import { columns } from '../../cli/output/columns.js';
@@ -41,8 +41,9 @@ export default class ContextList extends BaseCommand<Flags> {
 }
 
 function cellsOf([name, context]: readonly [string, Context]): string[] {
-  const place = PLACE_SETTINGS.find((setting) => context[setting]) ?? 'endpoints';
-  const cluster = place === 'endpoints' ? `${context[place]}` : `--${place}=${context[place]}`;
+  const address = ADDRESS_SETTINGS.find((setting) => context[setting]) ?? 'endpoints';
+  const cluster =
+    address === 'endpoints' ? `${context[address]}` : `--${address}=${context[address]}`;
   const access = context[READ_ONLY] ? 'read-only' : 'read-write';
   return [name, access, shownText(String(context.user ?? '-')), shownText(cluster)];
 }

@@ -1,21 +1,10 @@
-import { resolve } from 'node:path';
 import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
-import { badArguments } from '../../cli/exit.js';
 import { singleArgument } from '../../cli/frame/args/argument-count.js';
-import { EMPTY_HINT } from '../../cli/frame/args/empty-values.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { BaseCommand } from '../../cli/frame/bases/base-command.js';
 import type { ProgramName } from '../../cli/frame/catalog/programs.js';
-import {
-  BACKUPS,
-  CONTEXT_SETTINGS,
-  type Context,
-  ContextsFile,
-  IN_HOME,
-  isPath,
-  PLACE_SETTINGS,
-  READ_ONLY,
-} from '../../cli/frame/connection/contexts-file.js';
+import { contextChanges } from '../../cli/frame/connection/context-changes.js';
+import { BACKUPS, ContextsFile, READ_ONLY } from '../../cli/frame/connection/contexts-file.js';
 import { LOCATIONS } from '../../cli/sources/source-flags.js';
 
 const pathFlag = (description: string) =>
@@ -64,48 +53,10 @@ export default class ContextSet extends BaseCommand<typeof FLAGS> {
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
     const name = singleArgument(input.positionals, 'context set needs the name of the context');
-    const { flags: values, given, givenEmpty } = this.parsedArguments;
+    const { flags: values, given } = this.parsedArguments;
     const file = new ContextsFile({ values, given }, this.terminal.environment);
-    const other = [...given].find((flag) => flag === 'auth-jwt-token' || flag.includes('timeout'));
-    if (other !== undefined) this.terminal.error(`Warning: a context does not store --${other}\n`);
-    if (givenEmpty.has('endpoints')) {
-      throw badArguments('--endpoints must not be empty', { hint: EMPTY_HINT });
-    }
-    const changes: Record<string, Context[string] | undefined> = {};
-    // What belonged to the former user or place must not stay behind.
-    if (given.has('user')) changes.password = undefined;
-    if (PLACE_SETTINGS.some((setting) => given.has(setting))) {
-      for (const setting of PLACE_SETTINGS) changes[setting] = undefined;
-    }
-    for (const setting of [...CONTEXT_SETTINGS, ...Object.keys(FLAGS)].filter((each) =>
-      given.has(each),
-    )) {
-      const value = values[setting] as Context[string];
-      if (value === '') changes[setting] = undefined;
-      else changes[setting] = isPath(setting, value) ? storedPath(String(value)) : value;
-      if (isPath(setting, value) && /^\/(dev|proc\/self)\/fd\//.test(String(value)))
-        this.terminal.error(
-          `Warning: --${setting} names a pipe of this command; a context stores only its name\n`,
-        );
-    }
-    if (given.has(BACKUPS)) changes[BACKUPS] = storesOf(input.flags[BACKUPS]);
+    const changes = contextChanges(this.parsedArguments, Object.keys(FLAGS), this.terminal);
     await file.change(name, changes);
     await this.write(`Context ${name} saved in ${file.path}\n`);
   }
-}
-
-/** A shell does not expand the tilde of `--backups=~/etcd`. */
-function storedPath(path: string): string {
-  return IN_HOME.test(path) ? path : resolve(path);
-}
-
-/** @throws CommandFailure */
-function storesOf(locations: readonly string[]): string[] | undefined {
-  if (locations.join() === '') return undefined;
-  if (locations.includes(''))
-    throw badArguments('--backups must not be empty', { hint: EMPTY_HINT });
-  // Lists and warnings show the URL.
-  if (locations.some((each) => /^\w+:\/\/[^?]*:[^?]*@|[?&]sig=/.test(each)))
-    throw badArguments('the URL of --backups must not contain credentials');
-  return locations.map((each) => (each.includes('://') ? each : storedPath(each)));
 }

@@ -1,14 +1,9 @@
-import { formatGoMillis } from '../../base/go-format.js';
-import { nodeClock } from '../../base/platform/time/node-clock.js';
+import { checkHealth } from '../../cli/etcdctl/endpoint/health-check.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import { ENDPOINT_FLAGS, type Section } from '../../cli/frame/catalog/programs.js';
-import type { Session } from '../../cli/frame/connection/session.js';
 import { targetEndpoints } from '../../cli/frame/connection/target-endpoints.js';
 import type { EndpointHealth as Health } from '../../cli/output/printer.js';
-import { errorText } from '../../client/errors.js';
-import { isEtcdError } from '../../protocol/proto/errors.js';
-import { type AlarmMember, AlarmType } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
 /** `endpoint health` (etcd: etcdctl/ctlv3/command/ep_command.go). */
 export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS> {
@@ -42,7 +37,7 @@ export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS>
       const failures: unknown[] = [];
       await Promise.all(
         endpoints.map(async (endpoint) => {
-          found.push(await this.#checkHealth(session, endpoint, failures));
+          found.push(await checkHealth(session, endpoint, (error) => failures.push(error)));
         }),
       );
       const { stdout, stderr } = printer.endpointHealth(found);
@@ -54,44 +49,4 @@ export default class EndpointHealth extends ClientCommand<typeof ENDPOINT_FLAGS>
       }
     });
   }
-
-  /** An endpoint is healthy if a linearizable read succeeds and the list of alarms is empty. */
-  async #checkHealth(session: Session, endpoint: string, failures: unknown[]): Promise<Health> {
-    let started = nodeClock.monotonicMillis();
-    const result = (error: string): Health => ({
-      endpoint,
-      health: error === '',
-      took: formatGoMillis(nodeClock.monotonicMillis() - started),
-      error,
-    });
-    try {
-      const client = await session.client([endpoint]);
-      started = nodeClock.monotonicMillis();
-      const options = session.deadline();
-      await client.kv.range({ key: Buffer.from('health') }, options).catch((error) => {
-        // A read that was denied for lack of permission also went through consensus, so the
-        // endpoint is healthy.
-        if (!isEtcdError(error, 'PermissionDenied')) throw error;
-      });
-      const healthy = result('');
-      const alarms = await client.maintenance.alarmList(options).then(
-        (response) => response.alarms,
-        () => undefined,
-      );
-      const error = alarms === undefined ? 'Unable to fetch the alarm list' : alarmText(alarms);
-      return { ...healthy, health: error === '', error };
-    } catch (error) {
-      failures.push(error);
-      return result(errorText(error));
-    }
-  }
-}
-
-function alarmText(alarms: readonly AlarmMember[]): string {
-  if (alarms.length === 0) return '';
-  const words = alarms.map(({ alarm }) => {
-    if (alarm === AlarmType.NOSPACE) return 'NOSPACE ';
-    return alarm === AlarmType.CORRUPT ? 'CORRUPT ' : 'UNKNOWN ';
-  });
-  return `Active Alarm(s): ${words.join('')}`;
 }

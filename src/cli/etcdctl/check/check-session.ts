@@ -5,9 +5,21 @@ import { errorText } from '../../../client/errors.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import type { Session } from '../../frame/connection/session.js';
 import type { Terminal } from '../../frame/terminal/terminal.js';
+import type { LoadModel } from './load-model.js';
 
 /** Time limit of a deletion, compaction or defragmentation after a check. */
 const CLEAN_UP_MILLIS = 30_000;
+
+/** What the flags of `check perf` and `check datascale` ask for. */
+export interface CheckOptions {
+  readonly model: LoadModel;
+  /** The prefix of the test keys, as it was typed. */
+  readonly prefix: string;
+  /** Whether the cluster's history is compacted after the test keys are deleted. */
+  readonly compacts: boolean;
+  /** Whether the members are defragmented at the end. */
+  readonly defragments: boolean;
+}
 
 /** Holds the clients of a check and makes the requests that precede and follow the load test. */
 export class CheckSession {

@@ -56,9 +56,10 @@ export function chosenKeys(input: ParsedArguments<{ prefix: Flag<'string'> }>, a
   if (isPrefix && given.has('prefix')) throw badArguments('--prefix is given twice');
   if (isPrefix && key === undefined)
     throw badArguments('--prefix needs a key', { hint: EMPTY_HINT });
-  return key !== undefined && (isPrefix || (given.has('from') && !given.has('prefix')))
-    ? { key, isPrefix, rest: positionals.toSpliced(at, 1) }
-    : { key: flags.prefix, isPrefix: true, rest: positionals };
+  const isArgumentAKey = isPrefix || (given.has('from') && !given.has('prefix'));
+  if (key !== undefined && isArgumentAKey)
+    return { key, isPrefix, rest: positionals.toSpliced(at, 1) };
+  return { key: flags.prefix, isPrefix: true, rest: positionals };
 }
 
 /**

@@ -152,11 +152,8 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
       checkReplaced(input.replaced, this.ownFlags(), isOwn, this.invocation.terminal);
     }
     if (input.given.has('context') && this.invocation.terminal.errorIsTerminal) {
-      await (await import('./command-rules.js')).confirmCluster(
-        command.changesCluster,
-        input,
-        this.invocation,
-      );
+      const { confirmCluster } = await import('./command-rules.js');
+      await confirmCluster(command.changesCluster, input, this.invocation);
     }
     this.#parsed = input;
     try {
@@ -225,7 +222,7 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   protected abstract execute(input: ParsedArguments<Declared>): Promise<void>;
 }
 
-const OF_CLUSTER: readonly string[] = [...CONNECTION_FLAGS, 'password', 'auth-jwt-token'];
+const CLUSTER_FLAGS: readonly string[] = [...CONNECTION_FLAGS, 'password', 'auth-jwt-token'];
 
 /** Adds the global flags of `batch` to the command line of one of its commands. */
 function withGlobalFlags(
@@ -240,7 +237,7 @@ function withGlobalFlags(
       batch.given.has(name) &&
       !input.given.has(name) &&
       // A command with its own context is meant for another cluster.
-      !(input.given.has('context') && OF_CLUSTER.includes(name)) &&
+      !(input.given.has('context') && CLUSTER_FLAGS.includes(name)) &&
       // A command with its own `--user` does not inherit the password or token of the batch.
       !(input.given.has('user') && ['password', 'auth-jwt-token'].includes(name)),
   );

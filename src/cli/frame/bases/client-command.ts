@@ -3,6 +3,7 @@ import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import { diagnosisText } from '../../../client/diagnosis.js';
+import type { DecryptionKeys } from '../../../tools/decoding/encrypted-value.js';
 import { decodeOptions } from '../../decoding/decode-flags.js';
 import { CommandFailure, ExitCode } from '../../exit.js';
 import { createPrinter } from '../../output/create-printer.js';
@@ -73,16 +74,7 @@ export abstract class ClientCommand<
     try {
       // As in etcdctl, ETCDCTL_WRITE_OUT can choose the printer too.
       const format = outputFormat(session.flags['write-out']);
-      const decoding = await decodeOptions(flags, async () => {
-        const { kubeadm, 'static-pod': path } = session.flags;
-        const stored = session.context?.['encryption-provider-config'];
-        if (!stored && !kubeadm && !path) return undefined;
-        return (await import('../connection/static-pod.js')).keysOfCluster(
-          String(stored ?? ''),
-          path,
-          this.terminal,
-        );
-      });
+      const decoding = await decodeOptions(flags, () => this.#decryptionKeys(session));
       const options = {
         bytes: byteOptions(session.values, given, format, decoding),
         isTerminal: this.terminal.outIsTerminal,
@@ -93,6 +85,18 @@ export abstract class ClientCommand<
     } finally {
       session.close();
     }
+  }
+
+  /**
+   * Returns the keys that decrypt Kubernetes' encrypted values, if the context names a file with
+   * them, or if the connection comes from a static pod, beside which such a file can be found.
+   */
+  async #decryptionKeys(session: Session): Promise<DecryptionKeys | undefined> {
+    const { kubeadm, 'static-pod': path } = session.flags;
+    const stored = session.context?.['encryption-provider-config'];
+    if (!stored && !kubeadm && !path) return undefined;
+    const { keysOfCluster } = await import('../connection/static-pod.js');
+    return keysOfCluster(String(stored ?? ''), path, this.terminal);
   }
 
   /** etcdctl logs each failed attempt as JSON. etcdkit's error says the same in words. */

@@ -21,20 +21,15 @@ export async function confirmCluster(
   { flags, given }: ParsedArguments<Flags>,
   { terminal, batch }: { readonly terminal: Terminal; readonly batch?: object | undefined },
 ): Promise<void> {
-  const { PLACE_SETTINGS } = await import('../connection/contexts-file.js');
-  const variable = PLACE_SETTINGS.map(variableOf).find((name) => terminal.environment[name]);
+  const { ADDRESS_SETTINGS } = await import('../connection/contexts-file.js');
+  const variable = ADDRESS_SETTINGS.map(variableOf).find((name) => terminal.environment[name]);
   const writes = typeof changes === 'object' ? !given.has(changes.unless) : changes;
   if (variable === undefined || !writes || flags.yes || flags['dry-run']) return;
   const keyboard = batch === undefined ? terminal.stdin : terminal.keyboard;
   if (keyboard === undefined || !('isTTY' in keyboard)) return;
   const setting = shownText(`${variable}=${terminal.environment[variable]}`);
-  if (
-    await agrees(
-      terminal,
-      `${setting} wins over --context ${flags.context}. Go on with that cluster?`,
-    )
-  )
-    return;
+  const question = `${setting} wins over --context ${flags.context}. Go on with that cluster?`;
+  if (await agrees(terminal, question)) return;
   throw new CommandFailure(ExitCode.Error, 'nothing was changed', {
     hint: `"unset ${variable}" lets the context count`,
   });

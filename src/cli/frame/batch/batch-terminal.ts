@@ -4,16 +4,25 @@ import type { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import type { Output } from '../../output/output.js';
-import { lineInterruption } from '../terminal/interruption.js';
+import { promptInterruption } from '../terminal/interruption.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 /** Maximum number of bytes of a command's output that are kept in memory. */
-const MAX_KEPT_BYTES = 256 * 1024 * 1024;
+const MAX_CAPTURED_BYTES = 256 * 1024 * 1024;
 /** Number of bytes of such output that are encoded at once. */
 const PART_BYTES = 1024 * 1024;
 
-/** The output of a command. */
-export class KeptOutput {
+/**
+ * How the commands of a batch reach the user:
+ * - `direct`: they run one at a time, and print as they go.
+ * - `captured`: their output is collected and printed when they have ended, because several run at
+ *   once (`--jobs`), or because the output becomes a field of a JSON object (`--results`).
+ * - `prompt`: like `direct`, and they may also ask the user a question.
+ */
+export type BatchMode = 'direct' | 'captured' | 'prompt';
+
+/** What one command has printed, held in memory until it is that command's turn to be shown. */
+export class CapturedOutput {
   readonly stdout: Buffer[] = [];
   readonly stderr: Buffer[] = [];
   #bytes = 0;
@@ -22,12 +31,12 @@ export class KeptOutput {
   keep(stream: 'stdout' | 'stderr', content: string | Uint8Array): void {
     const bytes = Buffer.from(content as string);
     this.#bytes += bytes.length;
-    if (this.#bytes > MAX_KEPT_BYTES) {
+    if (this.#bytes > MAX_CAPTURED_BYTES) {
       // Discard the output, so that the message of the error below fits within the limit.
       this.stdout.length = 0;
       this.stderr.length = 0;
       this.#bytes = 0;
-      const message = `the output is larger than ${MAX_KEPT_BYTES} bytes; run this command alone`;
+      const message = `the output is larger than ${MAX_CAPTURED_BYTES} bytes; run this command alone`;
       throw new CommandFailure(ExitCode.Io, message);
     }
     this[stream].push(bytes);
@@ -35,8 +44,8 @@ export class KeptOutput {
 }
 
 /**
- * The terminal for the commands of a batch. Each command writes to its own {@link KeptOutput}, even
- * if several run at the same time. A command without a KeptOutput writes to the terminal of the
+ * The terminal for the commands of a batch. Each command writes to its own {@link CapturedOutput}, even
+ * if several run at the same time. A command without a CapturedOutput writes to the terminal of the
  * batch.
  */
 export class BatchTerminal implements Terminal {
@@ -45,24 +54,24 @@ export class BatchTerminal implements Terminal {
   readonly outIsTerminal: boolean;
   readonly keyboard: Readable | undefined;
   readonly #terminal: Terminal;
-  readonly #output = new AsyncLocalStorage<KeptOutput>();
+  readonly #output = new AsyncLocalStorage<CapturedOutput>();
 
-  constructor(terminal: Terminal, keepsOutput: boolean, isPrompt = false) {
-    this.keyboard = isPrompt ? terminal.stdin : undefined;
+  constructor(terminal: Terminal, mode: BatchMode) {
+    this.keyboard = mode === 'prompt' ? terminal.stdin : undefined;
     this.#terminal = terminal;
     // Copy the variables, because reading `process.env` is slow.
     this.environment = { ...terminal.environment };
-    this.errorIsTerminal = terminal.errorIsTerminal && !keepsOutput;
-    this.outIsTerminal = terminal.outIsTerminal === true && !keepsOutput;
+    this.errorIsTerminal = terminal.errorIsTerminal && mode !== 'captured';
+    this.outIsTerminal = terminal.outIsTerminal === true && mode !== 'captured';
   }
 
   /** Runs a command and collects its output in `output`. */
-  keeping<Result>(output: KeptOutput, run: () => Promise<Result>): Promise<Result> {
+  capturing<Result>(output: CapturedOutput, run: () => Promise<Result>): Promise<Result> {
     return this.#output.run(output, run);
   }
 
   get interruption(): AbortSignal | undefined {
-    return lineInterruption();
+    return promptInterruption();
   }
 
   get stdin(): Readable {
@@ -98,7 +107,7 @@ export class BatchTerminal implements Terminal {
  * Yields a line of JSON with the outcome and the output of a command. Binary output is encoded in
  * base64. With its escapes, the line may be longer than a string can be.
  */
-export function* resultLine(outcome: object, output: KeptOutput): Output {
+export function* resultLine(outcome: object, output: CapturedOutput): Output {
   yield JSON.stringify(outcome).slice(0, -1);
   for (const name of ['stdout', 'stderr'] as const) {
     const bytes = Buffer.concat(output[name]);

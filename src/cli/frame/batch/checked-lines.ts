@@ -28,14 +28,14 @@ type Groups = AsyncGenerator<string[]>;
  * Yields the lines of a batch, after it has checked as many as can be known: all of a
  * file, and those that a pipe has delivered. Where each line gets an answer before the next one is
  * written, the lines are not checked here, so that a wrong one fails like any other command.
- * @param hasResults whether a program can read the outcome of each line
+ * @param printsResults whether a program can read the outcome of each line
  * @param checkLine throws a LineError for a line that cannot be run
  * @throws CommandFailure if a line is refused, or the input cannot be read
  */
 export async function* checkedLines(
   path: string,
   terminal: Terminal,
-  hasResults: boolean,
+  printsResults: boolean,
   checkLine: CheckLine,
 ): AsyncGenerator<string> {
   const groups = readLines(path, terminal);
@@ -45,12 +45,8 @@ export async function* checkedLines(
     for await (const lines of readLines(path, terminal)) count = check(lines, count, 0, checkLine);
   } else if (!isTyped) {
     // Node gives standard input this class if it is a file, which has no pauses to wait for.
-    yield* pipedLines(
-      groups,
-      path === '-' && terminal.stdin instanceof ReadStream,
-      hasResults,
-      checkLine,
-    );
+    const isRedirectedFile = path === '-' && terminal.stdin instanceof ReadStream;
+    yield* pipedLines(groups, isRedirectedFile, printsResults, checkLine);
     return;
   }
   for await (const lines of groups) yield* lines;
@@ -58,8 +54,8 @@ export async function* checkedLines(
 
 async function* pipedLines(
   groups: Groups,
-  endsSurely: boolean,
-  hasResults: boolean,
+  isRedirectedFile: boolean,
+  printsResults: boolean,
   checkLine: CheckLine,
 ): AsyncGenerator<string> {
   const ahead: string[][] = [];
@@ -73,10 +69,11 @@ async function* pipedLines(
     next = groups.next();
     // The promise is awaited below, unless the batch ends before it needs further lines.
     next.catch(() => {});
-    if (length > MAX_AHEAD_LENGTH || (!endsSurely && nodeClock.monotonicMillis() > deadline)) break;
-    arrived = endsSurely ? await next : await unlessPaused(next);
+    if (length > MAX_AHEAD_LENGTH || (!isRedirectedFile && nodeClock.monotonicMillis() > deadline))
+      break;
+    arrived = isRedirectedFile ? await next : await unlessPaused(next);
   }
-  const isDialogue = hasResults && arrived === undefined;
+  const isDialogue = printsResults && arrived === undefined;
   let count = 0;
   const checked = (lines: string[]): string[] => {
     if (!isDialogue) count = check(lines, count, count, checkLine);

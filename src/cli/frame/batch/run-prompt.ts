@@ -3,23 +3,29 @@ import { ExitCode } from '../../exit.js';
 import { findCommand, UnknownCommandError } from '../args/command-tree.js';
 import type { BatchContext, Invocation } from '../bases/base-command.js';
 import { programTree } from '../catalog/program-tree.js';
-import { asTypedLine, EXIT_BY_CTRL_C } from '../terminal/interruption.js';
+import { asPromptCommand, EXIT_BY_CTRL_C } from '../terminal/interruption.js';
+import { LineRunner } from './line-runner.js';
 import { PromptHistory } from './prompt-history.js';
 import { TypedLines } from './typed-lines.js';
 
-export interface PromptOptions {
+interface PromptOptions {
   readonly invocation: Invocation;
   readonly input: BatchContext['input'];
   /** Whether pasted lines go on after one has failed. */
   readonly keepsGoing: boolean;
-  /** Ends the calls of the running command. */
-  readonly endCalls: () => void;
-  /** Runs a line and returns its exit code, or undefined if the line has no command. */
-  readonly run: (line: string) => Promise<number | undefined>;
 }
 
 /** Runs the commands that the user types, and returns the exit code of the last one. */
 export async function runPrompt(options: PromptOptions): Promise<number> {
+  const runner = new LineRunner(options.invocation, options.input, 'prompt');
+  try {
+    return await readAndRun(options, runner);
+  } finally {
+    runner.closeClients();
+  }
+}
+
+async function readAndRun(options: PromptOptions, runner: LineRunner): Promise<number> {
   const { invocation, input, keepsGoing } = options;
   const { program, commands, terminal } = invocation;
   const tree = programTree(program, commands);
@@ -34,8 +40,8 @@ export async function runPrompt(options: PromptOptions): Promise<number> {
   };
   const history = await PromptHistory.open(terminal);
   const lines = new TypedLines(invocation, input);
-  const place = placeOf(input, terminal.environment);
-  const prompt = `${place === undefined ? program : shownText(place)}> `;
+  const cluster = clusterName(input, terminal.environment);
+  const prompt = `${cluster === undefined ? program : shownText(cluster)}> `;
   terminal.error('Tab completes commands and keys, "help" lists the commands, and Ctrl-D ends.\n');
   let exitCode: number = ExitCode.Success;
   for (;;) {
@@ -43,7 +49,7 @@ export async function runPrompt(options: PromptOptions): Promise<number> {
     if (line === undefined || /^\s*(exit|quit)\s*$/.test(line)) return exitCode;
     if (line.trim() === '') continue;
     await history.add(line, isCommand(line));
-    const code = await runLine(line, options);
+    const code = await runLine(line, runner, terminal);
     if (code === undefined) continue;
     exitCode = code;
     const goesOn = code === ExitCode.Success || (keepsGoing && code !== EXIT_BY_CTRL_C);
@@ -55,23 +61,24 @@ export async function runPrompt(options: PromptOptions): Promise<number> {
 /** Waits for an interrupted command too, so that nothing goes on behind the next prompt. */
 function runLine(
   line: string,
-  { run, endCalls, invocation: { terminal } }: PromptOptions,
+  runner: LineRunner,
+  terminal: Invocation['terminal'],
 ): Promise<number | undefined> {
-  return asTypedLine(async (signal) => {
+  return asPromptCommand(async (signal) => {
     signal.addEventListener('abort', () => {
       terminal.error(
         '\nInterrupted. If the command does not end, another Ctrl-C leaves the prompt.\n',
       );
-      endCalls();
+      runner.closeClients();
     });
-    const code = await run(line);
+    const code = (await runner.start(line))?.exitCode;
     if (signal.aborted && code === ExitCode.Success) terminal.error('It has run to its end.\n');
     return signal.aborted ? EXIT_BY_CTRL_C : code;
   });
 }
 
 /** Names the cluster, in the order in which the settings win. */
-function placeOf(
+function clusterName(
   { flags, given }: BatchContext['input'],
   environment: Invocation['terminal']['environment'],
 ): string | undefined {

@@ -140,7 +140,8 @@ async function answerZsh(
     const word = lead + text;
     return isDescribed ? `${word.replaceAll(/[\\:]/g, '\\$&')}:${oneLine(description)}` : word;
   });
-  const kind = isFile ? 'files' : isDescribed ? 'described' : 'values';
+  const kindOfWords = isDescribed ? 'described' : 'values';
+  const kind = isFile ? 'files' : kindOfWords;
   return Buffer.concat([kind, ...items].flatMap((item) => [argumentBytes(item), Buffer.alloc(1)]));
 }
 

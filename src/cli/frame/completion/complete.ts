@@ -71,12 +71,8 @@ async function allCompletions(request: CompletionRequest): Promise<Completions> 
   const hasGoFlags = PROGRAMS[program].hasGoFlags === true || found.node.id === SERVER;
   const cursor = cursorPlace(hasGoFlags, flags, found.argv);
   if (cursor.flag !== undefined) return flagValues(cursor.flag, '');
-  if (current.startsWith('-') && !cursor.isAfterDash) {
-    const [, lead = '', name = ''] = /^(--?([^=]*)=)/.exec(current) ?? [];
-    const flag = flags[name];
-    if (lead !== '') return flag === undefined ? only([]) : flagValues(flag, lead);
-    return only(flagNames(request, flags, cursor.given));
-  }
+  if (current.startsWith('-') && !cursor.isAfterDash)
+    return flagCompletions(request, flags, cursor);
   const { node } = found;
   if (node.id === undefined) return only(cursor.index === 0 ? subcommands(node, request) : []);
   const usage = commands[node.id]?.usage ?? '';
@@ -84,15 +80,32 @@ async function allCompletions(request: CompletionRequest): Promise<Completions> 
   if (values === 'files') return { lead: '', candidates: [], isFile: true };
   if (values === 'commands') return only(subcommands(findCommand(root, found.argv).node, request));
   if (typeof values !== 'string') return only(values.map((text) => ({ text })));
+  return serverCompletions(values, request, { flags, argv: found.argv }, cursor);
+}
+
+/** Completes a word that begins with a dash: a flag's name, or the value in `--order=A`. */
+function flagCompletions(
+  request: CompletionRequest,
+  flags: Flags,
+  cursor: CursorPlace,
+): Completions {
+  const [, lead = '', name = ''] = /^(--?([^=]*)=)/.exec(request.current) ?? [];
+  if (lead === '') return only(flagNames(request, flags, cursor.given));
+  const flag = flags[name];
+  return flag === undefined ? only([]) : flagValues(flag, lead);
+}
+
+/** Completes an argument whose values only the cluster knows, such as a key or a lease id. */
+async function serverCompletions(
+  source: ServerSource,
+  { program, current, environment }: CompletionRequest,
+  line: { readonly flags: Flags; readonly argv: readonly string[] },
+  cursor: CursorPlace,
+): Promise<Completions> {
+  // A program without `--endpoints`, such as etcdutl, talks to no cluster.
   if (!('endpoints' in PROGRAMS[program].globalFlags)) return only([]);
   const { serverValues } = await import('./server-values.js');
-  const { environment } = request;
-  const onServer = await serverValues(values, current, {
-    program,
-    flags,
-    argv: found.argv,
-    environment,
-  });
+  const onServer = await serverValues(source, current, { program, ...line, environment });
   // Before `--`, omit keys such as `--endpoints=host`, which the program would mistake for flags.
   return only(onServer.filter(({ text }) => cursor.isAfterDash || !text.startsWith('-')));
 }

@@ -4,10 +4,10 @@ import { badArguments } from '../../exit.js';
 import { GLOBAL_FLAGS } from '../catalog/global-flags.js';
 import type { Terminal } from '../terminal/terminal.js';
 import {
+  ADDRESS_SETTINGS,
   CONTEXT_SETTINGS,
   type Context,
   ContextsFile,
-  PLACE_SETTINGS,
   READ_ONLY,
 } from './contexts-file.js';
 import { type EnvironmentTarget, variableOf } from './environment.js';
@@ -15,7 +15,7 @@ import { ReadOnlyGuard } from './read-only-guard.js';
 
 /** A flag or variable for one of a group's settings replaces all that the context has of it. */
 const GROUPS: readonly (readonly string[])[] = [
-  PLACE_SETTINGS,
+  ADDRESS_SETTINGS,
   ['cert', 'key'],
   ['user', 'auth-jwt-token'],
 ];
@@ -51,7 +51,7 @@ export async function applyContext(
   const name = asEndpoint ?? String(values.context);
   const context = await new ContextsFile(target, terminal.environment).get(name);
   const chosen = new Set(given);
-  const variable = PLACE_SETTINGS.find((setting) => chosen.has(setting) && !typed.has(setting));
+  const variable = ADDRESS_SETTINGS.find((setting) => chosen.has(setting) && !typed.has(setting));
   if (variable !== undefined) {
     terminal.error(
       `Warning: ${variableOf(variable)} replaces the endpoints of the context ${name}\n`,

@@ -2,7 +2,7 @@ import type { Stats } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isMap, parseAllDocuments, parseDocument } from 'yaml';
+import { type Document, isMap, parseAllDocuments, parseDocument } from 'yaml';
 import { decodeText, TextError } from '../../../base/decode-text.js';
 import { isPlainList, isPlainObject, type PlainValue } from '../../../base/plain-value.js';
 import { isErrno } from '../../../base/platform/errno.js';
@@ -27,7 +27,7 @@ import type { Terminal } from '../terminal/terminal.js';
 /** The global flags that a context can hold. */
 export const CONTEXT_SETTINGS = [...CONNECTION_FLAGS, 'password'] as const;
 /** The settings that choose the cluster. */
-export const PLACE_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
+export const ADDRESS_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
 /** Files that only a context names for all commands. */
 const FILE_SETTINGS = [
   'identity',
@@ -146,6 +146,7 @@ export class ContextsFile {
   }
 
   async #rewrite(name: string, changes: Readonly<Partial<Context>> | undefined): Promise<void> {
+    // This throws if the present file is invalid or unsafe, so that such a file is not changed.
     await this.all();
     const old = await this.#status();
     const text = old === undefined ? '' : decodeText(await readFile(this.path));
@@ -156,12 +157,8 @@ export class ContextsFile {
     if (!isMap(document.get('contexts'))) document.set('contexts', document.createNode({}));
     if (changes === undefined) document.deleteIn(['contexts', name]);
     else {
-      const path = ['contexts', name];
-      if (!document.hasIn(path)) document.setIn(path, document.createNode({}));
-      for (const [setting, value] of Object.entries(changes)) {
-        if (value === undefined) document.deleteIn([...path, setting]);
-        else document.setIn([...path, setting], Array.isArray(value) ? value : String(value));
-      }
+      applyChanges(document, name, changes);
+      // Refuse to write a context that could not be read back.
       this.#context(name, document.toJS().contexts[name]);
     }
     try {
@@ -186,27 +183,33 @@ export class ContextsFile {
     if (problem !== undefined) throw this.#invalid(problem);
     const context: Record<string, Context[string]> = {};
     for (const [setting, value] of Object.entries(this.#mapping(settings, `"${name}"`))) {
-      const known = CONTEXT_SETTINGS.find((each) => each === setting);
-      const kind = known === undefined ? OWN_KINDS.get(setting) : GLOBAL_FLAGS[known].kind;
-      if (kind === undefined) {
-        const hint = `the settings are ${[...CONTEXT_SETTINGS, ...OWN_KINDS.keys()].join(', ')}`;
-        throw this.#invalid(`"${name}" has the unknown setting "${setting}"`, hint);
-      }
-      const parsed = parsedValue(kind, value);
-      if (parsed === undefined)
-        throw this.#invalid(`${setting} of "${name}" must be ${KINDS[kind]}`);
-      context[setting] = isPath(setting, parsed) ? this.#pathOf(String(parsed)) : parsed;
-      if (setting === BACKUPS && typeof parsed === 'object')
-        context[setting] = parsed.map((each) => (each.includes('://') ? each : this.#pathOf(each)));
+      context[setting] = this.#setting(name, setting, value);
     }
-    if (!PLACE_SETTINGS.some((setting) => context[setting])) {
+    if (!ADDRESS_SETTINGS.some((setting) => context[setting])) {
       throw this.#invalid(`"${name}" needs endpoints`);
     }
-    const [, user, password] = /^([^:]*):(.*)$/s.exec(String(context.user ?? '')) ?? [];
-    const isJoined = user !== undefined && password !== undefined && !('password' in context);
-    return isJoined && password !== '' ? { ...context, user, password } : context;
+    return withSeparatePassword(context);
   }
 
+  /**
+   * Checks and converts one setting of the context `name`. An unknown setting is refused, because a
+   * misspelt `read-only` would otherwise leave the cluster writable.
+   */
+  #setting(name: string, setting: string, value: PlainValue): Context[string] {
+    const globalFlag = CONTEXT_SETTINGS.find((each) => each === setting);
+    const kind = globalFlag === undefined ? OWN_KINDS.get(setting) : GLOBAL_FLAGS[globalFlag].kind;
+    if (kind === undefined) {
+      const hint = `the settings are ${[...CONTEXT_SETTINGS, ...OWN_KINDS.keys()].join(', ')}`;
+      throw this.#invalid(`"${name}" has the unknown setting "${setting}"`, hint);
+    }
+    const parsed = parsedValue(kind, value);
+    if (parsed === undefined) throw this.#invalid(`${setting} of "${name}" must be ${KINDS[kind]}`);
+    if (setting === BACKUPS && typeof parsed === 'object')
+      return parsed.map((each) => (each.includes('://') ? each : this.#pathOf(each)));
+    return isPath(setting, parsed) ? this.#pathOf(String(parsed)) : parsed;
+  }
+
+  /** Expands `~/`, and takes a relative path as relative to the directory of the contexts file. */
   #pathOf(text: string): string {
     const inHome = IN_HOME.test(text)
       ? join(homeDirectory(this.#environment), text.slice(2))
@@ -227,6 +230,26 @@ export class ContextsFile {
   }
 }
 
+/** Edits the settings of one context in the YAML document, and adds the context if it is new. */
+function applyChanges(document: Document, name: string, changes: Readonly<Partial<Context>>): void {
+  const path = ['contexts', name];
+  if (!document.hasIn(path)) document.setIn(path, document.createNode({}));
+  for (const [setting, value] of Object.entries(changes)) {
+    if (value === undefined) document.deleteIn([...path, setting]);
+    else document.setIn([...path, setting], Array.isArray(value) ? value : String(value));
+  }
+}
+
+/**
+ * Splits `user: NAME:PASSWORD` into two settings, so that this password is protected like any other:
+ * `context list` hides it, and the file must not be readable by other users.
+ */
+function withSeparatePassword(context: Context): Context {
+  if ('password' in context) return context;
+  const [, user, password] = /^([^:]*):(.*)$/s.exec(String(context.user ?? '')) ?? [];
+  return user !== undefined && password ? { ...context, user, password } : context;
+}
+
 /** Whether a value names a file. As on a command line, the kubeconfig `none` does not. */
 export function isPath(setting: string, value: Context[string]): boolean {
   return PATH_SETTINGS.includes(setting) && !(setting === 'kubeconfig' && value === 'none');
@@ -239,26 +262,40 @@ const KINDS = {
   locations: 'a directory or URL, or a list of them',
 } as const;
 
+/** Returns undefined if the value is not of that kind. */
 function parsedValue(kind: keyof typeof KINDS, value: PlainValue): Context[string] | undefined {
-  if (kind === 'locations') {
-    const items = isPlainList(value) ? value : [value];
-    return items.every((item) => typeof item === 'string' && item !== '')
-      ? items.map(String)
-      : undefined;
+  switch (kind) {
+    case 'locations':
+      return parsedLocations(isPlainList(value) ? value : [value]);
+    case 'strings':
+      return parsedEndpoints(isPlainList(value) ? value : [value]);
+    case 'string':
+      return typeof value === 'string' && value !== '' ? value : undefined;
+    case 'bool':
+      return typeof value === 'string' ? parsedBoolean(value) : undefined;
   }
-  if (kind === 'strings') {
-    const items = (isPlainList(value) ? value : [value]).flatMap((item) =>
-      typeof item === 'string' ? item.split(',').map((each) => each.trim()) : '',
-    );
-    const isValid = (item: string) => /^\S+$/.test(item) && contextNameIn(item) === undefined;
-    return items.length > 0 && items.every(isValid) ? items : undefined;
-  }
-  if (typeof value !== 'string' || value === '') return undefined;
-  if (kind === 'string') return value;
-  if (/^(true|yes|on)$/i.test(value)) return true;
-  return /^(false|no|off)$/i.test(value) ? false : undefined;
 }
 
+function parsedLocations(items: readonly PlainValue[]): string[] | undefined {
+  const isValid = items.every((item) => typeof item === 'string' && item !== '');
+  return isValid ? items.map(String) : undefined;
+}
+
+/** An item may hold several endpoints with commas between them. None may name another context. */
+function parsedEndpoints(items: readonly PlainValue[]): string[] | undefined {
+  const endpoints = items.flatMap((item) =>
+    typeof item === 'string' ? item.split(',').map((each) => each.trim()) : '',
+  );
+  const isValid = (text: string) => /^\S+$/.test(text) && contextNameIn(text) === undefined;
+  return endpoints.length > 0 && endpoints.every(isValid) ? endpoints : undefined;
+}
+
+function parsedBoolean(text: string): boolean | undefined {
+  if (/^(true|yes|on)$/i.test(text)) return true;
+  return /^(false|no|off)$/i.test(text) ? false : undefined;
+}
+
+/** Returns why a context cannot have this name, or undefined if it can. */
 function nameProblem(name: string): string | undefined {
   if (contextNameIn(`context:${name}`) !== undefined) return undefined;
   return `the name ${shownText(name)} must begin with a letter, followed by letters, digits, ".", "_" or "-"`;

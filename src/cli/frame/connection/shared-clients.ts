@@ -1,5 +1,5 @@
 import { Client, type InternalClientOptions } from '../../../client/client.js';
-import { lineInterruption } from '../terminal/interruption.js';
+import { promptInterruption } from '../terminal/interruption.js';
 
 /** The clients of a batch: commands with the same settings use one connection and one login. */
 export class SharedClients {
@@ -8,7 +8,7 @@ export class SharedClients {
 
   /** Returns the client with these settings. */
   get(options: InternalClientOptions): Client {
-    lineInterruption()?.throwIfAborted();
+    promptInterruption()?.throwIfAborted();
     // Leave the environment and the logger out of the cache key: all commands of a batch have the
     // same environment, and every logger writes to whichever command is currently running.
     const key = JSON.stringify({ ...options, environment: undefined, logger: undefined });

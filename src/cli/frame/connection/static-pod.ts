@@ -54,9 +54,8 @@ export async function keysOfCluster(
   try {
     const file = stored || (await encryptionFileAt(path));
     if (file === undefined) return undefined;
-    const keys = await (await import('../../decoding/encryption-file.js')).readEncryptionConfig(
-      file,
-    );
+    const { readEncryptionConfig } = await import('../../decoding/encryption-file.js');
+    const keys = await readEncryptionConfig(file);
     return { decrypt: keys.decrypt.bind(keys), firstFailure: undefined };
   } catch (error) {
     if (!(error instanceof CommandFailure)) throw error;

@@ -122,22 +122,32 @@ function candidateOf(
   const typed = readTypedLine(argv, flags, phrase.flags);
   const match = matchPhrase(phrase, typed, { isOwnName, vocabulary });
   if (match === undefined || match.commandWords < commandWords) return undefined;
+  const points = match.points + bias;
   const { unknownFlags } = typed;
-  const wantsHelp =
-    phrase.meant?.includes('--help') || typed.flags.some(({ name }) => name === 'help');
-  // Leaving a flag or an argument out could turn a cautious line into a harmful one.
+  const helpOnly = { command, isOwnName, line: helpLine(command), isRewritten: false };
+
+  const phraseMeansHelp = phrase.meant?.includes('--help') === true;
+  if (phraseMeansHelp || typed.flags.some(({ name }) => name === 'help')) {
+    const explanation = phraseMeansHelp ? phrase.explanation : undefined;
+    return { ...helpOnly, explanation, unknownFlags: [], points };
+  }
+
+  // If a flag or an argument has no counterpart, point to the help instead of offering a line
+  // without it. Leaving it out could turn a cautious line into a harmful one.
   const allowed = phrase.meant === undefined ? maxArguments(command) : 0;
-  const hasSurplus = match.rest.length > allowed && !(isOwnName && commandWords > 0);
-  const isUnderstood = wantsHelp || (unknownFlags.length === 0 && !hasSurplus);
-  if (!isUnderstood && match.commandWords === 0) return undefined;
-  const isComplete = isUnderstood && !wantsHelp;
+  const hasSurplusArguments = match.rest.length > allowed && !(isOwnName && commandWords > 0);
+  if (unknownFlags.length > 0 || hasSurplusArguments) {
+    if (match.commandWords === 0) return undefined;
+    return { ...helpOnly, explanation: undefined, unknownFlags, points: points - UNEXPLAINED };
+  }
+
   return {
     command,
     isOwnName,
-    line: isComplete ? meantLine(command, phrase, typed, match) : helpLine(command),
-    explanation: isComplete || phrase.meant?.includes('--help') ? phrase.explanation : undefined,
-    isRewritten: isComplete && phrase.meant !== undefined,
-    unknownFlags: wantsHelp ? [] : unknownFlags,
-    points: match.points + bias - (isUnderstood ? 0 : UNEXPLAINED),
+    line: meantLine(command, phrase, typed, match),
+    explanation: phrase.explanation,
+    isRewritten: phrase.meant !== undefined,
+    unknownFlags,
+    points,
   };
 }

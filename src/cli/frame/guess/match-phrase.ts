@@ -26,6 +26,14 @@ export interface Match {
   readonly rest: readonly string[];
 }
 
+/** A {@link Match} while the parts of the phrase are being compared. */
+interface GrowingMatch {
+  points: number;
+  commandWords: number;
+  readonly values: Map<string, string>;
+  readonly rest: string[];
+}
+
 interface MatchRules {
   /** Whether the words are those of the command itself, which may be abbreviated. */
   readonly isOwnName: boolean;
@@ -44,44 +52,64 @@ export function mayMatch({ words }: Phrase, argv: readonly string[], rules: Matc
 /** Returns undefined if the line is not what the phrase describes. */
 export function matchPhrase(phrase: Phrase, line: TypedLine, rules: MatchRules): Match | undefined {
   const namesObject = phrase.words.some(({ placeholder }) => placeholder === 'KIND');
-  const rest = namesObject ? line.words.flatMap(splitObject) : [...line.words];
-  const values = new Map<string, string>();
-  let points = 0;
-  let commandWords = 0;
-
-  /** Returns whether the word is what the placeholder stands for. */
-  const bind = ({ placeholder = '', isOptional, fallback }: Part, word: string | undefined) => {
-    const { read, isDistinct } = placeholderOf(placeholder);
-    const value = word === undefined ? fallback : read(word);
-    if (value === undefined) {
-      if (!isOptional) points += POINTS.missingArgument;
-      return word === undefined && (isOptional || !isDistinct);
-    }
-    values.set(placeholder, value);
-    if (word !== undefined) points += isDistinct ? POINTS.distinctArgument : POINTS.argument;
-    return true;
+  const match: GrowingMatch = {
+    points: 0,
+    commandWords: 0,
+    values: new Map(),
+    rest: namesObject ? line.words.flatMap(splitObject) : [...line.words],
   };
+  return matchWords(match, phrase, rules) && matchFlags(match, phrase, line) ? match : undefined;
+}
 
+/** Takes the phrase's words and arguments from the front of `match.rest`. Returns whether they fit. */
+function matchWords(match: GrowingMatch, phrase: Phrase, rules: MatchRules): boolean {
   for (const [at, part] of phrase.words.entries()) {
     if (part.placeholder !== undefined) {
-      if (!bind(part, rest.shift())) return undefined;
+      if (!bindPlaceholder(match, part, match.rest.shift())) return false;
       continue;
     }
     const isInGroup = at > 0 || phrase.words[1]?.spellings[0] !== undefined;
-    const gained = wordPoints(rest[0] ?? '', part.spellings, isInGroup, rules);
+    const gained = wordPoints(match.rest[0] ?? '', part.spellings, isInGroup, rules);
     if (gained === 0 && part.isOptional) continue;
-    if (gained === 0) return undefined;
-    rest.shift();
-    points += gained;
-    commandWords += 1;
+    if (gained === 0) return false;
+    match.rest.shift();
+    match.points += gained;
+    match.commandWords += 1;
   }
+  return true;
+}
+
+/** Returns whether the line has the flags that the phrase requires, with values that fit. */
+function matchFlags(match: GrowingMatch, phrase: Phrase, line: TypedLine): boolean {
   for (const part of phrase.flags) {
     const isGiven = line.phraseFlags.has(part);
-    if (!isGiven && !part.isOptional) return undefined;
-    if (isGiven) points += POINTS.flag;
-    if (part.placeholder !== undefined && !bind(part, line.phraseFlags.get(part))) return undefined;
+    if (!isGiven && !part.isOptional) return false;
+    if (isGiven) match.points += POINTS.flag;
+    if (part.placeholder === undefined) continue;
+    if (!bindPlaceholder(match, part, line.phraseFlags.get(part))) return false;
   }
-  return { points, commandWords, values, rest };
+  return true;
+}
+
+/**
+ * Records a typed word as the value of a placeholder. Returns false if the word has another form
+ * than the placeholder demands, or if it is missing although the phrase is recognized by it.
+ * @param word undefined if the user has typed none
+ */
+function bindPlaceholder(
+  match: GrowingMatch,
+  { placeholder = '', isOptional, fallback }: Part,
+  word: string | undefined,
+): boolean {
+  const { read, isDistinct } = placeholderOf(placeholder);
+  const value = word === undefined ? fallback : read(word);
+  if (value === undefined) {
+    if (!isOptional) match.points += POINTS.missingArgument;
+    return word === undefined && (isOptional || !isDistinct);
+  }
+  match.values.set(placeholder, value);
+  if (word !== undefined) match.points += isDistinct ? POINTS.distinctArgument : POINTS.argument;
+  return true;
 }
 
 /** @param isInGroup whether the word is one of several, such as a group and its verb */

@@ -26,7 +26,7 @@ export interface TypedLine {
 /** How one typed flag is understood. */
 interface Reading {
   readonly takesValue: boolean;
-  readonly note: (value: string | undefined) => void;
+  readonly record: (value: string | undefined) => void;
 }
 
 /** The shortest beginning of a flag's name that stands for the flag. */
@@ -41,10 +41,10 @@ export function readTypedLine(
   flags: Flags,
   phraseFlags: readonly Part[],
 ): TypedLine {
-  return new LineReader(flags, phraseFlags).read(argv);
+  return new TypedLineReader(flags, phraseFlags).read(argv);
 }
 
-class LineReader {
+class TypedLineReader {
   readonly #flags: Flags;
   readonly #phraseFlags: readonly Part[];
   readonly #line: TypedLine = {
@@ -64,7 +64,7 @@ class LineReader {
     const rest = [...argv];
     for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
       if (word === '--') {
-        this.#ofPhrase(word)?.note(undefined);
+        this.#ofPhrase(word)?.record(undefined);
         this.#line.tail.push(word, ...rest.splice(0));
       } else if (word.startsWith('-') && word !== '-') this.#readFlag(word, rest);
       else this.#line.words.push(word);
@@ -81,7 +81,7 @@ class LineReader {
       : (this.#known(spelling) ?? this.#misspelt(spelling));
     if (reading !== undefined) {
       const hasValue = reading.takesValue && attached === undefined;
-      reading.note(hasValue ? rest.shift() : attached);
+      reading.record(hasValue ? rest.shift() : attached);
     } else if (/^-\d+$/.test(word) && this.#flags.limit !== undefined) {
       rest.unshift('--max-count', word.slice(1));
     } else if (isShortGroup) this.#readShortGroup(word, rest);
@@ -92,7 +92,7 @@ class LineReader {
   #readShortGroup(word: string, rest: string[]): void {
     const first = this.#known(word.slice(0, 2));
     const letters = [...word.slice(1)].map((letter) => `-${letter}`);
-    if (first?.takesValue) first.note(word.slice(2));
+    if (first?.takesValue) first.record(word.slice(2));
     else if (letters.every((letter) => this.#known(letter)?.takesValue === false))
       rest.unshift(...letters);
     else this.#line.unknownFlags.push(word.replace(/=.*/s, ''));
@@ -103,15 +103,15 @@ class LineReader {
       this.#ofPhrase(spelling) ??
       this.#ofCommand(spelling) ??
       this.#ofOtherTool(spelling) ??
-      (NEEDLESS_FLAGS.includes(spelling) ? { takesValue: false, note: () => {} } : undefined)
+      (NEEDLESS_FLAGS.includes(spelling) ? { takesValue: false, record: () => {} } : undefined)
     );
   }
 
   #ofPhrase(spelling: string): Reading | undefined {
     const part = this.#phraseFlags.find(({ spellings }) => spellings.includes(spelling));
     if (part === undefined) return undefined;
-    const note = (value: string | undefined) => this.#line.phraseFlags.set(part, value);
-    return { takesValue: part.placeholder !== undefined, note };
+    const record = (value: string | undefined) => this.#line.phraseFlags.set(part, value);
+    return { takesValue: part.placeholder !== undefined, record };
   }
 
   #ofCommand(spelling: string): Reading | undefined {
@@ -132,7 +132,7 @@ class LineReader {
         if (value === undefined) return reading;
         return {
           takesValue: value.includes('VALUE'),
-          note: (typed = 'VALUE') => reading.note(value.replace('VALUE', () => typed)),
+          record: (typed = 'VALUE') => reading.record(value.replace('VALUE', () => typed)),
         };
       }
     }
@@ -153,11 +153,11 @@ class LineReader {
   #reading(name: string, spelling: string): Reading {
     const flag = this.#flags[name] as Flag;
     const takesValue = flag.kind !== 'bool' && !flag.mayBeSwitch;
-    const note = (typed: string | undefined) => {
+    const record = (typed: string | undefined) => {
       const value = typed === undefined && takesValue ? 'VALUE' : correctedValue(flag, typed);
       this.#line.flags.push({ name, spelling, value });
     };
-    return { takesValue, note };
+    return { takesValue, record };
   }
 }
 

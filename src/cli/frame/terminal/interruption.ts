@@ -12,31 +12,31 @@ export const ETCD_SIGNALS: Signals = ['SIGINT', 'SIGTERM'];
 export const EXIT_BY_CTRL_C = 130;
 
 /** Set while a line of the prompt runs. */
-let typedLine: AbortController | undefined;
+let promptCommand: AbortController | undefined;
 
 /** At the prompt, is aborted by Ctrl-C, unless the command handles that itself. */
-export function lineInterruption(): AbortSignal | undefined {
-  return typedLine?.signal;
+export function promptInterruption(): AbortSignal | undefined {
+  return promptCommand?.signal;
 }
 
 /** Runs a line of the prompt, so that the first Ctrl-C ends only its command. */
-export async function asTypedLine<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+export async function asPromptCommand<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController();
-  const others = stopSignals().map((name) => [name, process.listeners(name)] as const);
+  const listenersBefore = stopSignals().map((name) => [name, process.listeners(name)] as const);
   const handlers = (): number => process.listenerCount('SIGINT') - cleaningListeners();
   const listener = (): void => {
     if (controller.signal.aborted) process.exit(EXIT_BY_CTRL_C);
-    if (handlers() <= own) controller.abort(new CommandFailure(EXIT_BY_CTRL_C));
+    if (handlers() <= handlersBefore) controller.abort(new CommandFailure(EXIT_BY_CTRL_C));
   };
   process.on('SIGINT', listener);
-  const own = handlers();
-  typedLine = controller;
+  const handlersBefore = handlers();
+  promptCommand = controller;
   try {
     return await work(controller.signal);
   } finally {
-    typedLine = undefined;
+    promptCommand = undefined;
     // A command may leave its listeners to the end of the process.
-    for (const [name, kept] of others) {
+    for (const [name, kept] of listenersBefore) {
       for (const each of process.listeners(name)) if (!kept.includes(each)) process.off(name, each);
     }
   }
@@ -85,7 +85,7 @@ export async function undoneBySignals<T>(work: (signal: AbortSignal) => Promise<
   } catch (error) {
     if (error !== controller.signal.reason) throw error;
     stopListening();
-    if (error === 'SIGINT' && typedLine !== undefined) throw new CommandFailure(EXIT_BY_CTRL_C);
+    if (error === 'SIGINT' && promptCommand !== undefined) throw new CommandFailure(EXIT_BY_CTRL_C);
     raise(controller.signal.reason);
     return await new Promise<never>(() => {});
   } finally {

@@ -55,13 +55,13 @@ export class SilenceNotice implements Terminal {
   }
 
   readonly out = (content: string | Uint8Array): void => {
-    if (this.#terminal.outIsTerminal) this.#before(content);
+    if (this.#terminal.outIsTerminal) this.#beforeWrite(content);
     else this.end();
     this.#terminal.out(content);
   };
 
   readonly error = (content: string | Uint8Array): void => {
-    this.#before(content);
+    this.#beforeWrite(content);
     this.#terminal.error(content);
   };
 
@@ -78,7 +78,7 @@ export class SilenceNotice implements Terminal {
     this.#isShown = false;
   }
 
-  #before(content: string | Uint8Array): void {
+  #beforeWrite(content: string | Uint8Array): void {
     if (content.length === 0) return;
     this.#wipe();
     this.#silentTicks = 0;
@@ -89,13 +89,19 @@ export class SilenceNotice implements Terminal {
   #tick(): void {
     this.#ticks++;
     if (++this.#silentTicks < SILENT_TICKS || !this.#isAtLineStart) return;
-    const input = this.#input;
-    const isTyping = input?.listenerCount('readable') && 'isTTY' in input && input.isTTY === true;
-    if (!this.#isShown && !(this.#terminal.errorIsTerminal && this.#isWanted())) this.end();
-    else if (isTyping) this.#wipe();
+    const mayShow = this.#isShown || (this.#terminal.errorIsTerminal && this.#isWanted());
+    if (!mayShow) this.end();
+    else if (this.#awaitsTyping()) this.#wipe();
     else {
       this.#terminal.error(`${WIPE_LINE}working, ${this.#ticks} s`);
       this.#isShown = true;
     }
+  }
+
+  /** Whether the command is reading from the keyboard, so that it waits for the user. */
+  #awaitsTyping(): boolean {
+    const input = this.#input;
+    if (input === undefined || input.listenerCount('readable') === 0) return false;
+    return 'isTTY' in input && input.isTTY === true;
   }
 }

@@ -46,6 +46,21 @@ export interface ReadOnlyCommand {
  * @throws CommandFailure
  */
 export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
+  const { flags, ofSource } = separateFlags(argv);
+  const { flags: sourceFlags, givenEmpty } = parseArguments(READ_ONLY_FLAGS, ofSource);
+  if (sourceFlags['read-only'] === '')
+    throw badArguments('--read-only needs a snapshot or a data directory');
+  const [empty] = givenEmpty;
+  if (empty !== undefined) throw badArguments(`--${empty} must not be empty`);
+  return { sourceFlags, flags };
+}
+
+/**
+ * Sorts the words of the command line into the server's flags and {@link READ_ONLY_FLAGS}. The
+ * latter are rewritten as `--name=value`, because the server's syntax also allows a single dash.
+ * @throws CommandFailure
+ */
+function separateFlags(argv: readonly string[]): { flags: string[]; ofSource: string[] } {
   const flags: string[] = [];
   const ofSource: string[] = [];
   for (let at = 0; at < argv.length; at++) {
@@ -63,12 +78,31 @@ export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
       throw badArguments(`--${spelling} ${value} is not a revision`);
     ofSource.push(`--${spelling}=${value}`);
   }
-  const { flags: sourceFlags, givenEmpty } = parseArguments(READ_ONLY_FLAGS, ofSource);
-  if (sourceFlags['read-only'] === '')
-    throw badArguments('--read-only needs a snapshot or a data directory');
-  const [empty] = givenEmpty;
-  if (empty !== undefined) throw badArguments(`--${empty} must not be empty`);
-  return { sourceFlags, flags };
+  return { flags, ofSource };
+}
+
+/**
+ * Returns the command line of the server: defaults, then the user's flags, then the settings that
+ * the copy requires. If a flag is repeated, the last value counts.
+ */
+function serverArguments(flags: readonly string[], dataDirectory: string): string[] {
+  const isGiven = (name: string) => flags.some((flag) => flag.replace(/^--?/, '').startsWith(name));
+  const defaults: string[] = [];
+  // Like etcd, the server refuses `--listen-client-urls` without `--advertise-client-urls`.
+  const listenUrls = flagValue(flags, 'listen-client-urls');
+  if (listenUrls !== undefined && !isGiven('advertise-client-urls'))
+    defaults.push(`--advertise-client-urls=${listenUrls}`);
+  if (!isGiven('log-level')) defaults.push('--log-level=error');
+  // -1 turns the quota off: the data is to be shown however large it is.
+  if (!isGiven('quota-backend-bytes')) defaults.push('--quota-backend-bytes=-1');
+  return [
+    ...defaults,
+    ...flags,
+    `--name=${NAME}`,
+    `--data-dir=${dataDirectory}`,
+    '--listen-peer-urls=http://127.0.0.1:0',
+    '--unsafe-no-fsync',
+  ];
 }
 
 /** Returns the value of a flag, which follows after `=` or in the next word. */
@@ -128,20 +162,7 @@ export async function serveReadOnly(
     progress.end();
     for (const { file, reason } of copied.damage) terminal.error(`${file}: ${reason}\n`);
     const shown = `${source} at revision ${copied.revision}`;
-    const given = (name: string) => flags.some((flag) => flag.replace(/^--?/, '').startsWith(name));
-    const listenUrls = flagValue(flags, 'listen-client-urls');
-    const advertises = listenUrls === undefined || given('advertise-client-urls');
-    const argv = [
-      ...(advertises ? [] : [`--advertise-client-urls=${listenUrls}`]),
-      ...(given('log-level') ? [] : ['--log-level=error']),
-      ...(given('quota-backend-bytes') ? [] : ['--quota-backend-bytes=-1']),
-      ...flags,
-      `--name=${NAME}`,
-      `--data-dir=${copied.dataDirectory}`,
-      '--listen-peer-urls=http://127.0.0.1:0',
-      '--unsafe-no-fsync',
-    ];
-    return await runServe(argv, {
+    return await runServe(serverArguments(flags, copied.dataDirectory), {
       ...host,
       // Ignore the environment: variables such as ETCD_WAL_DIR point to another server's data.
       environment: {},

@@ -1,10 +1,10 @@
 import { constants } from 'node:buffer';
 import { expect, it } from 'vitest';
-import { KeptOutput, resultLine } from '../../../../src/cli/frame/batch/batch-terminal.js';
+import { CapturedOutput, resultLine } from '../../../../src/cli/frame/batch/batch-terminal.js';
 import { joined } from '../../../../src/cli/output/output.js';
 
 it('keeps characters and base64 whole across its parts', () => {
-  const output = new KeptOutput();
+  const output = new CapturedOutput();
   const [text, binary] = [
     '€"\u{1f600}\n'.repeat(300_000),
     Buffer.alloc(2_500_001, Buffer.of(0xff, 1, 2, 3, 4)),
@@ -23,7 +23,7 @@ it('keeps characters and base64 whole across its parts', () => {
 });
 
 it('may be longer than a string can be', () => {
-  const output = new KeptOutput();
+  const output = new CapturedOutput();
   const zeros = Math.ceil(constants.MAX_STRING_LENGTH / '\\u0000'.length);
   output.keep('stdout', Buffer.alloc(zeros));
   let length = 0;

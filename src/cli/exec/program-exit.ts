@@ -1,0 +1,22 @@
+/** `exec` ends with the exit code that a shell would report for its program. */
+
+import { constants } from 'node:os';
+import { CommandFailure } from '../exit.js';
+import type { ProgramFailure } from '../frame/terminal/run-program.js';
+
+/** A shell reports 127 for a missing program, and 128 + N if signal N killed the program. */
+const EXIT_MISSING = 127;
+const EXIT_SIGNAL = 128;
+
+/** Only a program that did not start gets a message. Any other has reported its own failure. */
+export function failureAsInShell({
+  isMissing,
+  message,
+  exitCode,
+  signal,
+}: ProgramFailure): CommandFailure {
+  if (isMissing === true) return new CommandFailure(EXIT_MISSING, message);
+  if (signal === undefined) return new CommandFailure(exitCode);
+  const numbers: Readonly<Record<string, number>> = constants.signals;
+  return new CommandFailure(EXIT_SIGNAL + (numbers[signal] ?? 0));
+}
