@@ -1,3 +1,9 @@
+/**
+ * etcdkit can stand in for etcd's programs: started through a link named `etcdctl`, it behaves as
+ * etcdctl. This file creates and removes such links, for the command `link` and for the script that
+ * npm runs after an installation (`bin/after-install.js`).
+ */
+
 import {
   lstatSync,
   readdirSync,
@@ -59,7 +65,10 @@ export function linkName(name: DropInName, options: LinkOptions): LinkOutcome {
   return 'linked';
 }
 
-/** The old program stays until the link takes its name, whatever fails. */
+/**
+ * Replaces a file by a link. The link is made under a temporary name and then renamed, so the old
+ * program is still there if any step fails.
+ */
 function replaceByLink(target: string, path: string): void {
   const part = newPartPath(path);
   symlinkSync(target, part);

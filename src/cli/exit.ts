@@ -1,3 +1,8 @@
+/**
+ * How a command fails: the exit codes, and the error that carries one. Commands throw a
+ * {@link CommandFailure}, and `frame/program/main.ts` prints it and exits with its code.
+ */
+
 import { ToolError, type ToolErrorKind } from '../base/tool-error.js';
 
 /** Exit codes of etcdctl and etcdutl (etcd: pkg/cobrautl/error.go). */
@@ -60,14 +65,19 @@ const TOOL_EXIT_CODES: Readonly<Record<ToolErrorKind, number>> = {
   failed: ExitCode.Error,
 };
 
-/** Turns a {@link ToolError} into the failure with its exit code, and returns other errors. */
+/**
+ * Turns a {@link ToolError} into a failure with its exit code. Other errors are returned unchanged.
+ */
 export function toolFailure(error: unknown): unknown {
   if (!(error instanceof ToolError)) return error;
   const { kind, message, hint, cause = error } = error;
   return new CommandFailure(TOOL_EXIT_CODES[kind], message, { cause, hint });
 }
 
-/** Returns the failure that ends a command after it has said what a log lacks. */
+/**
+ * Returns the failure for a command that could read only a part of a write-ahead log. The command
+ * has already printed which entries are missing.
+ */
 export function incompleteLog(): CommandFailure {
   return new CommandFailure(ExitCode.Incomplete, 'the result is incomplete');
 }

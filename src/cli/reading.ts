@@ -1,3 +1,8 @@
+/**
+ * Progress displays for commands that read or write a lot of data. They connect the progress
+ * listeners of the operations in `tools/` to a bar on stderr.
+ */
+
 import type { OperationOptions } from '../base/operation.js';
 import { isSystemError } from '../base/platform/errno.js';
 import { nodeClock } from '../base/platform/time/node-clock.js';

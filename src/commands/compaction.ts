@@ -24,7 +24,8 @@ export default class Compaction extends ClientCommand<typeof FLAGS> {
     if (text === undefined || input.positionals.length !== 1) {
       throw badArguments('compaction command needs 1 argument');
     }
-    // As in etcdctl, an invalid number exits with 1 here, while most commands exit with 128.
+    // As in etcdctl, an argument that is not a number ends this command with the exit code 1,
+    // although most commands exit with 128 for a bad argument.
     const revision = clampToSafe(parseGoInt(text, 10));
     await this.withClient('after-setup', async ({ client, options }) => {
       await client.kv.compact({ revision, physical: input.flags.physical }, options);

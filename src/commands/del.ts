@@ -53,6 +53,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
     const request = deleteRequest(positionals, flags);
     const [key = '', end] = positionals;
     const isDryRun = flags['dry-run'];
+    // `del a b` deletes all keys from a up to b, which users may take for two single keys.
     if (end !== undefined && !flags.range && !isDryRun) {
       await warnBeforeRangeDelete(this.terminal, key, end);
     }
@@ -69,6 +70,7 @@ export default class Del extends ClientCommand<typeof FLAGS> {
     });
   }
 
+  /** Deletes the keys. If `path` is not empty, they are saved to that file first. */
   async #delete(
     request: DeleteRangeRequest,
     { client, options, session }: ClientContext,

@@ -21,8 +21,9 @@ const FLAGS = {
 const TIMEOUT_MILLIS = 5_000;
 
 /**
- * `dump-metrics` (etcd: tools/etcd-dump-metrics). It only reads from the server at `--addr`; etcd's
- * tool also writes a key.
+ * `dump-metrics`: lists the metrics that a server offers, as documentation, without their values
+ * (etcd: tools/etcd-dump-metrics). Unlike etcd's tool, which also writes a key, it only reads from
+ * the server at `--addr`.
  */
 export default class DumpMetrics extends BaseCommand<typeof FLAGS> {
   static override summary = 'Prints the names, descriptions and labels of all metrics';

@@ -21,6 +21,7 @@ const FLAGS = {
   listen: boolFlag('do not stand for election; print each new leader', { short: 'l' }),
 };
 
+/** etcdctl's message if the candidate's lease expires or its key is deleted. */
 const EXPIRED = 'elect: session expired';
 
 /**

@@ -61,10 +61,17 @@ const FLAGS = {
   ...SOURCE_FLAGS,
 };
 
-/** A larger database on disk gets no checkpoint at the start, which would copy it into memory. */
+/**
+ * The state at the start is remembered as a checkpoint, to which `fault rollback` returns. A
+ * checkpoint is a copy in memory, so none is made of a database on disk that is larger than this.
+ */
 const MAX_CHECKPOINT_BYTES = 32 * 1024 * 1024;
 
-/** `exec`, which only etcdkit has: runs a program with its own temporary etcd. */
+/**
+ * `exec`, which only etcdkit has: starts a temporary cluster, runs a program with variables that
+ * point to it, and stops the cluster. Test suites get an etcd of their own that way. The cluster
+ * comes from `testing/`, which `cli/` may not import, so it is started in this file.
+ */
 export default class Exec extends OfflineCommand<typeof FLAGS> {
   static override summary = 'Runs a program, such as a test suite, with an etcd of its own';
   static override description =
@@ -163,6 +170,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     return start({ ...request, seed: (endpoint) => writeSeedKeys(seed, endpoint, this.terminal) });
   }
 
+  /** Starts the cluster from a snapshot, and warns about the alarms that the snapshot contains. */
   async #restoreCluster(snapshot: string, options: ClusterRequest): Promise<Cluster> {
     const cluster = await start({ ...options, snapshot }).catch(async (error: unknown) => {
       const { restoreError } = await import('../tools/backup/restore/data-directories.js');
@@ -181,6 +189,7 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   }
 }
 
+/** Starts the cluster. A setting that it refuses is reported under the name of its flag. */
 async function start(request: ClusterRequest): Promise<Cluster> {
   const { Cluster } = await import('../testing/cluster.js');
   return Cluster.start(request).catch((error: unknown) => {

@@ -8,7 +8,11 @@ import { faultRows, requireFault } from '../testing/faults.js';
 const FLAGS = {};
 const USAGE_WIDTH = Math.max(...faultRows().map(([usage]) => usage.length));
 
-/** `fault`, which only etcdkit has: makes a fault in the cluster of the surrounding `exec`. */
+/**
+ * `fault`, which only etcdkit has. A test that runs under `etcdkit exec` calls it to disturb its
+ * temporary cluster, for example to kill the leader, and to see how the tested program copes. The
+ * command sends the request to the `exec` process, which carries it out.
+ */
 export default class Fault extends BaseCommand<typeof FLAGS> {
   static override summary = 'Makes a fault in the temporary etcd of "exec"';
   static override description =

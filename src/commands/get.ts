@@ -15,7 +15,11 @@ import type { RangeResponse } from '../protocol/proto/gen/etcdserverpb/rpc.js';
 
 const FLAGS = { ...GET_FLAGS, ...ENCODING_FLAGS, ...OWN_GET_FLAGS };
 
-/** `get` (etcd: etcdctl/ctlv3/command/get_command.go). */
+/**
+ * `get` (etcd: etcdctl/ctlv3/command/get_command.go). With etcdctl's flags it sends one range
+ * request to the cluster. etcdkit's own flags, such as `--time` and `--from`, need more work, which
+ * `ExtendedGet` does.
+ */
 export default class Get extends ClientCommand<typeof FLAGS> {
   static override summary = 'Prints keys and their values';
   static override knownAs = [

@@ -14,7 +14,10 @@ const FLAGS = {
   ...UNPACK_FLAGS,
 };
 
-/** `hashkv` of a file (etcd: etcdutl/etcdutl/hashkv_command.go). */
+/**
+ * `hashkv`: computes from a file the hash that `endpoint hashkv` gets from a running member, so
+ * that the two can be compared (etcd: etcdutl/etcdutl/hashkv_command.go).
+ */
 export default class HashKv extends DatabaseCommand<typeof FLAGS> {
   static override summary = 'Shows a hash of the keys and history in a file';
   static override description =

@@ -42,7 +42,7 @@ export default class Help extends BaseCommand {
         this.terminal.error(await wrongLineReport(error, failed));
         return;
       }
-      // cobra does not treat this as a failure and exits with 0.
+      // etcd's tools do not treat an unknown topic as a failure, and exit with 0.
       const usage = usagePage(program, { path: [root], node: root, argv: [] }, commands);
       this.terminal.error(`Unknown help topic ${quoteWords(positionals, '`')}\n${usage}`);
     }

@@ -51,8 +51,8 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
     checkFlags(input);
     // With `--try`, `--timeout` has its default of 0.
     const maxWaitMillis = flags.try || input.given.has('timeout') ? flags.timeout : undefined;
-    // Import the module before acquiring the lock, so that other clients do not wait for the
-    // import.
+    // Load the code that runs programs before acquiring the lock, so that the lock is not held
+    // while it loads.
     if (words.length > 0) await import('../cli/frame/terminal/run-program.js');
     await this.withClient('none', async (context) => {
       const ttlSeconds = this.#ttl(flags.ttl);
@@ -66,7 +66,10 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
     });
   }
 
-  /** Returns the TTL of the lease. A value that is not positive only causes a warning. */
+  /**
+   * Returns the TTL of the lock's lease. As in etcdctl, a value that is not positive is replaced by
+   * the default, with a warning.
+   */
   #ttl(seconds: number): number {
     if (seconds > 0) return seconds;
     const logger = new ToolLogger(this.terminal, 'info', 'etcd-client', 'commands/lock.ts');

@@ -10,7 +10,11 @@ import { shownKey } from '../cli/output/shown-value.js';
 
 type Flags = typeof WAL_DIRS_FLAG;
 
-/** `pick-survivor`, which only etcdkit has: compares the data of members after a loss of quorum. */
+/**
+ * `pick-survivor`, which only etcdkit has. A cluster that has lost the majority of its members for
+ * good must be started anew from one of the remaining members. This command compares their data
+ * directories, and says which one loses the fewest changes.
+ */
 export default class PickSurvivor extends DatabaseCommand<Flags> {
   static override summary = 'Says which of several stopped members has the most data';
   static override description =

@@ -33,6 +33,10 @@ export default class Serve extends BaseCommand {
     await (isReadOnly ? this.#serveReadOnly() : this.#serve());
   }
 
+  /**
+   * The server is a separate bundle with its own cache of compiled code. `start.cjs`, which has
+   * started this process, loads it.
+   */
   #serve(): Promise<never> {
     const { loadServer }: typeof start = createRequire(import.meta.url)('../cli/start.cjs');
     return loadServer().serveAndExit(this.argv, this.invocation.program);
@@ -47,6 +51,7 @@ export default class Serve extends BaseCommand {
     return exitAs(await serveReadOnly(command, processServeHost(), this.terminal));
   }
 
+  /** The base class requires this method, but {@link run} above never calls it. */
   protected override async execute(): Promise<void> {
     await this.run();
   }

@@ -51,7 +51,8 @@ using =, !=, < or >.`;
     if (input.positionals.length > 0) throw badArguments('txn command does not accept argument');
     await this.withClient('none', async ({ client, printer }) => {
       const reader = new LineReader(utf8Stream(this.terminal.stdin));
-      // Scripts that call etcdctl get exactly its error.
+      // If the input ends too early, etcdctl prints only `EOF`. A person gets an explanation too,
+      // but a script that calls `etcdctl` gets exactly the original error.
       const explainsEnd =
         this.invocation.program === 'etcdkit' || this.terminal.errorIsTerminal === true;
       const request = await readTxn(reader, this.terminal, input.flags.interactive, explainsEnd);

@@ -44,8 +44,8 @@ export async function writeSeedKeys(
 }
 
 /**
- * Whether a file is treated as text. This is the case if it starts with text, is empty, or is a pipe
- * or stdin. Snapshots and databases start with a page number of eight zero bytes.
+ * Whether a file is treated as text. This is the case if it starts with text, is empty, or is a
+ * pipe or stdin. Snapshots and databases start with a page number of eight zero bytes.
  * @throws CommandFailure if the file cannot be read
  */
 async function isText(path: string): Promise<boolean> {

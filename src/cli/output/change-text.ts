@@ -1,3 +1,8 @@
+/**
+ * Formats one change of a key, as text with a diff of its value or as a record for JSON and YAML.
+ * `history`, `diff` and `top` print changes with it.
+ */
+
 import { keyBytes, keyText } from '../../base/bytes.js';
 import { prefixRange } from '../../base/key-range.js';
 import { plainObject } from '../../base/plain-value.js';
@@ -19,16 +24,24 @@ export interface ChangeTextOptions extends ShownOptions {
   readonly showsKey: boolean;
   /** Whether the values are shown. */
   readonly showsValues: boolean;
-  /** The time of the change in words, in place of what its request tells. */
+  /**
+   * The time of the change, already formatted. If it is set, it is shown instead of the rough time
+   * that the write-ahead log gives for the request.
+   */
   readonly when?: string | undefined;
 }
 
-/** Describes a change of a key in one line, followed by lines that show its value. */
+/**
+ * Describes a change of a key in one line, followed by an indented diff of its value. The line is
+ * like `revision 7 /app/a: version 2, 5 bytes (+1), by alice`.
+ */
 export function changeText(change: OriginalChange, options: ChangeTextOptions): string {
   const { isDelete, keyValue, previous, gap } = change;
   const name = options.showsKey ? ` ${shownKey(keyValue.key)}` : '';
   const facts = isDelete ? [`deleted${causeText(change)}`] : putFacts(keyValue, previous);
   facts.push(...originFacts(change.origin, options.when));
+  // The single changes in these revisions are not known, only the difference between the states
+  // before and after them.
   if (gap) facts.push(`net of revisions ${gap.from}..${gap.to}`);
   const heading = `revision ${keyValue.modRevision}${name}: ${facts.join(', ')}`;
   if (!options.showsValues) return heading;
@@ -69,11 +82,17 @@ export function contentDiff(
   const textOf = (keyValue: KeyValue | undefined, earlier?: Buffer) =>
     keyValue && shownValue(keyValue.key, keyValue.value, 'auto', { ...decoding, earlier });
   const lines = valueDiff(textOf(before), textOf(after, before?.value));
+  // Two different values can look the same if they differ only in what is left out, such as a
+  // Kubernetes object's `managedFields`.
   const isHidden = lines.length === 0 && before && after && !before.value.equals(after.value);
   return isHidden ? ['the value changed in parts that are not shown'] : lines;
 }
 
-/** Returns a change as a record. */
+/**
+ * Returns a change as a line of JSON or a YAML document. The fields of the key's earlier state
+ * begin with `prev_`.
+ * @param more further fields for the end of the record
+ */
 export function changeRecord(
   change: OriginalChange,
   format: RecordFormat,
@@ -97,12 +116,16 @@ export function changeRecord(
 
 const isKey = (name: string): boolean => name === 'key' || name === 'key_encoding';
 
-/** Returns the range with which a key was deleted, if its request did not name it. */
+/**
+ * If the key was deleted as part of a range, as by `del /app/ --prefix`, returns that range. Only a
+ * change that was read from a write-ahead log tells this.
+ */
 function deletedRangeOf({ isDelete, keyValue, origin }: OriginalChange): RangeBounds | undefined {
   const key = keyText(keyValue.key);
   return isDelete ? origin?.deletedRanges?.find((range) => isWithin(key, range)) : undefined;
 }
 
+/** Says why a key was deleted, if its request did not name it: with its lease, or with a range. */
 function causeText(change: OriginalChange): string {
   const { endedLease, user } = change.origin ?? {};
   if (endedLease !== undefined)
@@ -118,6 +141,7 @@ function causeText(change: OriginalChange): string {
     : ` with the range from ${start} to ${shownKey(keyBytes(range.end))}`;
 }
 
+/** Returns the same facts as {@link causeText}, as fields of a record. */
 function causeMembers(change: OriginalChange): Members {
   const lease = change.origin?.endedLease;
   if (lease !== undefined)

@@ -10,7 +10,10 @@ export interface PrinterOptions {
   readonly isTerminal?: boolean | undefined;
 }
 
-/** Returns the printer for a format. Code that only a few formats need is loaded on demand. */
+/**
+ * Returns the printer for a value of `-w`. The code of each format but the default is loaded on
+ * demand, so that a command starts faster.
+ */
 export async function createPrinter(
   format: OutputFormat,
   hex: boolean,

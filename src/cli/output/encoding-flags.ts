@@ -1,3 +1,8 @@
+/**
+ * Keys and values are bytes, and need not be text. These flags let the user choose how `get`,
+ * `watch` and `txn` print them.
+ */
+
 import { valueFlag } from '../../base/flags/declaration.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { DECODE_FLAGS } from '../decoding/decode-flags.js';
@@ -64,7 +69,8 @@ export function byteOptions(
     const text = `--${first} cannot be used with -w ${format}, only with ${WITH_ENCODINGS.join(', ')}`;
     throw badArguments(text);
   }
-  // The keys of a static pod change no format.
+  // Only the flag counts here. Encryption keys that were found through a context or a static pod
+  // are not something that the user has asked for, so they rule out no format.
   const decrypts = Boolean(values['encryption-provider-config']) && 'value-encoding' in values;
   if (decrypts && !WITH_DECRYPTION.includes(format)) {
     throw badArguments(

@@ -33,7 +33,7 @@ import {
 } from './printer.js';
 import { standbyText } from './standby-text.js';
 
-/** Prints lines of the form `"Name" : value`. */
+/** Prints etcdctl's format `-w fields`, which has a line `"Name" : value` for each field. */
 export class FieldsPrinter extends Printer {
   override readonly format = 'fields';
   readonly #hex: boolean;

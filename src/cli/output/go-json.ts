@@ -1,3 +1,9 @@
+/**
+ * Builds JSON exactly as Go's encoding/json does, because `-w json` must match etcdctl's output
+ * byte for byte. `JSON.stringify` cannot do that: it escapes other characters, has no 64-bit
+ * numbers, and fails for a result that exceeds the maximum length of a string.
+ */
+
 import { goJson } from '../../base/go-json.js';
 import { mapped } from './output.js';
 
@@ -64,6 +70,7 @@ export function jsonList<Item>(items: readonly Item[], write: (item: Item) => Js
 export class JsonObject {
   readonly members: (readonly [name: string, value: Json])[] = [];
 
+  /** Adds a member whose value is already encoded; omitted if undefined. */
   raw(name: string, json: Json | undefined): this {
     if (json !== undefined) this.members.push([name, json]);
     return this;

@@ -1,4 +1,6 @@
-/** Formats ids, names and lines like etcdctl. */
+/**
+ * Formats ids, names and lines like etcdctl. Patterns such as `%x` are the Go formats that it uses.
+ */
 
 import { joined, mapped, type Output } from './output.js';
 

@@ -1,3 +1,9 @@
+/**
+ * Encodes etcd's messages for `-w json`, the way Go's encoding/json encodes etcd's structs in
+ * etcdctl. Fields have the same names and order as in the .proto files, zero values are omitted,
+ * and enums are numbers.
+ */
+
 import type { Permission } from '../../protocol/proto/gen/authpb/auth.js';
 import type {
   AlarmMember,
@@ -17,11 +23,6 @@ import type { Rule } from '../etcdctl/auth/access.js';
 import { type Json, JsonObject, jsonBytes } from './go-json.js';
 import { hexId } from './go-text.js';
 import { standbyRecord } from './standby-text.js';
-
-/*
- * Encodes messages the way Go's encoding/json encodes etcd's structs. Fields have the same names
- * and order as in the .proto files, zero values are omitted, and enums are numbers.
- */
 
 /** Adds the fields of a header directly to `object`, without nesting them. */
 export function addHeader(object: JsonObject, header: ResponseHeader | undefined): JsonObject {
@@ -52,7 +53,10 @@ export function withHeader(response: { readonly header: ResponseHeader | undefin
   return new JsonObject().message('header', response.header, headerJson);
 }
 
-/** This runs for each key, so it does without a {@link JsonObject}. */
+/**
+ * Encodes a stored key. This runs once for each key of a response, so it builds the text directly,
+ * which is faster than using a {@link JsonObject}.
+ */
 function keyValueJson({
   key,
   createRevision,
@@ -68,7 +72,7 @@ function keyValueJson({
   if (version !== 0) members.push(`"version":${version}`);
   if (value.length > 0) members.push(`"value":${jsonBytes(value)}`);
   if (lease !== 0n) members.push(`"lease":${lease}`);
-  // Unlike `join`, this does not copy the value.
+  // `join` would copy the value, which may be large. Concatenating strings only links them.
   return `{${members.reduce((all, member) => (all === '' ? member : `${all},${member}`), '')}}`;
 }
 

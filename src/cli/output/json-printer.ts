@@ -57,7 +57,7 @@ type MemberResponse = HasHeader & {
   readonly members: readonly Member[];
 };
 
-/** Prints one line of compact JSON per result, as Go encodes it. */
+/** Prints etcdctl's format `-w json`: one line of compact JSON per result, as Go encodes it. */
 export class JsonPrinter extends Printer {
   override readonly format: OutputFormat = 'json';
   readonly #hex: boolean;

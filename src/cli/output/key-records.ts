@@ -1,3 +1,9 @@
+/**
+ * Formats stored keys as records for scripts: one JSON object per line, or one YAML document per
+ * key. etcdkit's own commands, such as `history`, `grep` and `diff`, share these functions, so that
+ * a key has the same fields in all their outputs.
+ */
+
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { type PlainObject, plainJson, plainObject } from '../../base/plain-value.js';
 import { toYaml } from '../../base/yaml.js';
@@ -18,7 +24,10 @@ export type RecordFormat = (typeof RECORD_FORMATS)[number];
 const READABLE: FieldOptions = { ...DEFAULT_BYTE_OPTIONS, hasEscapes: true, decodesValues: false };
 const AS_BASE64: FieldOptions = { ...READABLE, keyEncoding: 'base64', valueEncoding: 'base64' };
 
-/** Returns the record fields for a key. `decodeRecord` reads them back from JSON. */
+/**
+ * Returns the record fields for a key with its value, revisions and lease. The command `import` can
+ * read the JSON forms back.
+ */
 export function recordFields(
   keyValue: KeyValue,
   format: RecordFormat,
@@ -33,7 +42,7 @@ export function recordFields(
   );
 }
 
-/** Returns the record fields that name a key. */
+/** Returns only the field `key`, and `key_encoding` if the key is not written as text. */
 export function keyFields(key: Buffer, format: RecordFormat): Members {
   const keyValue = {
     key,
@@ -58,7 +67,7 @@ export function recordText(record: PlainObject, format: RecordFormat): string {
     : `${plainJson(record)}\n`;
 }
 
-/** Returns undefined if the format is not one of records. */
+/** Returns the format if it is one of {@link RECORD_FORMATS}, and otherwise undefined. */
 export function recordFormatOf(format: string): RecordFormat | undefined {
   return RECORD_FORMATS.find((each) => each === format);
 }

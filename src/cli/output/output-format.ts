@@ -1,3 +1,5 @@
+/** The output formats that `-w` (`--write-out`) can choose, and the checks of that flag. */
+
 import { CommandFailure, ExitCode } from '../exit.js';
 
 /** The formats of etcdctl. */

@@ -1,8 +1,9 @@
 import type { Terminal } from '../frame/terminal/terminal.js';
 
 /**
- * The output of a command, in parts that are made while they are written. The whole may be longer
- * than a string can be (512 MB).
+ * The output of a command, as a sequence of parts. Each part is produced only when the one before
+ * it has been taken for writing. So a result of any size can be printed, although a JavaScript
+ * string cannot exceed 512 MB.
  */
 export type Output = Iterable<string | Buffer>;
 
@@ -10,8 +11,13 @@ export type Output = Iterable<string | Buffer>;
 const BLOCK_LENGTH = 128 * 1024;
 const MAX_BLOCK_BYTES = 16 * 1024 * 1024;
 
-/** Joins short parts into blocks. */
+/**
+ * Regroups the parts into blocks that suit one write each. Short parts are joined. A large buffer
+ * is passed on without being copied.
+ */
 export function* blocksOf(output: Output): Generator<Buffer> {
+  // The block so far is `buffers` followed by `text`. Consecutive strings are encoded together,
+  // which is faster than encoding each.
   let buffers: Buffer[] = [];
   let bytes = 0;
   let text = '';
@@ -25,7 +31,7 @@ export function* blocksOf(output: Output): Generator<Buffer> {
     if (typeof part === 'string') text += part;
     else if (part.length >= BLOCK_LENGTH) {
       if (bytes + text.length > 0) yield take();
-      // A file takes at most 2 GiB in one write.
+      // Split a huge buffer, because one write to a file can take at most 2 GiB.
       for (let at = 0; at < part.length; at += MAX_BLOCK_BYTES)
         yield part.subarray(at, at + MAX_BLOCK_BYTES);
     } else {
@@ -39,11 +45,15 @@ export function* blocksOf(output: Output): Generator<Buffer> {
   if (bytes + text.length > 0) yield take();
 }
 
+/** Returns a whole output as one buffer. Only for results that are known to be small. */
 export function joined(output: Output): Buffer {
   return Buffer.concat([...blocksOf(output)]);
 }
 
-/** Writes to stdout, and waits whenever its reader is behind. */
+/**
+ * Writes to stdout. Waits whenever the reader of a pipe is slow, so that the output does not pile
+ * up in memory.
+ */
 export async function writeOutput(terminal: Terminal, output: Output): Promise<void> {
   for (const block of blocksOf(output)) {
     terminal.out(block);
@@ -51,7 +61,7 @@ export async function writeOutput(terminal: Terminal, output: Output): Promise<v
   }
 }
 
-/** Converts each item only when its turn comes. */
+/** Like `Array.map`, but converts each item only when the result is iterated up to it. */
 export function* mapped<Item, Result>(
   items: Iterable<Item>,
   convert: (item: Item) => Result,

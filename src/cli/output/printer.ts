@@ -1,3 +1,9 @@
+/**
+ * The interface between etcdctl's commands and the output formats. {@link Printer} has a method for
+ * each kind of result, and each format of `-w` is a subclass that overrides the methods it
+ * supports. `create-printer.ts` chooses the subclass.
+ */
+
 import type { WatchUpdate } from '../../client/watcher.js';
 import type { Permission } from '../../protocol/proto/gen/authpb/auth.js';
 import type {
@@ -115,8 +121,9 @@ export abstract class Printer {
   abstract readonly format: OutputFormat;
 
   /*
-   * The results that can have any number of keys have a second method, which formats them in parts.
-   * Printers override that one.
+   * A result that can contain any number of keys has two methods. `getOutput` formats it in parts,
+   * so that its size is not limited, and is the one that subclasses override. `get` joins those
+   * parts into one buffer. The same holds for deletions, transactions and watch events.
    */
 
   get(response: RangeResponse, options?: GetOptions): Buffer {

@@ -4,7 +4,7 @@ import type { MessageCodec } from '../../protocol/proto/wire/message.js';
 import type { Output } from './output.js';
 import { type HasHeader, Printer } from './printer.js';
 
-/** Prints the encoded response message. */
+/** Prints etcdctl's format `-w protobuf`: the server's response in its binary wire encoding. */
 export class ProtobufPrinter extends Printer {
   override readonly format = 'protobuf';
 

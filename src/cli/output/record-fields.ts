@@ -1,3 +1,9 @@
+/**
+ * Turns keys and values into named fields for the formats jsonl, yaml and csv. Unlike etcdctl's
+ * JSON, which has all bytes in base64, these formats write text as text, and say in a second field
+ * when they have had to encode it.
+ */
+
 import { isUtf8 } from 'node:buffer';
 import { quoteGo } from '../../base/go-format.js';
 import {
@@ -12,6 +18,7 @@ import type { ByteEncoding, ByteOptions } from './encoding-flags.js';
 import { leaseId } from './go-text.js';
 import { plainText } from './shown-value.js';
 
+/** The fields of a record as pairs of name and value, in the order in which they are printed. */
 export type Members = readonly (readonly [string, PlainValue])[];
 
 /** How a format writes keys and values. */
@@ -25,11 +32,15 @@ export interface FieldOptions extends ByteOptions {
   readonly decodesValues: boolean;
 }
 
-/** Returns the fields of a stored key, named as in etcd's JSON. */
+/**
+ * Returns the fields of a stored key, named as in etcd's JSON.
+ * @param prefix `prev_` for the earlier state of a key, whose name is then not repeated
+ */
 export function keyValueFields(keyValue: KeyValue, options: FieldOptions, prefix = ''): Members {
   const { key, value, createRevision, modRevision, version, lease } = keyValue;
-  // The event of a deletion has only the key and its revision. A value from a log may have no
-  // version either.
+  // The event of a deletion has only the key and its revision, so its version is 0. That alone does
+  // not prove a deletion: a put that was read from a write-ahead log may have an unknown version,
+  // which is 0 too.
   const isDeleted = version === 0 && value.length === 0;
   return [
     ...(prefix === '' ? bytesField('key', key, options.keyEncoding, options) : []),

@@ -1,3 +1,9 @@
+/**
+ * The printers for `-w jsonl`, `-w yaml` and `-w csv`, which etcdctl lacks. They turn a result into
+ * records, such as one for each key or member. Keys and values are readable, and ids are
+ * hexadecimal, the form in which commands accept them.
+ */
+
 import { csvLine } from '../../base/csv.js';
 import { readJson } from '../../base/json-value.js';
 import {
@@ -42,11 +48,6 @@ import {
 import { shownKey } from './shown-value.js';
 import { standbyRecord } from './standby-text.js';
 
-/*
- * Converts list items to records for the formats csv, jsonl and yaml. All records of a list have
- * the same fields, and ids are hexadecimal, the form that commands accept.
- */
-
 /**
  * Prints results as records. A list of keys, events, leases, members, endpoints or alarms becomes
  * one record per item. Any other result becomes a single record with the structure of etcd's JSON.
@@ -73,7 +74,10 @@ abstract class RecordPrinter extends JsonPrinter {
     return isPlainObject(result) ? this.longRecord(result) : [];
   }
 
-  /** Converts the items of lists one by one, so that the whole is never one text. */
+  /**
+   * Converts a result from etcdctl's JSON form to the readable form. Lists are converted item by
+   * item, because the JSON text of a whole result may exceed the maximum length of a string.
+   */
   #readable(json: Json): PlainValue {
     const ofText = (text: string) => readableResult(readJson(text)?.value ?? null, this.#options);
     if (typeof json === 'string') return ofText(json);
@@ -82,7 +86,8 @@ abstract class RecordPrinter extends JsonPrinter {
     return plainObject(
       json.members.flatMap(([name, member]): Members => {
         if (typeof member !== 'string') return [[name, this.#readable(member)]];
-        // The name decides how the member is shown.
+        // Convert the field together with its name, because the name tells whether it is an id,
+        // bytes in base64, or a plain value.
         return Object.entries(ofText(new JsonObject().raw(name, member).toString()) ?? {});
       }),
     );

@@ -1,3 +1,9 @@
+/**
+ * The cells of the results that etcdctl prints as rows: members, the health, status and hash of
+ * endpoints, and snapshots. The format `simple` joins the cells with commas, and `table` draws them
+ * under the headings given here.
+ */
+
 import { humanizeBytes } from '../../base/go-format.js';
 import type { Member } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { SnapshotSummary } from '../../tools/files/snapshots/snapshot-status.js';
@@ -5,7 +11,6 @@ import { hexId } from './go-text.js';
 import type { EndpointHashKv, EndpointHealth, EndpointStatus, FileHashKv } from './printer.js';
 import { standbyText } from './standby-text.js';
 
-/** Columns that the formats `simple` and `table` share. */
 export const MEMBER_COLUMNS = [
   'ID',
   'STATUS',
@@ -70,7 +75,7 @@ export function statusRow({ endpoint, status }: EndpointStatus): string[] {
     status.errors.join(', '),
     status.downgradeInfo?.targetVersion ?? '',
     String(status.downgradeInfo?.enabled ?? false),
-    // Only members that run with `--follow` have this column.
+    // Only a member of a standby cluster (`serve --follow`) has this column.
     ...(status.follow === undefined ? [] : [standbyText(status.follow)]),
   ];
 }

@@ -1,3 +1,5 @@
+/** Turns a stored value into text for people, and decodes it if it is a Kubernetes object. */
+
 import { asBuffer } from '../../base/bytes.js';
 import { quoteGo } from '../../base/go-format.js';
 import { plainText, shownKey } from '../../base/shown-key.js';
@@ -8,7 +10,10 @@ import type { ByteEncoding } from './encoding-flags.js';
 export { plainText, shownKey };
 
 export interface ShownOptions extends DecodeOptions {
-  /** Whether to leave out `managedFields` and the like. Default: false. */
+  /**
+   * Whether to leave out the metadata of a Kubernetes object that changes along with its other
+   * fields and would clutter a diff, such as `managedFields` and `generation`. Default: false.
+   */
   readonly hidesBookkeeping?: boolean | undefined;
 }
 

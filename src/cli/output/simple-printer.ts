@@ -46,7 +46,9 @@ const ROOT_ROLE = 'root';
 
 type KeyRange = Pick<Permission, 'key' | 'rangeEnd'>;
 
-/** Text before each permission, depending on the reason. */
+/**
+ * The text that `auth can-i` prints before each permission, depending on the reason of its verdict.
+ */
 const TITLES: Readonly<Record<Reason, string>> = {
   root: '',
   granted: '',
@@ -61,7 +63,10 @@ type ShowKey = (key: Buffer) => Buffer;
 
 const NEWLINE = Buffer.from('\n');
 
-/** Prints human-readable text. Keys and values are written unchanged, unless `hex` is set. */
+/**
+ * Prints etcdctl's default format, `simple`. Scripts parse it, so the wording is exactly etcdctl's.
+ * Keys and values are written unchanged, unless `hex` is set.
+ */
 export class SimplePrinter extends Printer {
   override readonly format = 'simple';
   readonly #hex: boolean;
@@ -355,6 +360,7 @@ function accessText({ user, verdict }: AccessAnswer): Buffer {
   ]);
 }
 
+/** Explains the verdicts that no particular permission has decided. */
 function withoutRules(reason: Reason, user: string): string[] {
   switch (reason) {
     case 'root':

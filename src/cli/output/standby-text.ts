@@ -1,14 +1,20 @@
+/**
+ * Formats the status of a standby: a cluster that runs `serve --follow`, and keeps a copy of the
+ * keys of another cluster, its source. `endpoint status` shows this status in addition to etcd's
+ * fields.
+ */
+
 import { shownKey } from '../../base/shown-key.js';
 import type { FollowStatus } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 
-/** Says which keys a member follows, and where. */
+/** Says which keys the standby copies, and from which source: `all keys of 10.0.0.1:2379`. */
 export function standbySourceText({ prefixes, endpoints }: FollowStatus): string {
   const keys =
     prefixes.length === 0 ? 'all keys' : prefixes.map((each) => shownKey(each)).join(' ');
   return `${keys} of ${shownKey(Buffer.from(endpoints.join(' ')))}`;
 }
 
-/** Says how far a member that runs with `--follow` has come. */
+/** Says in one line what the standby is doing, and how far it lags behind its source. */
 export function standbyText(status: FollowStatus): string {
   const { phase, lagRevisions, lagMillis, savedCopies } = status;
   const text = `${shownKey(Buffer.from(phase))}: ${standbySourceText(status)}`;
@@ -17,6 +23,7 @@ export function standbyText(status: FollowStatus): string {
   return `${text}${phase === 'promoted' ? '' : lag}${saved}`;
 }
 
+/** Returns the status as fields for JSON and YAML. */
 export function standbyRecord(status: FollowStatus) {
   return {
     phase: status.phase,

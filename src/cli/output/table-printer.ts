@@ -26,8 +26,8 @@ import {
 import { shownMember } from './terminal-printer.js';
 
 /**
- * Draws tables like etcd 3.7. Import this file only for `-w table`, because it loads the table
- * library.
+ * Prints etcdctl's format `-w table`, with the borders of etcd 3.7. Import this file only when a
+ * table is to be printed, because it loads the table library.
  */
 export class TablePrinter extends Printer {
   override readonly format = 'table';

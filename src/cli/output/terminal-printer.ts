@@ -78,11 +78,15 @@ function shown(key: Buffer): Buffer {
   return Buffer.from(shownKey(key, 'text'));
 }
 
-/** A member that has not started has an empty name. */
+/**
+ * Escapes a name for the terminal. An empty name stays empty instead of becoming `""`, because
+ * `member list` recognizes a member that has not started by its empty name.
+ */
 function shownName(name: string): string {
   return name === '' ? name : shownText(name);
 }
 
+/** Returns a member with its name and URLs escaped for the terminal. */
 export function shownMember(member: Member): Member {
   const { name, peerURLs, clientURLs } = member;
   return {

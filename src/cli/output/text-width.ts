@@ -1,3 +1,8 @@
+/**
+ * Measures and shortens text by the columns that it takes on a terminal. That is not its length: a
+ * Chinese character takes two columns, and a combining accent none.
+ */
+
 import { eastAsianWidth } from 'get-east-asian-width';
 
 const ASCII = /^[ -~]*$/;

@@ -1,3 +1,9 @@
+/**
+ * A search for text in values skips the contents of Kubernetes Secrets, and cannot read encrypted
+ * values. `grep` and the page of `ui` say so with these lines, so that a user does not take "no
+ * match" for proof that the text is nowhere.
+ */
+
 /** The numbers of values whose contents a search could not read. */
 interface Unsearched {
   readonly secret: number;

@@ -1,3 +1,5 @@
+/** Compares two values of a key line by line, to show what a change has done. */
+
 import { structuredPatch } from 'diff';
 
 const CONTEXT_LINES = 3;

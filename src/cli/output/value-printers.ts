@@ -1,3 +1,8 @@
+/**
+ * Printers for three formats that etcdctl lacks: `-w raw` and `-w k8s`, which print only the values
+ * of keys, and `-w junit`.
+ */
+
 import { humanizeBytes } from '../../base/go-format.js';
 import type { WatchUpdate } from '../../client/watcher.js';
 import type { RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
@@ -51,7 +56,10 @@ export class RawPrinter extends Printer {
   }
 }
 
-/** Rejects all responses, because only check reports can be written as JUnit XML. */
+/**
+ * Stands for `-w junit` in the commands that print a server's response, and rejects every response.
+ * The commands that support JUnit XML, such as `conformance`, write their reports themselves.
+ */
 export class JunitPrinter extends Printer {
   override readonly format: OutputFormat = 'junit';
 }

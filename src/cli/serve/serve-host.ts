@@ -1,3 +1,9 @@
+/**
+ * Connects the server to the real process. The code in `server/` does not touch the environment,
+ * the standard streams, signals or the exit code itself, so that tests can run servers in their own
+ * process. It gets them as a {@link ServeHost}, which this file builds.
+ */
+
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { isUnderNohup } from '../../base/platform/process/nohup.js';
@@ -40,6 +46,7 @@ export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
     onStopSignal(callback) {
       let signalled = false;
       for (const signal of SIGNALS) {
+        // etcd does not handle SIGHUP, and under `nohup` the user wants it ignored.
         if (signal === 'SIGHUP' && (program === 'etcd' || isUnderNohup())) continue;
         process.on(signal, () => {
           if (!signalled) callback(signal);
@@ -70,7 +77,8 @@ export function processNotifier(): { readonly notifyServiceManager?: NotifyServi
  * process sees it as the cause of the exit.
  */
 export async function exitAs(end: ServeEnd): Promise<never> {
-  // The exit may wait for a disk or an output. A signal must be able to end it.
+  // Flushing the output or exiting can block, for example on a full pipe or a stalled disk. Remove
+  // the handlers, so that a further signal still ends the process.
   for (const signal of SIGNALS) process.removeAllListeners(signal);
   await flushed(process.stdout);
   await flushed(process.stderr);

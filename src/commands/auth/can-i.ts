@@ -53,6 +53,7 @@ export default class AuthCanI extends ClientCommand<typeof FLAGS> {
     });
   }
 
+  /** Warns that the verdict does not apply yet if authentication is disabled. */
   async #tellIfOff(context: ClientContext): Promise<void> {
     if (await isOff(context)) {
       this.terminal.error(

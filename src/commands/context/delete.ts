@@ -5,7 +5,10 @@ import { BaseCommand } from '../../cli/frame/bases/base-command.js';
 import type { ProgramName } from '../../cli/frame/catalog/programs.js';
 import { ContextsFile } from '../../cli/frame/connection/contexts-file.js';
 
-/** `context delete`, which only etcdkit has. */
+/**
+ * `context delete`, which only etcdkit has. A context is a named set of connection settings in the
+ * user's file of contexts. The cluster itself is not contacted.
+ */
 export default class ContextDelete extends BaseCommand<Flags> {
   static override summary = 'Removes a context';
   static override knownAs = ['config delete-context', 'remote remove'];
@@ -17,6 +20,7 @@ export default class ContextDelete extends BaseCommand<Flags> {
     const { flags: values, given, positionals } = input;
     const name = singleArgument(positionals, 'context delete needs the name of the context');
     const file = new ContextsFile({ values, given }, this.terminal.environment);
+    // This fails if there is no such context, so that a mistyped name is not reported as deleted.
     await file.get(name);
     await file.change(name, undefined);
     await this.write(`Context ${name} deleted\n`);

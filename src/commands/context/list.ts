@@ -13,7 +13,10 @@ import {
 } from '../../cli/frame/connection/contexts-file.js';
 import { columns } from '../../cli/output/columns.js';
 
-/** `context list`, which only etcdkit has. */
+/**
+ * `context list`, which only etcdkit has. A context is a named set of connection settings in the
+ * user's file of contexts. The clusters themselves are not contacted.
+ */
 export default class ContextList extends BaseCommand<Flags> {
   static override summary = 'Lists the contexts, without their passwords';
   static override knownAs = [
@@ -48,6 +51,7 @@ function cellsOf([name, context]: readonly [string, Context]): string[] {
   return [name, access, shownText(String(context.user ?? '-')), shownText(cluster)];
 }
 
+/** Returns a context as a line of JSON, which says only whether there is a password. */
 function recordOf([name, { password, ...settings }]: readonly [string, Context]): string {
   const all = { name, [READ_ONLY]: false, ...settings, 'has-password': password !== undefined };
   const members = Object.entries(all).map(

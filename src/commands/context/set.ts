@@ -33,7 +33,10 @@ const FLAGS = {
   ),
 };
 
-/** `context set`, which only etcdkit has: stores the flags of a connection under a name. */
+/**
+ * `context set`, which only etcdkit has: stores the flags of a connection under a name, so that
+ * other commands can use them with `--context NAME`.
+ */
 export default class ContextSet extends BaseCommand<typeof FLAGS> {
   static override summary = 'Adds a context, or changes its settings';
   static override description =

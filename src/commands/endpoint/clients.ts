@@ -69,6 +69,7 @@ export default class EndpointClients extends ClientCommand<typeof FLAGS> {
   }
 }
 
+/** Reads a member's counters for each client twice, and computes the rates from the difference. */
 async function measure(session: Session, endpoint: string, millis: number): Promise<MemberClients> {
   const client = await session.client([endpoint]);
   const before = await readClientList(client, () => session.deadline());

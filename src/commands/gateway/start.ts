@@ -28,7 +28,10 @@ const FLAGS = {
   ),
 };
 
-/** `gateway start`: runs a TCP proxy in front of a cluster. */
+/**
+ * `gateway start`: runs a TCP proxy in front of a cluster, so that clients need only one fixed
+ * address although the members change. The proxy itself is in `server/proxy/`.
+ */
 export default class GatewayStart extends ProxyCommand<typeof FLAGS> {
   static override summary = 'Forwards TCP connections to the members of a cluster';
   static override usage = 'gateway start';

@@ -72,7 +72,10 @@ const FLAGS = {
   ),
 };
 
-/** `grpc-proxy start`: runs a gRPC proxy in front of a cluster. */
+/**
+ * `grpc-proxy start`: runs a gRPC proxy in front of a cluster, which takes load off the members by
+ * caching reads and merging watches. The proxy itself is in `server/proxy/`.
+ */
 export default class GrpcProxyStart extends ProxyCommand<typeof FLAGS> {
   static override summary = 'Serves the API of a cluster, caching reads and sharing watches';
   static override usage = 'grpc-proxy start';

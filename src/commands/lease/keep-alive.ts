@@ -14,7 +14,10 @@ const FLAGS = {
   once: boolFlag('renew the lease one time, then exit'),
 };
 
-/** `lease keep-alive` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
+/**
+ * `lease keep-alive` (etcd: etcdctl/ctlv3/command/lease_command.go). It runs until it is stopped or
+ * the lease ends, so `--command-timeout` does not limit it as a whole.
+ */
 export default class LeaseKeepAlive extends ClientCommand<typeof FLAGS> {
   static override summary = 'Renews a lease until the command is stopped';
   static override knownAs = ['lease|session renew|refresh|extend'];
@@ -29,7 +32,8 @@ export default class LeaseKeepAlive extends ClientCommand<typeof FLAGS> {
       singleArgument(input.positionals, 'lease keep-alive command needs lease ID as argument'),
     );
     await this.withClient('none', async (context) => {
-      // The renewals would take a refusal for a broken stream, and wait.
+      // Fail now if the context is read-only. The client's loop of renewals would take the refusal
+      // for a broken connection, and keep retrying.
       context.session.requireWritable();
       const work = input.flags.once
         ? this.#renewOnce(id, context)
@@ -49,7 +53,8 @@ export default class LeaseKeepAlive extends ClientCommand<typeof FLAGS> {
       for await (const response of client.lease.keepAlive(id)) {
         this.terminal.out(printer.leaseKeepAlive(response));
       }
-      // The renewals also end if no server answers. Only the cluster can say that the lease is gone.
+      // The loop above ends when the lease is gone, but also when no server has answered in time.
+      // One more request tells which: only the cluster can say that the lease is gone.
       try {
         const response = await client.lease.keepAliveOnce(id, session.deadline());
         this.terminal.out(printer.leaseKeepAlive(response));

@@ -4,7 +4,10 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 import { callFailure } from '../../cli/frame/connection/session.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
-/** `lease list` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
+/**
+ * `lease list` (etcd: etcdctl/ctlv3/command/lease_command.go). As in etcdctl, `--command-timeout`
+ * does not apply: the command waits until a server answers.
+ */
 export default class LeaseList extends ClientCommand {
   static override summary = 'Prints the ids of the leases that have not ended';
   static override knownAs = ['leases', 'session list'];

@@ -10,7 +10,10 @@ import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = { keys: boolFlag('also list the keys that end with the lease') };
 
-/** `lease timetolive` (etcd: etcdctl/ctlv3/command/lease_command.go). It has no deadline. */
+/**
+ * `lease timetolive` (etcd: etcdctl/ctlv3/command/lease_command.go). As in etcdctl,
+ * `--command-timeout` does not apply: the command waits until a server answers.
+ */
 export default class LeaseTimeToLive extends ClientCommand<typeof FLAGS> {
   static override summary = 'Shows how long a lease has left';
   static override knownAs = ['lease|session ttl|get'];

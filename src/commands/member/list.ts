@@ -37,7 +37,8 @@ started, its name, its peer URLs, its client URLs, and whether it is a learner.`
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {
     if (flags.consistency !== 'l' && flags.consistency !== 's') {
-      // etcdctl prints the default of `get --consistency` here instead of the given value.
+      // The message always says "l", whatever was given. That is a mistake in etcdctl, which prints
+      // the default of `get --consistency` here, and it is kept for the same output.
       throw new CommandFailure(ExitCode.BadFeature, 'unknown consistency flag "l"');
     }
     await this.withClient('before-setup', async ({ client, printer, options }) => {

@@ -4,7 +4,10 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
-/** `role add` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
+/**
+ * `role add` (etcd: etcdctl/ctlv3/command/role_command.go). As in etcdctl, `--command-timeout` does
+ * not apply: the command waits until a server answers.
+ */
 export default class RoleAdd extends ClientCommand {
   static override summary = 'Creates a role without permissions';
   static override knownAs = ['policy add', 'acl policy|role add'];

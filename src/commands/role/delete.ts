@@ -4,7 +4,10 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
-/** `role delete` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
+/**
+ * `role delete` (etcd: etcdctl/ctlv3/command/role_command.go). As in etcdctl, `--command-timeout`
+ * does not apply: the command waits until a server answers.
+ */
 export default class RoleDelete extends ClientCommand {
   static override summary = 'Removes a role, also from the users who have it';
   static override formats = RESPONSE_FORMATS;

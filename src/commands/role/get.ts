@@ -4,7 +4,10 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
-/** `role get` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
+/**
+ * `role get` (etcd: etcdctl/ctlv3/command/role_command.go). As in etcdctl, `--command-timeout` does
+ * not apply: the command waits until a server answers.
+ */
 export default class RoleGet extends ClientCommand {
   static override summary = 'Shows which keys a role may read and write';
   static override formats = RESPONSE_FORMATS;

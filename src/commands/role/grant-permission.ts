@@ -12,7 +12,10 @@ const FLAGS = {
   'from-key': boolFlag('cover the given key and every key after it in byte order'),
 };
 
-/** `role grant-permission` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
+/**
+ * `role grant-permission` (etcd: etcdctl/ctlv3/command/role_command.go). As in etcdctl,
+ * `--command-timeout` does not apply: the command waits until a server answers.
+ */
 export default class RoleGrantPermission extends ClientCommand<typeof FLAGS> {
   static override summary = 'Lets a role read or write keys';
   static override formats = RESPONSE_FORMATS;

@@ -4,7 +4,10 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
-/** `role list` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
+/**
+ * `role list` (etcd: etcdctl/ctlv3/command/role_command.go). As in etcdctl, `--command-timeout`
+ * does not apply: the command waits until a server answers.
+ */
 export default class RoleList extends ClientCommand {
   static override summary = 'Prints the names of the roles';
   static override knownAs = ['roles', 'acl policy|role list'];

@@ -12,7 +12,10 @@ const FLAGS = {
   'from-key': boolFlag('the permission was granted with --from-key'),
 };
 
-/** `role revoke-permission` (etcd: etcdctl/ctlv3/command/role_command.go). It has no deadline. */
+/**
+ * `role revoke-permission` (etcd: etcdctl/ctlv3/command/role_command.go). As in etcdctl,
+ * `--command-timeout` does not apply: the command waits until a server answers.
+ */
 export default class RoleRevokePermission extends ClientCommand<typeof FLAGS> {
   static override summary = 'Takes a permission away from a role';
   static override formats = RESPONSE_FORMATS;

@@ -18,7 +18,10 @@ const FLAGS = {
 
 type NewUser = Pick<AuthUserAddRequest, 'name' | 'password' | 'options'>;
 
-/** `user add` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
+/**
+ * `user add` (etcd: etcdctl/ctlv3/command/user_command.go). As in etcdctl, `--command-timeout` does
+ * not apply: the command waits until a server answers.
+ */
 export default class UserAdd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Creates a user without roles';
   static override knownAs = ['useradd|adduser', 'acl setuser'];

@@ -4,7 +4,10 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
-/** `user delete` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
+/**
+ * `user delete` (etcd: etcdctl/ctlv3/command/user_command.go). As in etcdctl, `--command-timeout`
+ * does not apply: the command waits until a server answers.
+ */
 export default class UserDelete extends ClientCommand {
   static override summary = 'Removes a user, who can then no longer log in';
   static override knownAs = ['userdel', 'acl deluser'];

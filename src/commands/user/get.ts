@@ -9,7 +9,10 @@ import type { AuthClient } from '../../client/auth-client.js';
 
 const FLAGS = { detail: boolFlag('also show which keys each role may read and write') };
 
-/** `user get` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
+/**
+ * `user get` (etcd: etcdctl/ctlv3/command/user_command.go). As in etcdctl, `--command-timeout` does
+ * not apply: the command waits until a server answers.
+ */
 export default class UserGet extends ClientCommand<typeof FLAGS> {
   static override summary = 'Shows the roles of a user';
   static override knownAs = ['acl getuser'];

@@ -4,7 +4,10 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
-/** `user list` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
+/**
+ * `user list` (etcd: etcdctl/ctlv3/command/user_command.go). As in etcdctl, `--command-timeout`
+ * does not apply: the command waits until a server answers.
+ */
 export default class UserList extends ClientCommand {
   static override summary = 'Prints the names of the users';
   static override knownAs = ['users', 'acl list|users'];

@@ -7,14 +7,15 @@ import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
 const FLAGS = {
-  // This is etcd's help text, and it is inverted: the password is read from stdin if the flag is
-  // false.
   interactive: boolFlag('prompt for the password; with =false, read it from standard input', {
     defaultOn: true,
   }),
 };
 
-/** `user passwd` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
+/**
+ * `user passwd` (etcd: etcdctl/ctlv3/command/user_command.go). As in etcdctl, `--command-timeout`
+ * does not apply: the command waits until a server answers.
+ */
 export default class UserPasswd extends ClientCommand<typeof FLAGS> {
   static override summary = 'Sets a new password for a user';
   static override knownAs = ['user password|set-password'];

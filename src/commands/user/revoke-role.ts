@@ -4,7 +4,10 @@ import { ClientCommand } from '../../cli/frame/bases/client-command.js';
 import type { Section } from '../../cli/frame/catalog/programs.js';
 import { RESPONSE_FORMATS } from '../../cli/output/output-format.js';
 
-/** `user revoke-role` (etcd: etcdctl/ctlv3/command/user_command.go). It has no deadline. */
+/**
+ * `user revoke-role` (etcd: etcdctl/ctlv3/command/user_command.go). As in etcdctl,
+ * `--command-timeout` does not apply: the command waits until a server answers.
+ */
 export default class UserRevokeRole extends ClientCommand {
   static override summary = 'Takes a role away from a user';
   static override formats = RESPONSE_FORMATS;

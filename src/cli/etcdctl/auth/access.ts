@@ -1,3 +1,9 @@
+/**
+ * Works out the answer of `auth can-i`: whether the permissions of a user's roles allow reading or
+ * writing a range of keys, and which permissions decide. etcd has no call that answers this, so its
+ * rules are applied here, in the client.
+ */
+
 import { type KeyText, keyText } from '../../../base/bytes.js';
 import { coverage, sharedPrefixLength } from '../../../base/key-coverage.js';
 import type { KeyRange } from '../../../base/key-range-set.js';
@@ -48,8 +54,10 @@ export interface Verdict {
   readonly rules: readonly Rule[];
 }
 
+/** The verdict for a user with the role root, whose permissions need not be looked at. */
 export const MAY_EVERYTHING: Verdict = { allowed: true, reason: 'root', rules: [] };
 
+/** The keys that a permission covers, together with that permission. */
 interface RuleRange extends KeyRange {
   readonly rule: Rule;
 }

@@ -1,8 +1,14 @@
+/**
+ * What `role grant-permission` prints on a terminal in addition to etcdctl's output, so that the
+ * user notices a grant that covers more keys than intended.
+ */
+
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { quoteGo } from '../../../base/go-format.js';
 import type { KeyRange } from '../kv/key-range.js';
 import { rangeText } from './range-text.js';
 
+/** A letter or a digit. Any other character in a key is taken as a separator. */
 const ORDINARY = /[\p{L}\p{N}]/u;
 const DEFAULT_SEPARATOR = '/';
 

@@ -1,3 +1,5 @@
+/** Parses the arguments of `role grant-permission` and `role revoke-permission` as etcdctl does. */
+
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { FROM_KEY_END, prefixEnd } from '../../../base/key-range.js';
 import { Permission_Type } from '../../../protocol/proto/gen/authpb/auth.js';

@@ -2,7 +2,10 @@ import { quoteGo } from '../../../base/go-format.js';
 import { FROM_KEY_END, prefixEnd } from '../../../base/key-range.js';
 import type { KeyRange } from '../kv/key-range.js';
 
-/** Describes a range: `"k"`, `["a", "c")`, `["/app/", "/app0") (prefix "/app/")`. */
+/**
+ * Describes the keys that a permission covers, for the output of `auth can-i` and `role
+ * grant-permission`: `"k"`, `["a", "c")`, `["/app/", "/app0") (prefix "/app/")`.
+ */
 export function rangeText({ key, rangeEnd }: KeyRange): string {
   if (rangeEnd.length === 0) return quoteGo(key);
   if (rangeEnd.equals(FROM_KEY_END)) {

@@ -21,7 +21,11 @@ export interface CheckOptions {
   readonly defragments: boolean;
 }
 
-/** Holds the clients of a check and makes the requests that precede and follow the load test. */
+/**
+ * What the load tests `check perf` and `check datascale` share: their many clients, and the
+ * requests before and after the load. Before it, the prefix of the test keys must be unused. After
+ * it, the keys are deleted, and the cluster may be compacted and defragmented.
+ */
 export class CheckSession {
   readonly clients: readonly Client[];
   readonly #first: Client;

@@ -40,8 +40,8 @@ const LAST_PUTS_MILLIS = 5000;
 const MEMORY_METRIC = 'process_resident_memory_bytes';
 
 /**
- * Puts a number of keys, deletes them, and prints how much the memory of the first endpoint's server
- * had grown. The keys are also deleted if a signal interrupts the check.
+ * Puts a number of keys, deletes them, and prints how much the memory of the first endpoint's
+ * server had grown. The keys are also deleted if a signal interrupts the check.
  * @throws CommandFailure if a put fails, or the server does not tell its memory usage
  */
 export async function checkDataScale(

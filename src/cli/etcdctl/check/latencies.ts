@@ -1,5 +1,6 @@
 /**
- * Request statistics: how many requests succeeded, how long they took, and why the others failed.
+ * Statistics of the puts of `check perf` and `check datascale`: how many succeeded, how long they
+ * took, and why the others failed.
  */
 export class Latencies {
   /** Number of failed requests for each error message. */

@@ -1,6 +1,6 @@
 import { CommandFailure, ExitCode } from '../../exit.js';
 
-/** The workload size of a check. */
+/** The size of the workload of `check perf` or `check datascale`, as `--load` chooses it. */
 export type LoadModel = 's' | 'm' | 'l' | 'xl';
 
 /** The values that shell completion offers for `--load`. */

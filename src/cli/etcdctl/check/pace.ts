@@ -4,8 +4,8 @@ import type { Clock } from '../../../base/platform/time/clock.js';
 const CATCH_UP_MILLIS = 20;
 
 /**
- * Spreads writes evenly over time. If the server is too slow for the rate, overdue writes are
- * skipped.
+ * Spreads the writes of `check perf` evenly over time. If the server is too slow for the rate,
+ * overdue writes are skipped, so that they do not arrive later in a burst.
  */
 export class Pace {
   readonly #clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;

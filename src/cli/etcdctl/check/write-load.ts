@@ -1,3 +1,5 @@
+/** Generates the load of `check perf` and `check datascale`. */
+
 import type { Random } from '../../../base/platform/random/random.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { CallOptions } from '../../../client/caller.js';

@@ -11,7 +11,8 @@ import type { EndpointHealth } from '../../output/printer.js';
 /**
  * An endpoint is healthy if a linearizable read succeeds and the list of alarms is empty. Such a
  * read needs a leader and a majority of the members, so it tests the cluster too.
- * @param onFailure gets the error if the login or the read fails, so that the command can explain it
+ * @param onFailure gets the error if the login or the read fails, so that the command can explain
+ *   it
  */
 export async function checkHealth(
   session: Session,

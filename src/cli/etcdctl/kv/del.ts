@@ -1,3 +1,8 @@
+/**
+ * etcdctl's flags of `del`, and the request that they describe. They are not in the command's file,
+ * because `txn` accepts the same syntax for the requests in a transaction.
+ */
+
 import { boolFlag, type FlagValues } from '../../../base/flags/declaration.js';
 import type { DeleteRangeRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { badArguments } from '../../exit.js';

@@ -1,3 +1,8 @@
+/**
+ * etcdctl's flags of `put`, and the request that they describe. They are not in the command's file,
+ * because `txn` accepts the same syntax for the requests in a transaction.
+ */
+
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { errorMessage } from '../../../base/errors.js';
 import { boolFlag, type FlagValues, valueFlag } from '../../../base/flags/declaration.js';

@@ -83,8 +83,8 @@ function watchForLoss(lock: Lock, until: AbortSignal, onLoss: () => void): Abort
 }
 
 /**
- * Releases the lock, and returns whether its key had existed without a break. This asks the cluster,
- * because the news of a loss may not have reached this process yet.
+ * Releases the lock, and returns whether its key had existed without a break. This asks the
+ * cluster, because the news of a loss may not have reached this process yet.
  */
 async function checkAndRelease(lock: Lock): Promise<boolean> {
   const revision = await heldAt(lock.session.client, lock);

@@ -1,3 +1,5 @@
+/** Parses the conditions in the input of `txn`, such as `mod("key") > "5"`. */
+
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { clampToSafe, parseGoInt } from '../../../base/flags/flag-values.js';
 import { quoteGo } from '../../../base/go-format.js';

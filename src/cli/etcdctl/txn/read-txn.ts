@@ -11,11 +11,12 @@ import { parseCompare } from './compare.js';
 import { parseRequest } from './request.js';
 
 /**
- * Reads a txn: the conditions, the success requests and the failure requests. A blank line ends
- * each of the three sections. If the input ends before the last blank line, this fails with `EOF`
+ * Reads the input of the command `txn`, which describes a transaction in three sections: the
+ * conditions, the requests to run if all conditions hold, and the requests to run otherwise. A
+ * blank line ends each section. If the input ends before the last blank line, this fails with `EOF`
  * and nothing is sent, as in etcdctl.
  * @param interactive whether to print a prompt for each section
- * @param explainsEnd whether a line after `EOF` says what the input lacks
+ * @param explainsEnd whether the error `EOF` gets a hint that says which blank line is missing
  * @throws CommandFailure
  */
 export async function readTxn(

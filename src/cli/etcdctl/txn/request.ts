@@ -1,3 +1,5 @@
+/** Parses the requests in the input of `txn`. Each is a line such as `put key value`. */
+
 import type { Flags } from '../../../base/flags/declaration.js';
 import type { RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { CommandFailure, ExitCode } from '../../exit.js';

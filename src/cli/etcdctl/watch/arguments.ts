@@ -1,3 +1,8 @@
+/**
+ * etcdctl's flags, arguments and environment variables of `watch`. They are parsed both on the
+ * command line and in each line that `watch -i` reads.
+ */
+
 import { boolFlag, type FlagValues, valueFlag } from '../../../base/flags/declaration.js';
 import { quoteGo } from '../../../base/go-format.js';
 import type { WatchOptions } from '../../../client/watcher.js';

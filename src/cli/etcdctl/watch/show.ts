@@ -22,7 +22,8 @@ export async function showWatch(
     if (update.canceled) terminal.error(`watch was canceled (${errorText(update.error)})\n`);
     const revision = update.header?.revision ?? 0;
     if (isProgress(update)) terminal.out(printer.watchProgress(revision));
-    // Without a pause, in which another watch could print.
+    // Write all blocks of an update without waiting in between. `watch -i` runs several watches,
+    // and another one could otherwise print into the middle of this output.
     for (const block of blocksOf(printer.watchOutput(update))) terminal.out(block);
     if (exec.length === 0) continue;
     for (const event of update.events) await runForEvent(exec, event, revision, terminal);

@@ -1,3 +1,5 @@
+/** Checks of the number of a command's arguments. Each command passes its own error message. */
+
 import { badArguments } from '../../exit.js';
 
 /** @throws CommandFailure with the message `wrongCount` if there are arguments */

@@ -1,3 +1,9 @@
+/**
+ * Finds the command that a command line names, such as `lease grant` in `--endpoints host:2379
+ * lease grant 60`. etcd's tools do that with the Go library cobra. Scripts rely on its rules, which
+ * differ from oclif's, so they are implemented here.
+ */
+
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { type Flag, type Flags, standsAlone } from '../../../base/flags/declaration.js';
 import { quoteGo } from '../../../base/go-format.js';

@@ -1,3 +1,9 @@
+/**
+ * The parser for the flags and arguments of commands. It follows pflag, the Go library that etcdctl
+ * and etcdutl use, so that every command line that works with them means the same here, and a wrong
+ * one gets the same message. oclif's own parser has other rules.
+ */
+
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { errorMessage } from '../../../base/errors.js';
 import {
@@ -21,9 +27,15 @@ export interface ParsedArguments<Declared extends Flags = NoFlags> {
   readonly given: ReadonlySet<string>;
   /** Names of the flags that were given an empty value, or a list with an empty item. */
   readonly givenEmpty: ReadonlySet<string>;
-  /** Names of the flags with `mayBeSwitch` that had no value. They are not in `given`. */
+  /**
+   * Names of the flags that may stand with or without a value (`mayBeSwitch`) and had none, like
+   * `--prefix` in `grep x /app/ --prefix`. They are not in `given`.
+   */
   readonly switches: ReadonlySet<string>;
-  /** Names of the flags for one text, or with `ifRepeated`, that were given two values. */
+  /**
+   * Names of the flags that were given twice, so that a later value replaced an earlier one. Only
+   * flags that take one string, or that declare `ifRepeated`, are listed.
+   */
   readonly replaced: ReadonlySet<string>;
   readonly positionals: readonly string[];
   /** Number of positionals before `--`; undefined if there is no `--`. */
@@ -105,13 +117,19 @@ class Parser {
     else this.#assign(named, this.#next(`--${name}`));
   }
 
-  /** Whether a word follows that is no flag of this command. A value may begin with a dash. */
+  /**
+   * For a flag whose value is optional, decides whether the next word is that value. It is, unless
+   * it is one of this command's flags: a value may begin with a dash too. So `--prefix -wjson` and
+   * `--prefix --yes` have no value, but `--prefix -old` has the value `-old`.
+   */
   #hasValue(): boolean {
     const [word] = this.#rest[0]?.split('=') ?? [];
     if (word === undefined) return false;
     if (word.startsWith('--')) return this.#flags.find(word.slice(2)) === undefined;
     const [first, ...others] = [...word.slice(1)].map((it) => this.#flags.findShort(it)?.flag);
     if (!word.startsWith('-') || first === undefined) return true;
+    // The word begins like a short flag. A switch may be followed by more short flags, and any
+    // other flag by one of its allowed values.
     if (first.type === 'boolean') return others.includes(undefined);
     return others.length > 0 && !first.options?.includes(word.slice(2));
   }
@@ -169,7 +187,11 @@ export interface CommandLine {
   readonly given: ReadonlySet<string>;
 }
 
-/** Repeats those of some flags that a command line has, for another command. They are not quoted. */
+/**
+ * Returns `--name=value` for each of `names` that the user has given. This carries the user's flags
+ * over into a command line that is suggested in a message. The caller must quote the words for a
+ * shell.
+ */
 export function givenFlags({ flags, given }: CommandLine, names: readonly string[]): string[] {
   return names.filter((name) => given.has(name)).map((name) => `--${name}=${flags[name]}`);
 }

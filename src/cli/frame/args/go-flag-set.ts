@@ -5,8 +5,9 @@ import { HelpRequested } from '../../exit.js';
 import { type ParsedArguments, ParseError, parsedArguments } from './flag-set.js';
 
 /**
- * Parses the command line of a tool that uses Go's `flag` package: flags start with one dash or two
- * and must precede all positionals. If a flag is repeated, the last value counts.
+ * Parses a command line when this program stands in for one of etcd's tools that use Go's `flag`
+ * package, such as etcd-dump-logs. Flags then start with one dash or two, and must precede all
+ * positionals. If a flag is repeated, the last value counts.
  * @throws ParseError with Go's message; HelpRequested
  */
 export function parseGoArguments<Declared extends Flags>(

@@ -8,13 +8,19 @@ import { badArguments } from '../../exit.js';
 import { EMPTY_HINT } from './empty-values.js';
 import type { ParsedArguments } from './flag-set.js';
 
-/** Flags of every command that changes keys, even if it never asks. */
+/**
+ * Flags of every command that changes keys. A command that never asks for confirmation accepts
+ * `--yes` too, so that a script can pass it to all of them.
+ */
 export const CONFIRM_FLAGS = {
   'dry-run': boolFlag('write nothing; show what would be done'),
   yes: boolFlag('do not ask', { short: 'y' }),
 };
 
-/** Flag of every command that brings keys into a cluster. `Session.at` takes its value. */
+/**
+ * Flag of every command that writes keys into a cluster. Pass its value to `Session.at` to connect
+ * to that cluster.
+ */
 export const TO_FLAG = {
   to: valueFlag('string', '', 'write to this endpoint or context:NAME (default: the cluster)', {
     mayBeEmpty: false,
@@ -29,16 +35,23 @@ export const FROM_CLUSTER_FLAG = {
   }),
 };
 
-/** For commands that take their key as a prefix anyway. */
+/**
+ * `--prefix` as a plain switch, for commands such as `ls` that take their key as a prefix anyway.
+ * They accept it so that `KEY --prefix` works in all commands.
+ */
 export const PREFIX_SWITCH = { prefix: boolFlag('take all keys that begin with the key') };
 
-/** Declares `KEY --prefix` for a command that also accepts `--prefix KEY`. */
+/**
+ * Declares a `--prefix` that works in two forms: as a switch after the key (`/app/ --prefix`), and
+ * with the key as its value (`--prefix /app/`). Read it with {@link chosenKeys}.
+ */
 export function prefixFlag(description: string): Flag<'string'> {
   return valueFlag('string', '', description, { mayBeEmpty: true, mayBeSwitch: true });
 }
 
+/** The key or the prefix that a command line selects. */
 export interface ChosenKeys {
-  /** The empty prefix if no key is named. */
+  /** If the command line names no key, this is the empty prefix, which selects all keys. */
   readonly key: string;
   readonly isPrefix: boolean;
   /** The arguments without the key. */
@@ -46,8 +59,13 @@ export interface ChosenKeys {
 }
 
 /**
- * Returns the keys that a command with {@link prefixFlag} is given. The argument with the index
- * `at` is a key only beside `--from` or the switch `--prefix`; otherwise it names a source.
+ * Returns the keys that a command with {@link prefixFlag} is given. An argument of such a command
+ * can be a source, such as a file, or a key. The flags decide which:
+ * - `diff backup.db`: the argument is a source, and all keys are selected.
+ * - `diff backup.db --prefix /app/`: the argument is a source, and the flag has the prefix.
+ * - `diff /app/ --prefix`: the flag has no value, so the argument is the prefix.
+ * - `diff /app/a --from backup.db`: the source is named by a flag, so the argument is a key.
+ * @param at the index of the argument that may be the key
  * @throws CommandFailure
  */
 export function chosenKeys(input: ParsedArguments<{ prefix: Flag<'string'> }>, at = 0): ChosenKeys {
@@ -63,8 +81,9 @@ export function chosenKeys(input: ParsedArguments<{ prefix: Flag<'string'> }>, a
 }
 
 /**
- * Like {@link chosenKeys}, for a command that cannot do without a source. That is named by `--from`
- * or by the arguments before the key, and is returned in `rest`.
+ * Like {@link chosenKeys}, for a command that always needs a source. The source is named either by
+ * `--from` or by the arguments before the key. In both cases it is returned in `rest`.
+ * @param from the value of `--from`; empty if the flag is not given
  */
 export function keysAfterSource(
   input: ParsedArguments<{ prefix: Flag<'string'> }>,

@@ -2,8 +2,9 @@ import { argumentBytes } from '../../../base/argument-bytes.js';
 import { quoteGo } from '../../../base/go-format.js';
 
 /**
- * Formats words like Go's `%q` (`["a" "b"]`) or `%#q`. `%#q` uses back quotes, unless the word
- * contains a back quote or a control character.
+ * Formats a list of words for an error message that must equal etcdctl's. With `"` the result is
+ * that of Go's format `%q`: `["a" "b"]`. With a back quote it is that of `%#q`, which uses back
+ * quotes unless a word contains a back quote or a control character.
  */
 export function quoteWords(words: readonly string[], quote: '"' | '`' = '"'): string {
   const quoted = words.map((word) =>

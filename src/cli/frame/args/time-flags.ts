@@ -1,3 +1,5 @@
+/** Declares and reads the flags whose value is a time: `--time`, `--since` and `--until`. */
+
 import { valueFlag } from '../../../base/flags/declaration.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { type Moment, parseMoment } from '../../../tools/sources/time/moment.js';
@@ -11,7 +13,10 @@ export function timeFlag(description: string) {
   return valueFlag('string', '', `${description}: ${TIME_FORMS}`, { mayBeEmpty: false });
 }
 
-/** Declares `--since`, which kubectl calls `--since-time` if the value is no age. */
+/**
+ * Declares `--since`. It also answers to `--since-time`, which is kubectl's flag for a timestamp,
+ * as opposed to an age such as `10m`.
+ */
 export function sinceFlag(description: string) {
   return { ...timeFlag(description), aliases: ['since-time'] };
 }
@@ -41,7 +46,10 @@ export function periodOf(flags: { readonly since: string; readonly until: string
   return { since, until };
 }
 
-/** @throws CommandFailure if more than one flag of a group is given */
+/**
+ * Checks flags that exclude each other.
+ * @throws CommandFailure if more than one flag of a group is given
+ */
 export function requireAtMostOne(given: ReadonlySet<string>, ...groups: string[][]): void {
   for (const group of groups) {
     const [one, other] = group.filter((name) => given.has(name));

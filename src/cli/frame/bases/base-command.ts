@@ -28,7 +28,7 @@ export interface Invocation {
   ) => Promise<number>;
   /** Set for the commands that `batch` runs. */
   readonly batch?: BatchContext | undefined;
-  /** oclif's configuration. The shortcut has none. */
+  /** oclif's configuration. Absent if the command was started without oclif; see `hasShortcut`. */
   readonly config?: Config;
 }
 
@@ -63,14 +63,23 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   static hasShortcut = false;
   /** The flags that only `etcdkit` accepts, if other programs have the command too. */
   static etcdkitFlags: readonly string[] | undefined;
-  /** Set by a command that etcd lacks but `etcdctl` offers, so that it refuses empty values. */
+  /**
+   * Marks a command that the real etcdctl lacks, but that this program also offers under the name
+   * `etcdctl`, such as `batch`. Such a command follows etcdkit's stricter rules: for example, it
+   * refuses empty values. Commands that only `etcdkit` offers do so without this mark.
+   */
   static isOwn: boolean | undefined;
   /**
-   * Whether the command changes the cluster of the global flags, perhaps `unless` a flag is given.
-   * On a terminal it then asks first if a variable wins over `--context`.
+   * Whether the command changes the cluster that the global flags name. `{ unless: 'data-dir' }`
+   * means that it does, except when that flag is given. If a variable such as ETCDCTL_ENDPOINTS
+   * overrides `--context`, such a command asks a user at a terminal before it goes on.
    */
   static changesCluster: boolean | { readonly unless: string } | undefined;
-  /** Whether a missing file or answer is a verdict with the exit code 1, and not 6 or 2. */
+  /**
+   * Set by commands such as `verify`, for which a missing file or a server that does not answer is
+   * a finding. They exit with 1 then, as for any other finding. Other commands of etcdkit exit with
+   * 6 for a missing file, and with 2 for a failed connection.
+   */
   static givesVerdict: boolean | undefined;
 
   /**
@@ -87,7 +96,10 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   }
 
   readonly invocation: Invocation;
-  /** Whether the first argument begins another command line, which has flags of its own. */
+  /**
+   * Whether the command's own flags must precede its first argument, because the arguments are the
+   * command line of another program. In `exec npm test --watch`, the flag belongs to npm.
+   */
   protected readonly hasFlagsFirst: boolean = false;
   #parsed: ParsedArguments<Flags> | undefined;
 
@@ -140,6 +152,7 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   }
 
   /**
+   * Parses the command line, applies the checks that all commands share, and calls {@link execute}.
    * @throws ParseError, HelpRequested, CommandFailure
    */
   override async run(): Promise<void> {
@@ -159,6 +172,8 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
     try {
       await this.execute(input as unknown as ParsedArguments<Declared>);
     } catch (error) {
+      // The commands of etcd's tools keep etcd's exit codes, unless etcdkit's flag `--from` is
+      // used.
       if (command.givesVerdict || (!isOwn && !input.given.has('from'))) throw error;
       throw (await import('./command-rules.js')).withDocumentedCode(error);
     }
@@ -222,6 +237,7 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
   protected abstract execute(input: ParsedArguments<Declared>): Promise<void>;
 }
 
+/** The global flags that say which cluster to talk to, and as which user. */
 const CLUSTER_FLAGS: readonly string[] = [...CONNECTION_FLAGS, 'password', 'auth-jwt-token'];
 
 /** Adds the global flags of `batch` to the command line of one of its commands. */

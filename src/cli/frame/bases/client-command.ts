@@ -15,9 +15,12 @@ import { callFailure, Session } from '../connection/session.js';
 import { BaseCommand } from './base-command.js';
 
 /**
- * When the `--command-timeout` of a command starts to run; `none` for a command without a deadline.
- * With `before-setup` the variable ETCDCTL_COMMAND_TIMEOUT has no effect, because etcdctl sets the
- * deadline before it reads the environment.
+ * When the time of `--command-timeout` starts to run. Each of etcdctl's commands follows one of
+ * these rules, and ours does the same:
+ * - `before-setup`: before the client connects and logs in. The variable ETCDCTL_COMMAND_TIMEOUT
+ *   then has no effect, because etcdctl sets the deadline before it reads the environment.
+ * - `after-setup`: when the client has logged in.
+ * - `none`: never; the command waits without a limit.
  */
 export type DeadlineRule = 'before-setup' | 'after-setup' | 'none';
 
@@ -99,7 +102,11 @@ export abstract class ClientCommand<
     return keysOfCluster(String(stored ?? ''), path, this.terminal);
   }
 
-  /** etcdctl logs each failed attempt as JSON. etcdkit's error says the same in words. */
+  /**
+   * Whether the client logs each failed attempt of a request, as the line of JSON that etcdctl
+   * prints. Under the name `etcdkit` that is left out unless the user is debugging, because the
+   * final error says the same in plain words.
+   */
   #logsAttempts(isDebugging: boolean): boolean {
     const { program, terminal } = this.invocation;
     return program !== 'etcdkit' || isDebugging || Boolean(terminal.environment.ETCD_CLIENT_DEBUG);
@@ -146,8 +153,8 @@ export abstract class ClientCommand<
   }
 
   /**
-   * Prints which layer of the connection failed. Called after the command has printed its own line
-   * about the failed call.
+   * Prints at which step the connection failed, for example the DNS lookup, the TCP connection or
+   * the TLS handshake. Called after the command has printed its own line about the failed call.
    */
   protected async tellBrokenLayer(session: Session, error: unknown): Promise<void> {
     const cause = error instanceof CommandFailure ? error.cause : error;

@@ -1,4 +1,7 @@
-/** Rules for etcdkit's own commands and flags. `BaseCommand` loads them only when they may apply. */
+/**
+ * Safety checks and exit codes that etcdkit adds to the behaviour of etcd's tools. They concern
+ * rare cases, so `BaseCommand` loads this file only when one of the cases may have occurred.
+ */
 
 import { errorMessage, isError } from '../../../base/errors.js';
 import type { Flags } from '../../../base/flags/declaration.js';
@@ -12,8 +15,10 @@ import { agrees } from '../terminal/prompt.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 /**
- * A variable wins over `--context`, as scripts expect. Someone at a terminal has more likely
- * forgotten it, and so is asked before a write.
+ * Asks for confirmation if a command is about to change another cluster than `--context` names.
+ * That happens if a variable such as ETCDCTL_ENDPOINTS is set, because variables win over the
+ * context. Scripts expect this, but a person at a terminal has more likely forgotten the variable.
+ * @param changes the command's `changesCluster`
  * @throws CommandFailure unless the user agrees
  */
 export async function confirmCluster(
@@ -36,8 +41,12 @@ export async function confirmCluster(
 }
 
 /**
- * A flag that is given twice keeps its last value. That is refused where it would lose data or
- * access, and otherwise told, unless the flag only overrides a default.
+ * Checks the flags that were given twice. The parser keeps only the last value, but the user may
+ * expect both to count, as in `--to a --to b`.
+ * - A flag whose first value must not be lost declares `ifRepeated: 'refuse'`, and is refused.
+ * - A flag with a default is usually repeated on purpose, to override an earlier choice. It is
+ *   accepted silently, unless it declares `ifRepeated: 'warn'`.
+ * - Any other flag gets a warning.
  * @throws CommandFailure
  */
 export function checkReplaced(
@@ -48,6 +57,8 @@ export function checkReplaced(
 ): void {
   for (const name of names) {
     const flag = flags[name];
+    // etcd's own flags behave as in etcd's tools. A flag that etcdkit has added to one of etcd's
+    // commands is recognized by `mayBeEmpty: false`.
     if (flag === undefined || !(isOwn || flag.mayBeEmpty === false)) continue;
     const text = `--${name} is given more than once`;
     if (flag.ifRepeated === 'refuse') throw badArguments(`${text}, but takes one value`);
@@ -56,7 +67,11 @@ export function checkReplaced(
   }
 }
 
-/** Gives a general error the exit code of its cause: no connection, or a missing file. */
+/**
+ * Replaces the general exit code 1 by a more specific one if the error's chain of causes allows it:
+ * 2 if no connection could be made, and 6 if a file is missing. Other errors are returned
+ * unchanged.
+ */
 export function withDocumentedCode(thrown: unknown): unknown {
   const error = toolFailure(thrown);
   const known = error instanceof CommandFailure ? error : undefined;

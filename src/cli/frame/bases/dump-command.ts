@@ -6,7 +6,10 @@ import { DatabaseCommand } from './database-command.js';
 /** Lines are written together up to this many characters. */
 const BATCH_LENGTH = 64 * 1024;
 
-/** Base of the commands of etcd-dump-db. Formats: `simple`, and `json` with one object per line. */
+/**
+ * Base of the `dump-db` commands, which print the contents of a database file as etcd's tool
+ * etcd-dump-db does. Their formats are `simple`, and `json` with one object per line.
+ */
 export abstract class DumpCommand<
   Declared extends Flags = NoFlags,
 > extends DatabaseCommand<Declared> {

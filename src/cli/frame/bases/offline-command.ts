@@ -15,6 +15,8 @@ export abstract class OfflineCommand<Declared extends Flags> extends BaseCommand
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
 
   protected override init(): Promise<void> {
+    // Reading files means computing many checksums. The faster native code is loaded only if there
+    // turns out to be enough work for it.
     offerNativeCrc32c(loadNativeCrc32c);
     return super.init();
   }

@@ -6,8 +6,8 @@ import type { ProgramName, Section } from '../catalog/programs.js';
 import { BaseCommand } from './base-command.js';
 
 /**
- * Base of the commands that run a proxy until a signal ends the process. They take no global flags
- * and read no environment variables.
+ * Base of `gateway start` and `grpc-proxy start`, which run a proxy until a signal ends the
+ * process. They take no global flags, and no environment variable sets their flags.
  */
 export abstract class ProxyCommand<Declared extends Flags> extends BaseCommand<Declared> {
   static override section: Section = 'Server commands';

@@ -18,11 +18,15 @@ import { OfflineCommand } from './offline-command.js';
 /** Values of ETCD_VERIFY for which a restored directory is checked, as in etcd. */
 const DIRECTORY_CHECKS = ['all', 'storage_wal'];
 
+/** Returns the directory to create: that of `--data-dir`, or `NAME.etcd` as in etcd. */
 export function dataDirectoryOf(flags: RestoreFlags): string {
   return flags['data-dir'] || `${flags.name}.etcd`;
 }
 
-/** Base of the commands that create a data directory from a snapshot. */
+/**
+ * Base of `snapshot restore` and `backup restore`. Both create a member's data directory from a
+ * snapshot, take the same flags for it, and give the same warnings about the restored data.
+ */
 export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS> {
   // oclif collects inherited static properties for its manifest, but stops at the first class that
   // declares none. This class therefore has to declare a static property.
@@ -39,7 +43,12 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     return formatOf(flags.format);
   }
 
-  /** Returns where to unpack a snapshot, so that {@link restore} can move it instead of copying it. */
+  /**
+   * Returns the start of the path of a temporary directory into which a compressed or encrypted
+   * snapshot should be unpacked. It is on the file system of the new data directory, so that
+   * {@link restore} can move the snapshot there instead of copying it. Returns undefined if the
+   * snapshot cannot be moved, because it has to be converted to etcdkit's format.
+   */
   protected async keptPrefix(flags: RestoreFlags): Promise<string | undefined> {
     if (flags.format !== 'etcd') return undefined;
     const { unpackingPrefix } = await import(
@@ -80,6 +89,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     );
   }
 
+  /** Translates the flags into the options of the restore. */
   protected directoryOptions(
     path: string,
     flags: RestoreFlags,
@@ -102,7 +112,12 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     };
   }
 
-  /** Makes a state from backups fit its quota, and warns if its users are of another time. */
+  /**
+   * Prepares a snapshot that was built from a backup and the changes stored after it. Those changes
+   * can make the database too large for the cluster's quota, in which case earlier revisions are
+   * dropped. They do not include changes of users and roles, so the user is warned if those may
+   * have been different at the restored revision.
+   */
   protected async prepareBackup(backup: RecoveredSnapshot): Promise<void> {
     const { fitQuota } = await import('../../../tools/backup/restore/fit-quota.js');
     const notice = await fitQuota(nodeFs, backup);
@@ -123,7 +138,10 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     return alarms;
   }
 
-  /** Warns if the restored database is that of a member whose log has later changes. */
+  /**
+   * Warns if the user has restored a database from a member's data directory, and the write-ahead
+   * log there has changes that the database does not contain yet.
+   */
   protected async tellLaterChanges(path: string): Promise<void> {
     const { laterChanges } = await import('../../../tools/replay/examination/later-changes.js');
     const later = await laterChanges(nodeFs, path);
@@ -134,7 +152,7 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
     );
   }
 
-  /** The least level of the log lines that are shown. etcd's tools log each step of a restore. */
+  /** The lowest level of the log lines that are shown. etcd's tools log each step of a restore. */
   protected get logLevel(): LogLevel {
     return 'info';
   }

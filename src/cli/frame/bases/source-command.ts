@@ -25,10 +25,14 @@ import type { Session } from '../connection/session.js';
 import { ClientCommand } from './client-command.js';
 
 /**
- * Base of the commands that read databases from files, backups, data directories or running servers.
+ * Base of the commands that read keys and their history from a source: a running cluster, a
+ * database file, a data directory or backups. It opens the sources that the user has named, closes
+ * them afterwards, and reports if they lack a part of what was asked for.
  */
 export abstract class SourceCommand<Declared extends Flags> extends ClientCommand<Declared> {
   protected override init(): Promise<void> {
+    // Reading files means computing many checksums. The faster native code is loaded only if there
+    // turns out to be enough work for it.
     offerNativeCrc32c(loadNativeCrc32c);
     return super.init();
   }
@@ -42,8 +46,10 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
   }
 
   /**
-   * Answers a question from some sources, and prints the answer and what it may lack.
-   * @param requests undefined stands for the cluster of `--endpoints`, with the past of its context
+   * Runs a question of `tools/read`, such as a search or a listing, on some sources. Prints the
+   * answer, and a notice if the answer may be incomplete.
+   * @param requests the sources. An undefined item stands for the cluster of `--endpoints`. If that
+   *   cluster's context names backups or a data directory, they supply its compacted history.
    */
   protected answer<Part, Summary>(
     requests: readonly [KeysRequest | undefined, ...KeysRequests],
@@ -56,8 +62,9 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
   }
 
   /**
-   * Runs `work` with the keys of sources, and then says what it may have missed.
-   * @param requests undefined stands for the cluster of `--endpoints`, with the past of its context
+   * Opens some sources and passes them to `work`. Afterwards prints a notice if the sources lacked
+   * something that `work` has asked for, such as a range of revisions.
+   * @param requests the sources, as for {@link answer}
    * @param scope the only keys that `work` reads
    * @param onProgress default: shows a progress line, except with `-w json`
    */
@@ -76,14 +83,15 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
     );
   }
 
+  /** Collects what the functions of `cli/sources` need to know about this command. */
   protected readerOf(session: Session): Reader {
     const { terminal, format, parsedArguments } = this;
     return { session, terminal, format, flags: parsedArguments.flags };
   }
 
   /**
-   * Like `withSource`, but the location may be an endpoint. Only then are the flags of the
-   * connection used.
+   * Opens one source for `work`. Unlike `withSource`, this also accepts the address of a running
+   * cluster. The connection flags, such as `--cacert` and `--user`, are read only in that case.
    */
   protected async withAnySource<T>(
     request: SourceRequest,

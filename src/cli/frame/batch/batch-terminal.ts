@@ -1,3 +1,5 @@
+/** Handles the output of the commands that `batch` runs. */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { isUtf8 } from 'node:buffer';
 import type { Readable } from 'node:stream';
@@ -9,7 +11,7 @@ import type { Terminal } from '../terminal/terminal.js';
 
 /** Maximum number of bytes of a command's output that are kept in memory. */
 const MAX_CAPTURED_BYTES = 256 * 1024 * 1024;
-/** Number of bytes of such output that are encoded at once. */
+/** Number of bytes of captured output that {@link resultLine} encodes at once. */
 const PART_BYTES = 1024 * 1024;
 
 /**
@@ -44,9 +46,9 @@ export class CapturedOutput {
 }
 
 /**
- * The terminal for the commands of a batch. Each command writes to its own {@link CapturedOutput}, even
- * if several run at the same time. A command without a CapturedOutput writes to the terminal of the
- * batch.
+ * The terminal for the commands of a batch. A command that runs within {@link capturing} writes to
+ * its own {@link CapturedOutput}, even if several run at the same time. Any other command writes to
+ * the terminal of `batch` itself.
  */
 export class BatchTerminal implements Terminal {
   readonly environment: Terminal['environment'];
@@ -90,7 +92,8 @@ export class BatchTerminal implements Terminal {
   };
 
   error(content: string | Uint8Array): void {
-    // The errors that follow an interruption are only its effects.
+    // Ctrl-C at the prompt closes the command's connections. The errors that this causes would only
+    // confuse the user.
     if (this.interruption?.aborted) return;
     const output = this.#output.getStore();
     if (output === undefined) this.#terminal.error(content);
@@ -104,8 +107,9 @@ export class BatchTerminal implements Terminal {
 }
 
 /**
- * Yields a line of JSON with the outcome and the output of a command. Binary output is encoded in
- * base64. With its escapes, the line may be longer than a string can be.
+ * Yields the line that `batch --results` prints for a command: a JSON object with the fields of
+ * `outcome`, and with `stdout` and `stderr`. Binary output is encoded in base64. The line comes in
+ * parts, because with JSON's escapes it may exceed the maximum length of a string.
  */
 export function* resultLine(outcome: object, output: CapturedOutput): Output {
   yield JSON.stringify(outcome).slice(0, -1);

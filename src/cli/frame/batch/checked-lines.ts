@@ -1,3 +1,8 @@
+/**
+ * Reads the input of `batch`, and checks its lines before the first one runs. A script with a
+ * typing error in line 50 should fail at once, not after 49 commands have changed the cluster.
+ */
+
 import { createReadStream, ReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
@@ -14,21 +19,25 @@ import { LineError } from './split-line.js';
 const MAX_LINE_BYTES = 64 * 1024 * 1024;
 
 /**
- * A pipe is read ahead until it ends. But its writer may be waiting for an answer, or may never
- * stop, so the first command also starts after a pause, a time or a number of characters.
+ * To check all lines first, a pipe is read to its end before the first command starts. But the
+ * program that writes to the pipe may be waiting for an answer, or may never stop. So reading ahead
+ * also ends when no input arrives for `PAUSE_MILLIS`, after `MAX_AHEAD_MILLIS` in all, or after
+ * `MAX_AHEAD_LENGTH` characters.
  */
 const PAUSE_MILLIS = 250;
 const MAX_AHEAD_MILLIS = 5_000;
 const MAX_AHEAD_LENGTH = 64 * 1024 * 1024;
 
 type CheckLine = (text: string) => void;
+/** The lines of the input. Each item has the lines that arrived together. */
 type Groups = AsyncGenerator<string[]>;
 
 /**
- * Yields the lines of a batch, after it has checked as many as can be known: all of a
- * file, and those that a pipe has delivered. Where each line gets an answer before the next one is
- * written, the lines are not checked here, so that a wrong one fails like any other command.
- * @param printsResults whether a program can read the outcome of each line
+ * Yields the lines of a batch. How many are checked in advance depends on the input:
+ * - A file is read twice, and all its lines are checked before the first is yielded.
+ * - Of a pipe, the lines that have arrived so far are checked; see {@link pipedLines}.
+ * - Lines that are typed on a terminal are not checked. A wrong one fails like any other command.
+ * @param printsResults whether `--results` is set
  * @param checkLine throws a LineError for a line that cannot be run
  * @throws CommandFailure if a line is refused, or the input cannot be read
  */
@@ -52,6 +61,12 @@ export async function* checkedLines(
   for await (const lines of groups) yield* lines;
 }
 
+/**
+ * Reads ahead as far as the limits above allow, checks those lines, and yields them. Later lines
+ * are checked as they arrive.
+ * @param isRedirectedFile whether stdin is a file, which surely ends, so that no time limit is
+ *   needed
+ */
 async function* pipedLines(
   groups: Groups,
   isRedirectedFile: boolean,
@@ -73,6 +88,8 @@ async function* pipedLines(
       break;
     arrived = isRedirectedFile ? await next : await unlessPaused(next);
   }
+  // With `--results`, a pause means that a program writes one line and waits for its result. Such a
+  // program gets a failed result for a wrong line, and can go on, so nothing is checked here.
   const isDialogue = printsResults && arrived === undefined;
   let count = 0;
   const checked = (lines: string[]): string[] => {
@@ -89,13 +106,16 @@ async function* pipedLines(
 /** Returns the result, or undefined if it takes longer than a pause. */
 function unlessPaused<Result>(result: Promise<Result>): Promise<Result | undefined> {
   return new Promise((resolve, reject) => {
-    // If this process was held up, input that has arrived meanwhile is read before setImmediate.
+    // The timer may also fire because this process was not scheduled for a while. Input that has
+    // arrived meanwhile is read before `setImmediate` fires, so such a delay is not taken for a
+    // pause.
     const timer = nodeClock.setTimer(PAUSE_MILLIS, () => setImmediate(() => resolve(undefined)));
     result.finally(() => timer.cancel()).then(resolve, reject);
   });
 }
 
 /**
+ * Checks some lines, and throws a CommandFailure with the number of the first wrong one.
  * @param before the number of earlier lines
  * @param started the number of lines that have been run
  * @returns the number of the last line

@@ -1,3 +1,5 @@
+/** Finds the mistakes in a line of `batch` that can be found without running its command. */
+
 import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
 import { type FoundCommand, findCommand, UnknownCommandError } from '../args/command-tree.js';
 import { ParseError, parseArguments } from '../args/flag-set.js';
@@ -58,7 +60,10 @@ export function lineCheck({ program, commands, terminal }: Invocation): (text: s
   };
 }
 
-/** A group without a known command would print its help page and count as a success. */
+/**
+ * Refuses a line that names only a group of commands, such as `lease`. Run on its own, such a line
+ * would print a help page and exit with 0, so the batch would go on as if it had done its work.
+ */
 function checkGroup({ path, node, argv }: FoundCommand): void {
   if (argv.some((word) => /^(?:-h|--help|-v|--version)$/.test(word))) return;
   const words = path.map(({ name }) => name).join(' ');

@@ -1,3 +1,8 @@
+/**
+ * The history of the interactive prompt of `batch`, which the arrow keys recall. It is saved in a
+ * file between sessions. Lines that may contain a password are neither recalled nor saved.
+ */
+
 import { appendFile, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isErrno } from '../../../base/platform/errno.js';
@@ -11,14 +16,22 @@ import type { Terminal } from '../terminal/terminal.js';
 const MAX_LINES = 1_000;
 const MAX_LINE_LENGTH = 4_096;
 
-/** They are matched against the text, not its words, so that a mistyped line counts too. */
+/**
+ * Patterns of lines that may contain a secret. They are matched against the raw text and allow for
+ * abbreviations, so that they also catch a mistyped line, which cannot be parsed.
+ */
 const SECRETS = [
+  // --password, --auth-jwt-token
   /(^|\s)-\S*(pas+w|token)/i,
+  // --user NAME:PASSWORD and -u NAME:PASSWORD
   /(^|\s)-\S*use?r[=\s]+('[^']*|"[^"]*|\S*):/,
   /(^|\s)-u.*:/,
+  // user add NAME:PASSWORD, and a password as a further argument
   /(^|\s)us(er?)?\s.*:/,
   /(^|\s)us(er?)?\s+(add|passwd)\s+\S+\s+[^\s-]/,
+  // A URL with credentials or a signature
   /:\/\/[^\s/]*:[^\s/]*@|[?&]sig=/,
+  // A put whose key or value speaks of a secret
   /(^|\s)pu?t?\s.*(passw|pwd|secret|token|credential)/i,
 ];
 
@@ -28,7 +41,10 @@ export function isPrivateLine(line: string): boolean {
   return SECRETS.some((pattern) => pattern.test(line));
 }
 
-/** The lines of earlier prompts, in a private file. The prompt also works without the file. */
+/**
+ * The lines that were typed at this and earlier prompts, in a file that only the user can read. If
+ * the file cannot be used, there is one warning, and the history lasts only for this session.
+ */
 export class PromptHistory {
   /** The newest first. */
   #lines: string[] = [];
@@ -53,7 +69,11 @@ export class PromptHistory {
     return this.#lines;
   }
 
-  /** @param isCommand if not, it may be a password typed at the wrong moment, and is not saved */
+  /**
+   * Adds a line that the user has typed.
+   * @param isCommand whether the line begins with a known command. Any other line may be a password
+   *   that was typed at the wrong moment, so it can be recalled but is not saved in the file.
+   */
   async add(line: string, isCommand: boolean): Promise<void> {
     if (isPrivateLine(line) || line === this.#lines[0]) return;
     this.#lines = [line, ...this.#lines].slice(0, MAX_LINES);

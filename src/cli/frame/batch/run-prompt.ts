@@ -1,3 +1,5 @@
+/** The interactive prompt that `etcdkit batch` shows on a terminal. */
+
 import { shownText } from '../../../base/shown-key.js';
 import { ExitCode } from '../../exit.js';
 import { findCommand, UnknownCommandError } from '../args/command-tree.js';
@@ -58,7 +60,11 @@ async function readAndRun(options: PromptOptions, runner: LineRunner): Promise<n
   }
 }
 
-/** Waits for an interrupted command too, so that nothing goes on behind the next prompt. */
+/**
+ * Runs a line and returns its exit code, or undefined if it has no command. Ctrl-C closes the
+ * command's connections. This still waits until the command has ended, so that it cannot go on
+ * writing keys while the user already sees the next prompt.
+ */
 function runLine(
   line: string,
   runner: LineRunner,
@@ -77,7 +83,10 @@ function runLine(
   });
 }
 
-/** Names the cluster, in the order in which the settings win. */
+/**
+ * Returns the name of the cluster for the prompt. As when connecting, `--endpoints` wins over the
+ * variable ETCDCTL_ENDPOINTS, and both win over `--context`.
+ */
 function clusterName(
   { flags, given }: BatchContext['input'],
   environment: Invocation['terminal']['environment'],

@@ -1,11 +1,17 @@
+/**
+ * Splits a line of `batch` into words, with the quoting rules of a shell.
+ *
+ * Users paste lines from shell scripts, so this also recognizes the syntax that a shell would
+ * interpret and `batch` does not, and refuses it. Taken literally, such text would become an
+ * argument: `del a >/dev/null` would delete all keys from `a` to `>/dev/null`.
+ */
+
 import { argumentBytes, argumentText } from '../../../base/argument-bytes.js';
 
 /**
- * Recognizes what a shell would interpret and `batch` does not. Taken literally, such text becomes
- * an argument: `del a >/dev/null` would delete the range from `a` to `>/dev/null`.
+ * Replaces each quoted part of a word before the word is searched for shell syntax, because quoted
+ * text has no special meaning. It is Unicode's object replacement character.
  */
-
-/** Stands for a quoted part of a word. */
 const QUOTED = '\ufffc';
 
 const EXPANSION = /\$[\w{([@*#?$!-]/;
@@ -23,10 +29,16 @@ const SYNTAX: readonly (readonly [RegExp, string])[] = [
   [/^~/, 'a home directory'],
 ];
 
-/** Flags, URLs and IPv6 addresses, which no file's name matches, so that a shell passes them on. */
+/**
+ * Words in which `*`, `?` and `[` are allowed: flags, URLs and IPv6 addresses. No file has such a
+ * name, so a shell would pass these words on unchanged too.
+ */
 const NO_PATTERN = /^--|^[a-z]+:\/\/|^\[[\da-f:]+\]:\d/i;
 
-/** Keywords and built-in commands. They decide whether and how the following lines run. */
+/**
+ * A shell's keywords and built-in commands. A line that begins with one is refused, because in a
+ * shell it may decide whether and how the following lines run.
+ */
 const SHELL_WORDS: ReadonlySet<string> = new Set(
   `! . : [ [[ { } alias break case cd command continue declare do done echo elif else esac eval exit
   fi for function if local printf read readonly return select set shift source test then time trap
@@ -75,7 +87,7 @@ export function splitLine(text: string): string[] {
   for (let at = 0; at < line.length; ) {
     const character = line.charAt(at);
     if (character === '#' || character === '\r') {
-      // A file with such line ends would be read as one command, or as one comment.
+      // A file whose lines end with a lone CR would be read as one command, or as one comment.
       if (/\r[^\r]/.test(line.slice(at)))
         throw new LineError('lines must end with LF or CRLF, not CR');
       break;
@@ -199,7 +211,8 @@ function syntaxAtStart([first = '', second = '']: readonly string[]): string | u
   if (ASSIGNMENT.test(first) || (first === 'export' && ASSIGNMENT.test(second))) {
     return 'batch does not set variables; set them for batch itself, or use flags';
   }
-  // The shell's `wait` takes nothing but ids of processes and jobs.
+  // `wait` is both a shell's built-in and an etcdkit command. The shell's takes only ids of
+  // processes and jobs, so with any other argument the line means ours.
   if (first === 'wait' && !/^%?\d*$/.test(second)) return undefined;
   return SHELL_WORDS.has(first) ? `"${first}" belongs to the shell, and batch is none` : undefined;
 }

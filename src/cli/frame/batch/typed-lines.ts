@@ -7,15 +7,16 @@ import { continueBashLine, splitBashLine } from '../completion/bash-words.js';
 import { complete } from '../completion/complete.js';
 
 /**
- * Reads lines from the keyboard, with editing and completion. Between two reads the terminal is in
- * its usual mode, so that a command can ask a question or start an editor.
+ * Reads the lines of the interactive prompt of `batch`, with line editing and completion. Each read
+ * opens and closes its own readline interface. So the terminal is in its usual mode while a command
+ * runs, and the command can ask a question or start an editor.
  */
 export class TypedLines {
   readonly #invocation: Invocation;
   readonly #batch: BatchContext['input'];
   /** Lines that were pasted together with an earlier one. */
   #waiting: string[] = [];
-  /** What was pasted after the last line end. */
+  /** Pasted text after the last line break. The next prompt begins with it. */
   #begun = '';
   #hasEnded = false;
 
@@ -50,9 +51,11 @@ export class TypedLines {
       },
     });
     reader.on('line', (line) => {
-      // The lines of a paste arrive in one turn of the event loop.
+      // All lines of a paste arrive in one turn of the event loop, so close the reader only after
+      // that turn.
       if (this.#waiting.push(line) === 1) setImmediate(() => reader.close());
     });
+    // Ctrl-C clears the line: Ctrl-E moves to its end, and Ctrl-U erases what is before that.
     reader.on('SIGINT', () => {
       reader.write(null, { ctrl: true, name: 'e' });
       reader.write(null, { ctrl: true, name: 'u' });
@@ -70,10 +73,12 @@ export class TypedLines {
     });
   }
 
+  /** Answers the Tab key with the same completions that a shell gets. */
   async #completions(line: string): Promise<CompleterResult> {
     const { program, commands, terminal } = this.#invocation;
     const typed = splitBashLine(line).words;
     const before = typed.slice(typed.length > 1 && typed[0] === program ? 1 : 0, -1);
+    // Keys are completed from the cluster of `batch`, unless the line names a cluster of its own.
     const hasCluster = before.some((word) => /^--(context|endpoints)(=|$)/.test(word));
     const { flags, given } = this.#batch;
     const { globalFlags } = PROGRAMS[program];

@@ -1,3 +1,8 @@
+/**
+ * The commands that `batch` refuses, because they would never end and let the next line run, or
+ * because they need the whole process for themselves.
+ */
+
 /** The oclif ids of the commands that run until they are interrupted. */
 const ENDLESS: ReadonlySet<string> = new Set([
   'backup:follow',

@@ -1,5 +1,8 @@
+/** Chooses the headings under which a help page of `etcdkit` lists the flags of a command. */
+
 import type { ManifestCommand } from './manifest.js';
 
+/** Flags that select, decode or write Kubernetes objects. */
 const KUBERNETES = [
   ...['namespace', 'kind', 'name', 'selector', 'release', 'registry-prefix', 'kubeconfig'],
   ...[
@@ -10,22 +13,28 @@ const KUBERNETES = [
     'encryption-provider-config',
   ],
 ];
-/** In other commands, these are the names of a member, a prefix of keys or a kind of request. */
+/**
+ * These flags concern Kubernetes only in commands that select objects. Elsewhere, `--name` is the
+ * name of a member, `--namespace` a prefix of keys, and `--kind` a kind of request.
+ */
 const OF_OBJECTS_ONLY = ['namespace', 'kind', 'name'];
+/** Flags that name a source to read, such as a file or backups, or that unpack it. */
 const SOURCES = ['from', 'wal-dir', 'identity', 'passphrase-file', 'max-unpacked-bytes'];
+/** Flags that most users need, which are listed first. */
 const USUAL = [
   ...['prefix', 'rev', 'time', 'since', 'until', 'to', 'limit', 'overwrite', 'dry-run', 'yes'],
   'write-out',
 ];
-/** Up to this many flags need no groups. */
+/** A command with at most this many flags lists them all under one heading. */
 const FEW_FLAGS = 8;
 
 const HEADINGS = ['Flags', 'Kubernetes', 'Sources', 'More flags'] as const;
 
 /**
- * Sorts the flags of a command under headings. A flag has one meaning in all commands, so its name
- * decides. A flag that the usage line or an example shows is a usual one.
- * @returns the headings that have flags, each with the names in their given order
+ * Sorts the flags of a command under headings. A flag's name means nearly the same in all commands,
+ * so the name decides. A flag that the usage line or an example shows is listed under the first
+ * heading too, unless it concerns Kubernetes or sources.
+ * @returns the headings that have flags, each with the names of its flags in the order of `names`
  */
 export function flagGroups(
   command: ManifestCommand,

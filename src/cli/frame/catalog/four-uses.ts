@@ -1,3 +1,9 @@
+/**
+ * The layout of `etcdkit --help`. The page lists the commands under the four tasks for which people
+ * use etcdkit, so that they find a command by what they want to do. `own-help.ts` prints it, and
+ * lists the remaining commands below these.
+ */
+
 /** A heading of `etcdkit --help`, with the commands and groups of commands below it. */
 interface Use {
   readonly heading: string;

@@ -1,3 +1,5 @@
+/** The global flags of each program: the flags that all of its commands accept. */
+
 import { boolFlag, type FlagValues, valueFlag } from '../../../base/flags/declaration.js';
 import { ETCD_FORMATS, OUTPUT_FORMATS } from '../../output/output-format.js';
 
@@ -83,7 +85,10 @@ export const GLOBAL_FLAGS = {
   ),
 };
 
-/** The global flags that only etcdkit has. No variable sets them, so no script inherits them. */
+/**
+ * The global flags that only etcdkit has. Unlike the other global flags, they have no ETCDCTL_*
+ * variable, so that a script cannot get a context from its environment by accident.
+ */
 export const CONTEXT_FLAGS = {
   context: valueFlag('string', '', 'take endpoints, certificates and user from this context'),
   'contexts-file': valueFlag(

@@ -1,3 +1,8 @@
+/**
+ * Some of etcd's tools, such as etcd-dump-logs, print their messages with Go's `log` package, which
+ * puts the time before each line. Under their names, this program does the same.
+ */
+
 import { localTime } from '../terminal/tool-log.js';
 import { PROGRAMS, type ProgramName } from './programs.js';
 

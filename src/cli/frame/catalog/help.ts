@@ -1,3 +1,9 @@
+/**
+ * The help pages under the names of etcd's programs, such as `etcdctl`. They have the layout that
+ * those programs get from the Go libraries cobra, pflag and flag. `own-help.ts` has the pages under
+ * the name `etcdkit`.
+ */
+
 import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
 import { columns } from '../../output/columns.js';
 import type { CommandNode, FoundCommand } from '../args/command-tree.js';

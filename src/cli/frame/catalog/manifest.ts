@@ -1,3 +1,9 @@
+/**
+ * Reads oclif.manifest.json, in which the build describes every command and its flags. Help,
+ * completion and the search for a command use it, so that they need not load the code of all
+ * commands.
+ */
+
 import { readFileSync } from 'node:fs';
 import {
   boolFlag,
@@ -64,6 +70,8 @@ export function declaredFlags(flags: ManifestCommand['flags']): Flags {
         aliases: flag.aliases ?? [],
         inherited: helpGroup === INHERITED_GROUP,
         hidden,
+        // The manifest has no field for this. A flag whose value is optional has an empty
+        // `helpValue`.
         mayBeSwitch: flag.helpValue === '',
       };
       if (flag.type === 'boolean') return [name, boolFlag(description, extras)];

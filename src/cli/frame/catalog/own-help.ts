@@ -1,4 +1,8 @@
-/** The help pages under the name `etcdkit`. Under etcd's names they are cobra's: see `help.ts`. */
+/**
+ * The help pages under the name `etcdkit`: examples first, flags in groups, and text wrapped to the
+ * width of the terminal. Under the names of etcd's programs, `help.ts` prints pages in their layout
+ * instead.
+ */
 import type { Flags } from '../../../base/flags/declaration.js';
 import type { CommandNode, FoundCommand } from '../args/command-tree.js';
 import { flagGroups } from './flag-groups.js';
@@ -13,7 +17,10 @@ import {
 import { PROGRAMS } from './programs.js';
 import { fillLines, wrap } from './wrap.js';
 
-/** A longer name of a flag gets a line of its own, so that the descriptions keep their room. */
+/**
+ * The maximum width of the column with the flags' names. A longer name gets a line of its own, so
+ * that the column of descriptions stays wide enough.
+ */
 const MAX_HEAD = 28;
 /** A description that is one long paragraph is split into paragraphs of about this length. */
 const PARAGRAPH_LENGTH = 320;
@@ -140,7 +147,11 @@ async function serverFlagLists(width: number): Promise<string[]> {
   });
 }
 
-/** @param aligned the flags whose descriptions begin in the same column */
+/**
+ * Lists flags with their descriptions.
+ * @param aligned all flags of the page, so that the descriptions begin in the same column under
+ *   every heading
+ */
 function flagList(flags: readonly HelpFlag[], width: number, aligned = flags): string {
   const lengths = aligned.map((flag) => flagHead(flag).length);
   const room = Math.min(MAX_HEAD, Math.floor(width / 3));
@@ -177,7 +188,10 @@ function visibleChildren(node: CommandNode, commands: ManifestCommands): Command
   return [...node.children.values()].filter(({ id = '' }) => commands[id]?.hidden !== true);
 }
 
-/** A long example is continued as in a shell, so that it can still be pasted. */
+/**
+ * Lists examples. A line that is too long is broken with a backslash, as in a shell, so that it can
+ * still be pasted.
+ */
 function exampleList(examples: readonly string[], width: number): string {
   const lines = examples.flatMap((example) => example.split('\n'));
   const text = lines.map((line) => {
@@ -193,7 +207,10 @@ function exampleList(examples: readonly string[], width: number): string {
   return `Examples:\n${text.join('')}`;
 }
 
-/** Fills each paragraph anew. The lines of a table or a list stay apart. */
+/**
+ * Wraps a description to `width`. The lines of a paragraph are joined first. Indented and numbered
+ * lines, which form tables and lists, are wrapped one by one and keep their indentation.
+ */
 function descriptionText(description: string, width: number): string {
   if (description === '') return '';
   const text = description.includes('\n')

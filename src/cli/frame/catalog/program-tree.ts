@@ -1,3 +1,9 @@
+/**
+ * Builds the tree of command words in which `findCommand` searches. The ids `lease:grant` and
+ * `lease:list` become the word `lease` with the children `grant` and `list`. Each name of the
+ * program, such as `etcdctl` or `etcdutl`, has a tree of its own commands.
+ */
+
 import type { Flags } from '../../../base/flags/declaration.js';
 import type { CommandNode } from '../args/command-tree.js';
 import type { ManifestCommands } from './manifest.js';

@@ -1,3 +1,9 @@
+/**
+ * One binary stands in for several programs, and behaves according to the name under which it was
+ * started. This file says how these programs differ, and describes the groups of commands, such as
+ * `lease`, which have no file of their own in `commands/`.
+ */
+
 import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
 import {
   CONTEXT_FLAGS,
@@ -103,7 +109,10 @@ export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
   },
 };
 
-/** Returns the flags that a command has in a program. */
+/**
+ * Returns the flags that a command has in a program. Under the names of etcd's programs, it lacks
+ * those in its `etcdkitFlags`.
+ */
 export function flagsIn<Flag>(
   program: ProgramName,
   command: {

@@ -1,3 +1,5 @@
+/** Wraps the text of help pages and advice to the width of the terminal. */
+
 import type { Terminal } from '../terminal/terminal.js';
 
 const DEFAULT_WIDTH = 80;
@@ -13,7 +15,8 @@ export function textWidth(terminal: Terminal): number {
 
 /**
  * Breaks a line at spaces. Each line of the result ends with a newline.
- * @param head begins the first line; the others are indented as far
+ * @param head text before the first line, such as the name of a flag. The other lines are indented
+ *   by its length.
  */
 export function wrap(text: string, width: number, head = ''): string {
   const lines = fillLines(text.split(' '), width - head.length);

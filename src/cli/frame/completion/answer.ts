@@ -1,3 +1,12 @@
+/**
+ * Answers a shell when the user presses Tab. The completion script (`scripts.ts`) runs this program
+ * with a hidden command such as `__complete`, and with the words typed so far. `complete.ts` finds
+ * the candidates, and this file prints them in the form that the script expects.
+ *
+ * `__complete` speaks the protocol of the Go library cobra, so the scripts that the real etcdctl
+ * has generated work too.
+ */
+
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { isPrintable } from '../../../base/go-format.js';
 import { ExitCode } from '../../exit.js';

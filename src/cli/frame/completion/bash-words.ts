@@ -1,3 +1,9 @@
+/**
+ * Removes and adds bash's quotes for tab completion. Bash passes the unfinished line as it was
+ * typed, and inserts the answer literally. A key may contain spaces, quotes and any other byte, so
+ * the answer must be quoted in a way that fits the quotes that are open at the cursor.
+ */
+
 import { argumentBytes, argumentText } from '../../../base/argument-bytes.js';
 import { isPrintable } from '../../../base/go-format.js';
 
@@ -52,6 +58,8 @@ export function splitBashLine(line: string): BashLine {
   for (let at = 0; at < runes.length; at++) {
     const rune = runes[at] ?? '';
     const next = runes[at + 1];
+    // The branches are, in this order: a space between words, an opening `$'` or `$"`, an opening
+    // plain quote, a closing quote, an ordinary character, and the two kinds of backslash escape.
     if (quote === '' && BLANK.test(rune)) {
       if (isStarted) end();
     } else if (quote === '' && rune === '$' && (next === "'" || next === '"')) {

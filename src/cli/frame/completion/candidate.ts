@@ -1,5 +1,6 @@
 /**
- * A possible completion of the word at the cursor. If it ends with a slash, it may be incomplete.
+ * A possible completion of the word at the cursor, when the user presses Tab. A text that ends with
+ * a slash, such as `/app/`, may be only the start of a key, so the shell adds no space after it.
  */
 export interface Candidate {
   readonly text: string;

@@ -1,3 +1,9 @@
+/**
+ * Finds what the word at the cursor can become: a command, a flag, a flag's value, or an argument.
+ * The kind of an argument is read from the command's usage line, so `<key>` is completed with the
+ * keys of the cluster. Shells (`answer.ts`) and the prompt of `batch` use this.
+ */
+
 import { boolFlag, type Flag, type Flags } from '../../../base/flags/declaration.js';
 import { type CommandNode, type FoundCommand, findCommand } from '../args/command-tree.js';
 import { parseArguments } from '../args/flag-set.js';
@@ -110,6 +116,7 @@ async function serverCompletions(
   return only(onServer.filter(({ text }) => cursor.isAfterDash || !text.startsWith('-')));
 }
 
+/** Returns completions that are whole words, and not the names of files. */
 function only(candidates: readonly Candidate[]): Completions {
   return { lead: '', candidates, isFile: false };
 }

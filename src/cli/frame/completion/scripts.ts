@@ -1,3 +1,8 @@
+/**
+ * The shell scripts that the command `completion` prints. On Tab, a script asks this program for
+ * the candidates, which `answer.ts` prints.
+ */
+
 import type { ProgramName } from '../catalog/programs.js';
 
 /** The shells for which there are completion scripts. */

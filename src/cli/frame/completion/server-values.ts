@@ -1,3 +1,5 @@
+/** Completes the arguments that only the cluster knows: keys, members, leases, users and roles. */
+
 import { Readable } from 'node:stream';
 import { argumentBytes, argumentText } from '../../../base/argument-bytes.js';
 import type { Flags } from '../../../base/flags/declaration.js';
@@ -96,7 +98,8 @@ const READERS: Readonly<Record<ServerSource, Reader>> = {
 /**
  * Returns the keys that start with a prefix, each cut after the next slash, like the entries of a
  * directory. Each request starts after the last "subdirectory" found, so this is fast even in a
- * large keyspace.
+ * large keyspace. If the only entry is a subdirectory, its entries are returned instead.
+ * @param parts how many such single subdirectories may still be entered
  */
 async function keysFrom(client: Client, prefix: Buffer, parts: number): Promise<Buffer[]> {
   const found: Buffer[] = [];
@@ -123,8 +126,9 @@ async function keysFrom(client: Client, prefix: Buffer, parts: number): Promise<
 
 /**
  * Returns the next key, if any, that does not start with the common prefix of the found keys. The
- * list of found keys is truncated, so without this key the shell could complete a prefix that not
- * all matching keys on the server share.
+ * shell completes the word up to the common prefix of all candidates. If the list was cut off after
+ * `/app/a001` to `/app/a200`, it would insert `/app/a`, although `/app/b` exists too. Adding that
+ * key to the list prevents this.
  */
 async function nextOther(
   client: Client,

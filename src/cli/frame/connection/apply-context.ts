@@ -1,3 +1,8 @@
+/**
+ * A context is a named set of connection settings in the user's file of contexts. This file merges
+ * a context into the flags of a command, for `Session`.
+ */
+
 import { defaultValues } from '../../../base/flags/flag-set.js';
 import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
 import { badArguments } from '../../exit.js';
@@ -13,7 +18,10 @@ import {
 import { type EnvironmentTarget, variableOf } from './environment.js';
 import { ReadOnlyGuard } from './read-only-guard.js';
 
-/** A flag or variable for one of a group's settings replaces all that the context has of it. */
+/**
+ * Settings that only make sense together. If a flag or a variable sets one of a group, the context
+ * supplies none of that group. For example, `--cert` must not be combined with the context's `key`.
+ */
 const GROUPS: readonly (readonly string[])[] = [
   ADDRESS_SETTINGS,
   ['cert', 'key'],
@@ -61,6 +69,7 @@ export async function applyContext(
     (GROUPS.find((group) => group.includes(setting)) ?? [setting]).some((each) => chosen.has(each));
   for (const setting of CONTEXT_SETTINGS) {
     if (!(setting in context) || isChosen(setting)) continue;
+    // The context's password belongs to the context's user, and must not be sent for another one.
     if (setting === 'password' && isChosen('user')) continue;
     values[setting] = context[setting];
     given.add(setting);
@@ -72,7 +81,12 @@ export async function applyContext(
   };
 }
 
-/** Returns the flags for a place named `context:NAME`: a session's, without its own cluster. */
+/**
+ * Returns the flags with which to open a second cluster that is named `context:NAME`, as in `--to
+ * context:staging`. They keep the timeouts and limits of the command. Its endpoints, certificates
+ * and login belong to the first cluster, and are reset, so that the context supplies them.
+ * @param own the values of the command's flags
+ */
 export function contextTarget(
   name: string,
   own: Readonly<Record<string, unknown>>,

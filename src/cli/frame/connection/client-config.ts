@@ -1,3 +1,5 @@
+/** Turns the global flags for TLS and for the login into options of the client, for `Session`. */
+
 import type { ClientOptions } from '../../../client/client.js';
 import type { GlobalValues } from '../catalog/global-flags.js';
 import { askSecret } from '../terminal/prompt.js';

@@ -7,12 +7,14 @@ import type { Terminal } from '../terminal/terminal.js';
 const INTERVAL_MILLIS = 5_000;
 
 /**
- * Prints a notice on stderr when a client of a long-running command has been disconnected for a
- * while. Each interruption is reported once.
+ * Checks the connections of a long-running command, such as `make-mirror`, every few seconds, and
+ * prints a notice on stderr if a client is disconnected. The client keeps retrying, so the command
+ * would otherwise seem to hang. Each interruption is reported once.
  */
 export class ConnectionNotices {
   readonly #terminal: Terminal;
   readonly #timer: Timer;
+  /** The disconnected clients that have been reported. */
   readonly #missing = new Set<Client>();
 
   constructor(terminal: Terminal, clock: Pick<Clock, 'setPeriodic'>, clients: readonly Client[]) {

@@ -1,3 +1,10 @@
+/**
+ * Reads and changes the user's file of contexts, `contexts.yaml`. A context gives a name to a
+ * cluster's endpoints, certificates and user, so that `--context prod` replaces those flags. It can
+ * also name the cluster's backups, and mark the cluster as read-only. Users may edit the file by
+ * hand, so every setting is checked.
+ */
+
 import type { Stats } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -26,9 +33,9 @@ import type { Terminal } from '../terminal/terminal.js';
 
 /** The global flags that a context can hold. */
 export const CONTEXT_SETTINGS = [...CONNECTION_FLAGS, 'password'] as const;
-/** The settings that choose the cluster. */
+/** The alternative ways to say where a cluster is. Each context needs one of them. */
 export const ADDRESS_SETTINGS = ['endpoints', 'discovery-srv', 'kubeadm', 'static-pod'] as const;
-/** Files that only a context names for all commands. */
+/** Settings that name a file or a directory, and are not global flags. */
 const FILE_SETTINGS = [
   'identity',
   'passphrase-file',
@@ -38,12 +45,12 @@ const FILE_SETTINGS = [
   'encryption-provider-config',
 ] as const;
 const PATH_SETTINGS: readonly string[] = ['cacert', 'cert', 'key', 'static-pod', ...FILE_SETTINGS];
-/** A path that is stored as it is, and expanded when it is read. */
+/** Matches a path that begins with `~/`. It is stored like that, and expanded when it is read. */
 export const IN_HOME = /^~[/\\]/;
-/** A list of directories and URLs. */
+/** The setting with the directories and bucket URLs that hold the cluster's backups. */
 export const BACKUPS = 'backups';
 export const READ_ONLY = 'read-only';
-/** The kinds of the settings that are no global flags. */
+/** The type of each setting that is not a global flag. */
 const OWN_KINDS = new Map<string, keyof typeof KINDS>([
   [READ_ONLY, 'bool'],
   [BACKUPS, 'locations'],
@@ -52,7 +59,7 @@ const OWN_KINDS = new Map<string, keyof typeof KINDS>([
 const LOCK_ATTEMPTS = 600;
 const LOCK_PAUSE_MILLIS = 50;
 
-/** The values of the flags of `context set`. Paths are absolute. */
+/** The settings of one context, named as the flags of `context set`. Paths are absolute. */
 export type Context = Readonly<Record<string, string | boolean | readonly string[]>>;
 
 interface CommandLine {
@@ -60,7 +67,10 @@ interface CommandLine {
   readonly given: ReadonlySet<string>;
 }
 
-/** The user's file of contexts. All methods throw CommandFailure, and repeat no value of the file. */
+/**
+ * All methods throw CommandFailure. Their messages never quote a setting's value, because it could
+ * be a password.
+ */
 export class ContextsFile {
   readonly path: string;
   readonly #environment: Terminal['environment'];
@@ -87,6 +97,7 @@ export class ContextsFile {
     const entries = Object.entries(this.#mapping(contexts, '"contexts"')).map(
       ([name, settings]) => [name, this.#context(name, settings)] as const,
     );
+    // Whoever can change the file can redirect the user's commands and logins to another server.
     const hasPassword = entries.some(([, { password }]) => password !== undefined);
     const { reads, writes } = accessOfOthers(found.mode);
     if (found.isFile() && (writes || (reads && hasPassword))) {
@@ -124,7 +135,10 @@ export class ContextsFile {
     }
   }
 
-  /** Two commands that change the file at once must not lose a change. */
+  /**
+   * Locks the file's directory, so that two commands that change the file at the same time do not
+   * overwrite each other's change.
+   */
   async #lock(): Promise<DirectoryLock> {
     const { acquireDirectoryLock, DirectoryLockedError } = await import(
       '../../../base/platform/locks/directory-lock.js'
@@ -177,7 +191,7 @@ export class ContextsFile {
     });
   }
 
-  /** A misspelt `read-only` must not be ignored, so every unknown setting is refused. */
+  /** Checks the settings of one context as the file has them, and converts them. */
   #context(name: string, settings: PlainValue): Context {
     const problem = nameProblem(name);
     if (problem !== undefined) throw this.#invalid(problem);
@@ -241,8 +255,8 @@ function applyChanges(document: Document, name: string, changes: Readonly<Partia
 }
 
 /**
- * Splits `user: NAME:PASSWORD` into two settings, so that this password is protected like any other:
- * `context list` hides it, and the file must not be readable by other users.
+ * Splits `user: NAME:PASSWORD` into two settings, so that this password is protected like any
+ * other: `context list` hides it, and the file must not be readable by other users.
  */
 function withSeparatePassword(context: Context): Context {
   if ('password' in context) return context;
@@ -250,11 +264,15 @@ function withSeparatePassword(context: Context): Context {
   return user !== undefined && password ? { ...context, user, password } : context;
 }
 
-/** Whether a value names a file. As on a command line, the kubeconfig `none` does not. */
+/**
+ * Whether the value of a setting is a path. `kubeconfig: none` is not: like `--kubeconfig none`, it
+ * says that no kubeconfig is to be used.
+ */
 export function isPath(setting: string, value: Context[string]): boolean {
   return PATH_SETTINGS.includes(setting) && !(setting === 'kubeconfig' && value === 'none');
 }
 
+/** The types of settings, each with the words that an error uses for it. */
 const KINDS = {
   bool: 'true or false',
   string: 'a text',

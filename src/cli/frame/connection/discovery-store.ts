@@ -1,3 +1,9 @@
+/**
+ * With `--discovery-endpoints`, the members of a new cluster find each other by registering in
+ * another etcd cluster. The member's code may not import the client, so it only declares the
+ * interface {@link DiscoveryStore}. This file implements it, and `serve` passes it in.
+ */
+
 import { prefixEnd } from '../../../base/key-range.js';
 import { Client } from '../../../client/client.js';
 import type { ServiceDiscovery } from '../../../member/bootstrap/cluster-discovery.js';

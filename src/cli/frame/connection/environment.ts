@@ -1,3 +1,9 @@
+/**
+ * As in etcdctl, each global flag can also be set by an environment variable, such as
+ * ETCDCTL_ENDPOINTS for `--endpoints`. This file reads those variables, and prints the resulting
+ * settings for `--debug`.
+ */
+
 import type { Flags } from '../../../base/flags/declaration.js';
 import { assignFlag } from '../../../base/flags/flag-set.js';
 import { formatGoMillis } from '../../../base/go-format.js';

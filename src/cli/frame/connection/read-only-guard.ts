@@ -5,11 +5,20 @@ import { CLIENTS_METHODS } from '../../../protocol/proto/clients-methods.js';
 import { IS_READ, READS } from '../../../protocol/proto/read-requests.js';
 import { TIMES_METHODS } from '../../../protocol/proto/times-methods.js';
 
+/** The calls that only an etcdkit server has, and that change nothing. */
 const OWN_READS = [CLIENTS_METHODS.list.path, TIMES_METHODS.list.path];
 
-/** Refuses every call that is not known to be a read. */
+/**
+ * Enforces a read-only context. The client asks this guard before each call, and the guard refuses
+ * every call that is not known to be a read. So no command can write to such a cluster, whether or
+ * not the command itself knows about contexts.
+ */
 export class ReadOnlyGuard implements CallGuard {
-  /** Public, so that a batch tells this client's settings from those of a client that may write. */
+  /**
+   * The name of the context. The field must not be private: `batch` shares a client between
+   * commands whose options have the same JSON, and a read-only command must not get a client that
+   * may write.
+   */
   readonly context: string;
 
   constructor(context: string) {
@@ -18,6 +27,7 @@ export class ReadOnlyGuard implements CallGuard {
 
   check(path: string, request: Uint8Array | undefined): void {
     if (READS.has(path) || OWN_READS.includes(path)) return;
+    // Some methods read or write depending on the request: a transaction, for example.
     if (request === undefined || !IS_READ.get(path)?.(asBuffer(request))) throw this.refusal();
   }
 

@@ -35,14 +35,19 @@ export interface SessionOptions {
   readonly sharedClients?: SharedClients | undefined;
 }
 
+/** The options that all clients of a session have in common. */
 interface SharedOptions extends Omit<ClientOptions, 'endpoints'> {
   /** Set for a read-only context. */
   readonly guard?: ReadOnlyGuard | undefined;
 }
 
 /**
- * Creates the clients of a command from its global flags and the environment. Evaluates the
- * settings in the same order as etcdctl: variables, discovery, TLS, password, output format, login.
+ * A command's access to a cluster. It works out the endpoints, certificates and login from the
+ * global flags, the environment and the context, creates clients with them, and closes those
+ * clients when the command ends.
+ *
+ * The settings are evaluated in the same order as in etcdctl, so that the same mistake is reported
+ * first: variables, discovery, TLS, password, output format, login.
  */
 export class Session {
   /** All flags of the command, including values from the environment. */
@@ -85,6 +90,10 @@ export class Session {
     return Session.#configured(options, target);
   }
 
+  /**
+   * Completes the flags from a context, a static pod and DNS, reads the TLS files, and asks for a
+   * missing password. Nothing is connected yet.
+   */
   static async #configured(options: SessionOptions, target: EnvironmentTarget): Promise<Session> {
     const { terminal } = options;
     const { values, given } = target;
@@ -138,7 +147,9 @@ export class Session {
   }
 
   /**
-   * Returns the session for the value of `--to`, which is closed with this one.
+   * Returns the session for a second cluster, which a flag such as `--to` or `--from` names. That
+   * session is closed together with this one.
+   * @param flag the name of that flag, for the error message
    * @param place `context:NAME`, or endpoints that are reached with this session's settings; empty
    *   for this session's own cluster
    * @throws CommandFailure
@@ -159,7 +170,11 @@ export class Session {
     return session;
   }
 
-  /** Of this session's settings, only the limits and the file of contexts apply to the result. */
+  /**
+   * Returns the session for `context:NAME`. Its endpoints, certificates and user come from the
+   * context alone. From this session it takes only the timeouts, the size limits and the path of
+   * the contexts file.
+   */
   async #ofContext(name: string): Promise<Session> {
     const known = this.#others.get(name);
     if (known !== undefined) return known;
@@ -171,14 +186,18 @@ export class Session {
   }
 
   /**
-   * Ends a command before it does what would be in vain. The clients refuse writes by themselves.
+   * Lets a command fail early on a read-only context, before it prepares writes that would be
+   * refused. This is only a courtesy: the clients refuse such writes in any case.
    * @throws ToolError if the context is read-only
    */
   requireWritable(): void {
     if (this.#shared.guard !== undefined) throw this.#shared.guard.refusal();
   }
 
-  /** Returns a second session with the same settings. Both must be closed. */
+  /**
+   * Returns a second session with the same settings, whose clients can be closed without closing
+   * those of this one. Both sessions must be closed.
+   */
   another(): Session {
     return new Session(this.values, this.endpoints, this.#shared, this.#options, this.context);
   }
@@ -214,6 +233,7 @@ export class Session {
       throw badArguments(`${endpoint} has its own certificates and user, and excludes --dest-*`);
     }
     const { tls: _tls, user: _user, password: _password, token: _token, ...limits } = this.#shared;
+    // A read-only context protects its own endpoints also when they are named as the destination.
     const guard = this.endpoints.includes(endpoint) ? limits.guard : undefined;
     try {
       return await this.#open({ ...limits, ...access, guard, endpoints: [endpoint] });
@@ -243,8 +263,9 @@ export class Session {
   }
 
   /**
-   * Returns which layer of the connections failed. If the call got no answer, also asks the members
-   * whether they have a leader.
+   * Returns, for each endpoint, at which step a failed call got stuck: for example the DNS lookup,
+   * the TCP connection or the TLS handshake. If the call got no answer in time, this also asks the
+   * members whether they have a leader.
    */
   async diagnoses(error: unknown): Promise<readonly ConnectionDiagnosis[]> {
     const known = diagnosesOf(error);
@@ -277,6 +298,7 @@ export class Session {
   }
 }
 
+/** Returns NAME if the endpoints are just `context:NAME`. */
 function contextIn(endpoints: readonly string[]): string | undefined {
   return endpoints.length === 1 ? contextNameIn(endpoints[0] ?? '') : undefined;
 }
@@ -320,6 +342,10 @@ function clientLogger(terminal: Terminal, name: string | undefined): Logger {
   return new ToolLogger(terminal, isLogLevel(level) ? level : 'info', name, 'client/caller.ts');
 }
 
+/**
+ * Looks up the endpoints in DNS if `--discovery-srv` is given. If none is found, those of
+ * `--endpoints` are used. `serverName` is the name that the servers' certificates must then have.
+ */
 async function discover(
   flags: GlobalValues,
   terminal: Terminal,

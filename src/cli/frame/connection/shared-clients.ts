@@ -6,8 +6,10 @@ export class SharedClients {
   readonly #clients = new Map<string, Client>();
   readonly #logins = new Map<Client, Promise<void>>();
 
-  /** Returns the client with these settings. */
+  /** Returns the client with these settings, and creates it if no earlier command has done so. */
   get(options: InternalClientOptions): Client {
+    // Ctrl-C at the prompt closes the clients to end a command. That command must not get a new
+    // one.
     promptInterruption()?.throwIfAborted();
     // Leave the environment and the logger out of the cache key: all commands of a batch have the
     // same environment, and every logger writes to whichever command is currently running.

@@ -1,3 +1,10 @@
+/**
+ * Implements `--kubeadm` and `--static-pod`. On a node of a Kubernetes control plane, etcd and the
+ * API server run as static pods, whose manifests already name etcd's endpoints and certificates.
+ * This file finds those manifests and takes the settings from them, so that the user need not type
+ * them. k3s and RKE2 keep the same settings in a configuration file of etcd.
+ */
+
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { DecryptionKeys } from '../../../tools/decoding/encrypted-value.js';
@@ -13,19 +20,29 @@ import type { Terminal } from '../terminal/terminal.js';
 import type { EnvironmentTarget } from './environment.js';
 
 const KUBEADM_MANIFESTS = '/etc/kubernetes/manifests';
-/** As kubeadm and RKE2 name it, and as OpenShift does. */
+/** The name of the API server's manifest with kubeadm and RKE2, and its name with OpenShift. */
 const API_SERVERS = ['kube-apiserver.yaml', 'kube-apiserver-pod.yaml'];
-/** Where k3s and RKE2 keep etcd's configuration, seen from each directory on the way. */
+/**
+ * The path of etcd's configuration file with k3s and RKE2, relative to each directory that the user
+ * may name: `/var/lib/rancher/k3s`, its subdirectory `server`, and so on.
+ */
 const RANCHER_CONFIGS = ['server/db/etcd/config', 'db/etcd/config', 'etcd/config', 'config'];
-/** Their EncryptionConfiguration, seen from the directory of that file. */
+/**
+ * The file with the encryption keys of k3s and RKE2, relative to the directory of etcd's
+ * configuration file.
+ */
 const RANCHER_KEYS = '../../cred/encryption-config.json';
-/** A node whose etcd is external has only the API server. */
+/**
+ * The files to look for in a directory, in order of preference. The API server's manifest is among
+ * them because a node whose etcd runs elsewhere has no manifest of etcd.
+ */
 const MANIFESTS = ['etcd.yaml', 'etcd-pod.yaml', ...API_SERVERS, ...RANCHER_CONFIGS];
 /** The client certificate that kubeadm puts beside etcd's own. */
 const KUBEADM_CLIENT = 'healthcheck-client';
 
 /**
- * Sets those of the endpoints and certificates that the user has not given from a static pod.
+ * Takes the endpoints and the certificates from a static pod, except for those that the user has
+ * given.
  * @param path a manifest, etcd's configuration file, or a directory with one of them
  * @throws CommandFailure
  */
@@ -41,10 +58,13 @@ export async function applyStaticPod(
 }
 
 /**
- * Returns the keys that a context names, or else those of the API server at or beside a static pod.
- * The command line has not asked for them, so neither an unusable file nor a missing key is an error.
- * @param stored the file of the context; empty if it names none
- * @param path empty for that of kubeadm
+ * Returns the keys with which the API server encrypts values such as Secrets. They come from the
+ * file that the context names, or else from the file that the API server's manifest names.
+ *
+ * The user has not asked for decryption on the command line. So a file that cannot be used only
+ * causes a warning, and a value that none of the keys decrypts does not fail the command.
+ * @param stored the context's `encryption-provider-config`; empty if it has none
+ * @param path the value of `--static-pod`; empty for kubeadm's directory
  */
 export async function keysOfCluster(
   stored: string,
@@ -64,12 +84,14 @@ export async function keysOfCluster(
   }
 }
 
+/** Returns the path of the API server's EncryptionConfiguration, if the node has one. */
 async function encryptionFileAt(path: string): Promise<string | undefined> {
   const [first = path] = manifestsAt(path || KUBEADM_MANIFESTS);
   const beside = (name: string): string => join(dirname(first), name);
   if (basename(first) === 'config' && isFile(beside(RANCHER_KEYS))) return beside(RANCHER_KEYS);
   const own = basename(first).startsWith('etcd') ? [] : [first];
-  // A pipe has been read already.
+  // Only regular files are read. If `--static-pod` names a pipe, it was emptied when the endpoints
+  // were looked up.
   for (const manifest of [...own, ...API_SERVERS.map(beside)].filter(isFile)) {
     for (const { file } of await settingsOf(await read(manifest), read)) {
       const found = file('encryption-provider-config');
@@ -79,7 +101,10 @@ async function encryptionFileAt(path: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** @throws CommandFailure for the first manifest, if none leads to etcd */
+/**
+ * Returns the settings from the first manifest that says how to reach etcd.
+ * @throws CommandFailure with the problem of the first manifest, if none says so
+ */
 async function connectionAt(path: string): Promise<PodConnection> {
   let failure: CommandFailure | undefined;
   for (const file of manifestsAt(path)) {
@@ -105,7 +130,11 @@ function read(file: string): ReturnType<typeof readConfigFile> {
   });
 }
 
-/** Returns at least one file, which may not exist. */
+/**
+ * Returns the manifests in a directory, or the path itself if it is not a directory. For a
+ * directory without any, this returns the path of the missing `etcd.yaml`, so that the error names
+ * a file.
+ */
 export function manifestsAt(path: string = KUBEADM_MANIFESTS): string[] {
   const isDirectory =
     path === KUBEADM_MANIFESTS || (existsSync(path) && statSync(path).isDirectory());
@@ -118,6 +147,10 @@ function isFile(path: string): boolean {
   return existsSync(path) && statSync(path).isFile();
 }
 
+/**
+ * Chooses the certificate and key with which to connect. etcd's manifest names only the server's
+ * own pair, so kubeadm's client certificate in the same directory is preferred if it exists.
+ */
 function clientPair({ certFile, keyFile, isServerCertificate }: PodConnection): {
   readonly cert: string;
   readonly key: string;

@@ -1,3 +1,5 @@
+/** Helpers for the commands that talk to each member separately, such as `endpoint status`. */
+
 import { contextNameIn } from '../../../tools/sources/endpoint-text.js';
 import { badArguments, ExitCode } from '../../exit.js';
 import { callFailure, type Session } from './session.js';
@@ -26,8 +28,9 @@ export async function targetEndpoints(
 }
 
 /**
- * Checks the argument of a command that visits all members, and so needs the settings for more than
- * the named place.
+ * Checks an endpoint that is given as an argument to a command that goes on to connect to all other
+ * members, such as `doctor`. `context:NAME` is refused there: it would supply certificates for this
+ * one connection only, while `--context NAME` supplies them for all.
  * @throws CommandFailure for `context:NAME`
  */
 export function plainEndpoint(text: string): string {

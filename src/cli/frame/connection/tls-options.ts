@@ -1,3 +1,9 @@
+/**
+ * Reads and checks the files of `--cert`, `--key` and `--cacert`, with etcdctl's error messages.
+ * The code for certificates takes long to load, so `client-config.ts` imports this file only if a
+ * flag concerns TLS.
+ */
+
 import { readFileSync } from 'node:fs';
 import { toUtf8 } from '../../../base/decode-text.js';
 import { errorMessage } from '../../../base/errors.js';

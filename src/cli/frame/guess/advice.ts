@@ -1,3 +1,9 @@
+/**
+ * After a command line of `etcdkit` has failed, tells the user which line was probably meant. For
+ * `etcdkit rm a`, the error is followed by `etcdkit del a`. `corrections.ts` finds such lines, and
+ * this file decides whether to show them, and words the advice. A suggested line is never run.
+ */
+
 import { existsSync } from 'node:fs';
 import { errorMessage } from '../../../base/errors.js';
 import { shellWord } from '../../../base/shell-word.js';
@@ -22,14 +28,17 @@ interface FailedLine {
 /** How many other commands are named for a flag that the typed command lacks. */
 const MAX_OWNERS = 6;
 
-/** Returns the whole report of a line with an unknown command, or with flags that cannot be parsed. */
+/**
+ * Returns the whole report of a line with an unknown command, or with flags that cannot be parsed.
+ */
 export async function wrongLineReport(
   error: UnknownCommandError | ParseError,
   failed: FailedLine,
 ): Promise<string> {
   const [headline] = error.message.split('\n');
   const corrections = await correctionsFor(failed);
-  // A value that cannot be parsed, and that nothing has corrected, would only fail again.
+  // If the error is about a flag's value and the suggested line still has that value, the line
+  // would only fail again. Point to the help instead.
   const value = /^invalid argument "(.*?)" for/s.exec(error.message)?.[1];
   const isRepetition = value !== undefined && corrections.some(({ line }) => hasValue(line, value));
   const advice =
@@ -49,6 +58,8 @@ export async function adviceAfterFailure(error: unknown, failed: FailedLine): Pr
   const code = error instanceof CommandFailure ? error.exitCode : undefined;
   const words = failed.found?.path.slice(1).map(({ name }) => name) ?? [];
   const isAbbreviated = words.some((word) => !failed.argv.includes(word));
+  // Only some failures suggest that another command was meant: bad arguments, a missing file, or a
+  // command word that was abbreviated and may have been expanded to the wrong command.
   if (!isAbbreviated && code !== ExitCode.BadArguments && code !== ExitCode.Io) return '';
   const corrections = (await correctionsFor(failed)).filter(
     ({ isRewritten, command }) =>
@@ -74,6 +85,7 @@ function correctionsText(corrections: readonly Correction[], failed: FailedLine)
     .join('');
 }
 
+/** Returns the sentence that is printed above a suggested line, without its colon. */
 function leadOf(correction: Correction, { found, commands }: FailedLine): string {
   const { command, explanation, unknownFlags } = correction;
   if (explanation !== undefined) return explanation;
@@ -92,6 +104,7 @@ function leadOf(correction: Correction, { found, commands }: FailedLine): string
   return `${others}To see the flags of ${name}`;
 }
 
+/** Points to the nearest help page, when no better line can be suggested. */
 function helpAdvice(error: UnknownCommandError | ParseError, { found }: FailedLine): string {
   const words =
     error instanceof ParseError
@@ -105,8 +118,11 @@ function helpAdvice(error: UnknownCommandError | ParseError, { found }: FailedLi
 }
 
 /**
- * `diff`, `grep` and others take an argument as a source, unless --prefix is set. A missing file
- * stays an error, because a script may have mistyped its name.
+ * Returns advice for a line such as `etcdkit diff /app/`. `diff`, `grep` and some other commands
+ * take that argument for a file unless `--prefix` is set, and fail because there is no such file.
+ * The advice is the same line with `--prefix`. The commands do not fall back to a key by
+ * themselves, because a script with a mistyped file name must fail. Returns an empty string in all
+ * other cases.
  */
 async function keyTakenAsFile(error: unknown, failed: FailedLine): Promise<string> {
   const { argv, found, commands } = failed;

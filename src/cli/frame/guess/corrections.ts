@@ -1,3 +1,10 @@
+/**
+ * Finds the lines that a user may have meant by a command line that failed. Each command has
+ * several names: its own, and the phrases in its `knownAs` (see `phrase.ts`). The typed line is
+ * compared with every name of every command, each comparison earns points, and the commands with
+ * the most points win.
+ */
+
 import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
 import { declaredFlags, type ManifestCommand, type ManifestCommands } from '../catalog/manifest.js';
 import { PROGRAMS } from '../catalog/programs.js';
@@ -10,14 +17,21 @@ import { readTypedLine } from './typed-line.js';
 /** What the user may have meant. It is only shown, never run. */
 export interface Correction {
   readonly command: ManifestCommand;
-  /** Ready to paste. It asks for help if a part of the typed line has no counterpart. */
+  /**
+   * The suggested line, ready to paste. If a typed flag or argument has no counterpart in the
+   * command, it is `etcdkit COMMAND --help`.
+   */
   readonly line: string;
   readonly explanation: string | undefined;
-  /** Whether a phrase of `knownAs` has made another line than the command's own name would. */
+  /**
+   * Whether a phrase has changed more than the command's name, as when `rmdir /app` becomes `del
+   * /app/ --prefix`.
+   */
   readonly isRewritten: boolean;
   readonly unknownFlags: readonly string[];
 }
 
+/** A correction with the points that it has earned. */
 interface Candidate extends Correction {
   readonly points: number;
   readonly isOwnName: boolean;
@@ -33,16 +47,17 @@ interface Name {
 }
 
 const MAX_CORRECTIONS = 3;
-/** Points that a reading loses if it leaves flags or arguments unexplained. */
+/** Points that a candidate loses if the command has no counterpart for a typed flag or argument. */
 const UNEXPLAINED = 8;
-/** Words that may precede a command out of habit. */
+/** Names of other programs, which users may type before a command out of habit. */
 const OTHER_PROGRAMS = /^(git|kubectl|restic|redis-cli|consul|kv|etcdctl|etcdutl|etcdkit|key)$/;
 const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
 
 /**
  * Returns the likeliest meanings of a command line of `etcdkit`: usually one, several if they are
  * equally likely, or none.
- * @param commandWords how many words of the line are known to name a command
+ * @param commandWords how many words of the line have already been recognized as a command. A
+ *   correction must explain at least as many.
  */
 export async function correctionsOf(
   argv: readonly string[],
@@ -72,6 +87,7 @@ export async function correctionsOf(
     .filter(({ command }, at) => best.findIndex((other) => other.command === command) === at)
     .slice(0, MAX_CORRECTIONS)
     .map((chosen) => {
+      // If the command's own name leads to the same line, the phrase has not rewritten anything.
       const isPlain = candidates.some(
         ({ isOwnName, line }) => isOwnName && haveSameWords(line, chosen.line),
       );
@@ -88,22 +104,31 @@ function allFlags(command: ManifestCommand, ofServer: Flags): Flags {
   return { ...PROGRAMS.etcdkit.globalFlags, ...declaredFlags(command.flags), ...HELP_FLAG };
 }
 
+/**
+ * Returns all names of a command. The biases settle close contests: the command's own name beats a
+ * declared phrase, and both beat the names that are merely derived from the command's words.
+ */
 function namesOf(command: ManifestCommand): Name[] {
   const words = command.id.split(':');
   const name = (text: string, bias: number, isOwnName = false): Name => {
     const phrase = parsePhrase(text);
-    // A phrase that says what the arguments mean knows more than one that passes them on.
+    // A phrase that says what the arguments mean is more specific than one that only passes them
+    // on, so it wins a tie.
     return { command, phrase, isOwnName, bias: bias + (phrase.meant === undefined ? 0 : 0.5) };
   };
   const declared = (command.knownAs ?? []).map((text) => name(text, 0));
-  // `list members` and `health`, for `member list` and `endpoint health`. The tools for single
-  // pages and buckets are nobody's first guess.
+  // A command of two words also answers to the reverse order (`list members`) and to its second
+  // word alone (`health` for `endpoint health`). `bbolt` and `dump-db` are left out: someone who
+  // types `keys` or `info` hardly means these low-level tools.
   const isPlain = words.length === 2 && !['bbolt', 'dump-db'].includes(words[0] ?? '');
   const derived = isPlain ? [name(words.toReversed().join(' '), -1), name(`${words[1]}`, -2)] : [];
   return [name(words.join(' '), 0.25, true), ...declared, ...derived];
 }
 
-/** Returns the line without the name of another program, and `member-list` as two words too. */
+/**
+ * Returns the forms of the line to compare. A leading name of another program, such as `git`, is
+ * dropped. If the first word is like `member-list`, a second form has it as two words.
+ */
 function variantsOf(argv: readonly string[], vocabulary: ReadonlySet<string>): string[][] {
   const start = argv.findIndex((word) => !OTHER_PROGRAMS.test(word));
   const [first = '', ...rest] = argv.slice(Math.max(start, 0));
@@ -112,6 +137,7 @@ function variantsOf(argv: readonly string[], vocabulary: ReadonlySet<string>): s
   return [[first, ...rest], ...(isJoined ? [[group, verb, ...rest]] : [])];
 }
 
+/** Compares the line with one name of one command. Returns undefined if they do not match. */
 function candidateOf(
   { command, phrase, isOwnName, bias }: Name,
   argv: readonly string[],

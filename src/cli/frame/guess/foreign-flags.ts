@@ -1,8 +1,11 @@
 /**
- * How git, kubectl, restic, redis-cli, Consul and etcd v2 call our flags. A flag has one meaning in
- * all commands, so it is declared here once, by its name. An entry applies to the commands that have
- * the flag, and the first one that applies counts. After `=>` stands the value that our flag gets,
- * in which VALUE is the value that was typed.
+ * What git, kubectl, restic, redis-cli, Consul and etcd v2 call our flags. If a user types such a
+ * flag, the error suggests the line with ours.
+ *
+ * Each key is the name of one of our flags, and applies to all commands that have this flag. Each
+ * entry lists foreign spellings, separated by `|`. After `=>` comes the value that our flag gets,
+ * in which VALUE stands for the typed value: `--port 2379` becomes `--endpoints 127.0.0.1:2379`. If
+ * a spelling occurs under several of a command's flags, the first one counts.
  */
 export const FLAGS_KNOWN_AS: Readonly<Record<string, readonly string[]>> = {
   'write-out': [
@@ -68,7 +71,10 @@ export const FLAGS_KNOWN_AS: Readonly<Record<string, readonly string[]>> = {
   context: ['--profile|--ctx'],
 };
 
-/** Switches of those tools that change only the looks, or ask for what happens anyway. */
+/**
+ * Switches of other tools that can be dropped from a suggested line, because they only change the
+ * look of the output, or ask for what our commands do anyway.
+ */
 export const NEEDLESS_FLAGS: readonly string[] = [
   ...['-a', '-A', '--all', '--all-namespaces', '-l', '--long', '-1', '-p', '--patch', '--graph'],
   ...['-q', '--quiet', '-v', '--verbose', '--color', '--no-color', '--no-pager', '--no-headers'],

@@ -1,17 +1,24 @@
+/**
+ * Compares a mistyped command line with one phrase, which is one of the ways to name a command (see
+ * `phrase.ts`), and gives points for how well they match. `corrections.ts` does this for all
+ * phrases and suggests the best.
+ */
+
 import type { Part, Phrase } from './phrase.js';
 import { placeholderOf, splitObject } from './placeholders.js';
 import { differsInNumber, synonymsOf, typingErrors } from './similar-words.js';
 import type { TypedLine } from './typed-line.js';
 
-/** What speaks for a phrase. The phrase with the most points is the one that was meant. */
+/** The points for each part of the line that matches. The phrase with the highest sum wins. */
 const POINTS = {
   word: 10,
   /** The singular for the plural, or `create` for `add`. */
   relatedWord: 9,
   abbreviation: 7,
-  /** One less for each typing error. */
+  /** One point is subtracted from this for each typing error. */
   misspeltWord: 7,
   flag: 4,
+  /** An argument that has the special form that the phrase asks for, such as a number. */
   distinctArgument: 4,
   argument: 1,
   missingArgument: -1,
@@ -21,6 +28,7 @@ export interface Match {
   readonly points: number;
   /** How many typed words name the command. */
   readonly commandWords: number;
+  /** The typed value of each placeholder in the phrase, such as `KEY`. */
   readonly values: ReadonlyMap<string, string>;
   /** The arguments that the phrase does not name. */
   readonly rest: readonly string[];
@@ -37,7 +45,10 @@ interface GrowingMatch {
 interface MatchRules {
   /** Whether the words are those of the command itself, which may be abbreviated. */
   readonly isOwnName: boolean;
-  /** The words of all commands and phrases. One of them is not short for another, or misspelt. */
+  /**
+   * The words of all commands and phrases. A typed word that is among them is taken as meant, and
+   * never as an abbreviation or a misspelling of another word.
+   */
   readonly vocabulary: ReadonlySet<string>;
 }
 
@@ -61,7 +72,9 @@ export function matchPhrase(phrase: Phrase, line: TypedLine, rules: MatchRules):
   return matchWords(match, phrase, rules) && matchFlags(match, phrase, line) ? match : undefined;
 }
 
-/** Takes the phrase's words and arguments from the front of `match.rest`. Returns whether they fit. */
+/**
+ * Takes the phrase's words and arguments from the front of `match.rest`. Returns whether they fit.
+ */
 function matchWords(match: GrowingMatch, phrase: Phrase, rules: MatchRules): boolean {
   for (const [at, part] of phrase.words.entries()) {
     if (part.placeholder !== undefined) {
@@ -112,7 +125,11 @@ function bindPlaceholder(
   return true;
 }
 
-/** @param isInGroup whether the word is one of several, such as a group and its verb */
+/**
+ * Returns the points for a typed word as one of `spellings`, or 0 if it is none of them.
+ * @param isInGroup whether the phrase has several words, such as `user add`. Only then do synonyms
+ *   count: `user create` is clear, but `create` alone could mean many commands.
+ */
 function wordPoints(
   typedWord: string,
   spellings: readonly string[],

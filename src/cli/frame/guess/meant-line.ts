@@ -1,3 +1,8 @@
+/**
+ * Writes out the command line that is suggested after a mistyped one, once `corrections.ts` has
+ * found the command that was meant. Passwords are left out of it, because errors end up in logs.
+ */
+
 import { shellWord } from '../../../base/shell-word.js';
 import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../catalog/global-flags.js';
 import type { ManifestCommand } from '../catalog/manifest.js';
@@ -5,8 +10,9 @@ import type { Match } from './match-phrase.js';
 import { isPlaceholder, type Phrase } from './phrase.js';
 import type { MeantFlag, TypedLine } from './typed-line.js';
 
-/** Their values are replaced by a placeholder, because errors end up in logs. */
+/** Flags whose value is a secret. The suggested line has a placeholder instead. */
 const SECRET_FLAGS = /password$|^auth-jwt-token$/;
+/** Flags whose value may be `NAME:PASSWORD`. */
 const LOGIN_FLAGS = /^(dest-)?user$/;
 const CLUSTER_FLAGS: readonly string[] = [...CONNECTION_FLAGS, ...Object.keys(CONTEXT_FLAGS)];
 
@@ -14,7 +20,10 @@ export function helpLine(command: ManifestCommand): string {
   return `etcdkit ${command.id.replaceAll(':', ' ')} --help`;
 }
 
-/** Returns the corrected line, quoted for a shell. Capitals stand for what the user has not said. */
+/**
+ * Returns the corrected line, quoted for a shell. A required argument that the user has not given
+ * appears as a placeholder in capitals: `etcdkit put greeting VALUE`.
+ */
 export function meantLine(
   command: ManifestCommand,
   phrase: Phrase,
@@ -40,7 +49,10 @@ function supported(flag: MeantFlag, { formats = [], flags }: ManifestCommand): M
   return formats.includes(value) ? [{ ...flag, value }] : [];
 }
 
-/** A flag of the phrase is a default, which the same flag of the user replaces. */
+/**
+ * Removes a flag and its value from the phrase's words if the user has given the same flag. For
+ * example, `describe KEY` suggests `-w yaml`, unless the user has asked for JSON.
+ */
 function withoutOverridden(meant: readonly string[], flags: readonly MeantFlag[]): string[] {
   const isGiven = (word: string | undefined): boolean =>
     flags.some(({ name, spelling }) => word === `--${name}` || word === spelling);
@@ -49,6 +61,10 @@ function withoutOverridden(meant: readonly string[], flags: readonly MeantFlag[]
   return meant.filter((word, at) => !isGiven(word) && !isItsValue(word, at));
 }
 
+/**
+ * Replaces the placeholders in the phrase's words by the typed values. `NEW_LEASE` becomes a shell
+ * command that grants a lease and yields its id, because etcd has no TTL for a single key.
+ */
 function fill(meant: readonly string[], { values }: Match, flags: readonly MeantFlag[]): string[] {
   return meant.map((word) => {
     if (word === 'NEW_LEASE') {
@@ -60,7 +76,9 @@ function fill(meant: readonly string[], { values }: Match, flags: readonly Meant
   });
 }
 
-/** Adds a placeholder for each argument and flag that the usage line requires and the line lacks. */
+/**
+ * Adds a placeholder for each argument and flag that the usage line requires and the line lacks.
+ */
 function withMissingArguments(
   command: ManifestCommand,
   given: readonly string[],
@@ -98,7 +116,10 @@ function flagText({ name, spelling, value }: MeantFlag): string {
   return `${spelling}${needsEquals && spelling.startsWith('--') ? '=' : ' '}${shown}`;
 }
 
-/** The command asks for the password instead. */
+/**
+ * Cuts `NAME:PASSWORD` down to the name, and keeps a closing shell quote. The suggested command
+ * will ask for the password.
+ */
 function withoutPassword(login: string): string {
   return login.replace(/:.*?('?)$/s, '$1');
 }

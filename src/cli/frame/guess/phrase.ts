@@ -14,18 +14,22 @@
 export interface Phrase {
   readonly words: readonly Part[];
   readonly flags: readonly Part[];
-  /** Undefined if all arguments are passed on. */
+  /**
+   * The words that follow the command's name in the suggested line. Undefined if the typed
+   * arguments are passed on unchanged.
+   */
   readonly meant: readonly string[] | undefined;
   readonly explanation: string | undefined;
 }
 
 /** A word, an argument or a flag of a phrase. */
 export interface Part {
-  /** Empty for an argument. */
+  /** The alternative ways to write the word or the flag. Empty for an argument. */
   readonly spellings: readonly string[];
   /** The name of the argument, or of the flag's value. */
   readonly placeholder: string | undefined;
   readonly isOptional: boolean;
+  /** The value of the placeholder if the user has not typed one. */
   readonly fallback: string | undefined;
 }
 

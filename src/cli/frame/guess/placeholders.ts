@@ -1,3 +1,9 @@
+/**
+ * Commands declare what other tools call them in phrases such as `rmdir FOLDER => FOLDER --prefix`
+ * (see `phrase.ts`). A word in capitals is a placeholder for something that the user types. Most
+ * accept any word. This file has those that demand a certain form, or that convert the word.
+ */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -5,20 +11,28 @@ import { join } from 'node:path';
 interface Placeholder {
   /** Returns the word for the corrected line, or undefined if the typed word is something else. */
   readonly read: (word: string) => string | undefined;
-  /** Whether the word is recognized by its form. The phrase then applies only if it is there. */
+  /**
+   * Whether the placeholder accepts only words of a certain form, such as a number. A phrase with
+   * such a placeholder is not suggested unless the user has typed a word of that form.
+   */
   readonly isDistinct?: boolean;
 }
 
+/** The common kinds of Kubernetes objects, as kubectl spells and abbreviates them. */
 const KINDS =
   /^(po|pods?|deploy|deployments?|svc|services?|cm|configmaps?|secrets?|ns|namespaces?|nodes?|rs|replicasets?|sts|statefulsets?|ds|daemonsets?|jobs?|cj|cronjobs?|ing|ingress(es)?|pvc?|persistentvolume(claim)?s?|sa|serviceaccounts?|crds?|(cluster)?rolebindings?|clusterroles?|networkpolic(y|ies))$/;
 
 const ANY_WORD: Placeholder = { read: (word) => word };
-/** Without the slash, the prefix `/app` would also select `/apple`. */
+/**
+ * A path that becomes a prefix. It gets a slash at its end, because the prefix `/app` would also
+ * select `/apple`.
+ */
 const FOLDER: Placeholder = { read: (word) => word.replace(/\/?\*?$/, '/') };
 
 const PLACEHOLDERS: Readonly<Record<string, Placeholder>> = {
+  /** Any word except the path of a member's data directory. */
   KEY: { read: (word) => (existsSync(join(word, 'member/wal')) ? undefined : word) },
-  /** Consul writes `@file`. */
+  /** The name of a file, without the `@` that Consul puts before it. */
   FILE: { read: (word) => word.replace(/^@/, '') },
   FOLDER,
   NEW_FOLDER: FOLDER,
@@ -34,6 +48,7 @@ const PLACEHOLDERS: Readonly<Record<string, Placeholder>> = {
     isDistinct: true,
     read: (word) => (/\*.|\?/.test(word) ? globExpression(word) : undefined),
   },
+  /** The URL of a bucket, or a directory that exists. */
   BACKUPS: {
     isDistinct: true,
     read: (word) => (word.includes('://') || existsSync(`${word}/.`) ? word : undefined),

@@ -1,3 +1,8 @@
+/**
+ * Recognizes a typed word as a synonym, the plural or a misspelling of a command's word or a flag's
+ * name. It is used to suggest the right line after a mistyped one.
+ */
+
 import { editDistance } from '../../../base/suggestions.js';
 
 /** The verbs of subcommands, with the words that other tools use for them. */
@@ -13,13 +18,14 @@ const VERBS: Readonly<Record<string, readonly string[]>> = {
   verify: ['check', 'fsck', 'validate', 'test'],
 };
 
-/** A word of up to this length is misspelt by at most one letter, and a longer one by two. */
+/** A word of up to this length may have one typing error, and a longer word two. */
 const SHORT_WORD = 5;
 
 export function synonymsOf(verb: string): readonly string[] {
   return Object.hasOwn(VERBS, verb) ? (VERBS[verb] ?? []) : [];
 }
 
+/** Whether one word is the plural of the other: `members` and `member`. */
 export function differsInNumber(typed: string, word: string): boolean {
   return typed === `${word}s` || word === `${typed}s`;
 }

@@ -1,3 +1,9 @@
+/**
+ * Reads a mistyped command line leniently, as a first step towards suggesting the right one. Unlike
+ * the real parser it never fails. It also understands the flags of other tools, such as `-o json`,
+ * and misspelt flags, and translates them into ours.
+ */
+
 import { declaredName, type Flag, type Flags } from '../../../base/flags/declaration.js';
 import { FLAGS_KNOWN_AS, NEEDLESS_FLAGS } from './foreign-flags.js';
 import type { Part } from './phrase.js';
@@ -23,7 +29,7 @@ export interface TypedLine {
   readonly tail: string[];
 }
 
-/** How one typed flag is understood. */
+/** How one typed flag is understood: whether it takes a value, and how to add it to the result. */
 interface Reading {
   readonly takesValue: boolean;
   readonly record: (value: string | undefined) => void;
@@ -83,6 +89,7 @@ class TypedLineReader {
       const hasValue = reading.takesValue && attached === undefined;
       reading.record(hasValue ? rest.shift() : attached);
     } else if (/^-\d+$/.test(word) && this.#flags.limit !== undefined) {
+      // `-5`, as in `git log -5`.
       rest.unshift('--max-count', word.slice(1));
     } else if (isShortGroup) this.#readShortGroup(word, rest);
     else this.#line.unknownFlags.push(spelling);

@@ -1,3 +1,9 @@
+/**
+ * Takes a command line from its words to its exit code: finds the command, runs it, and prints its
+ * help page or its error. Both ways to start the program (`oclif-program.ts` and `shortcut.ts`) end
+ * here, and so does each line of `batch`.
+ */
+
 import { boolFlag, type Flags } from '../../../base/flags/declaration.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { ExitCode, HelpRequested } from '../../exit.js';
@@ -15,9 +21,13 @@ const HELP_FLAG = { help: boolFlag('help', { short: 'h' }) };
 /** `--version` without a command does the same as the command `version`. */
 const VERSION_FLAG = { version: boolFlag('version', { short: 'v' }) };
 
+/** Commands that fill the screen, or start an editor that does. */
 const OWNING_THE_SCREEN = ['edit', 'top'];
 
-/** Finds and runs the commands of a program: through oclif, or by the shortcut. */
+/**
+ * Finds and runs the commands of a program. One implementation uses oclif. The other, in
+ * `shortcut.ts`, runs the most frequent commands without loading oclif.
+ */
 export interface Dispatcher {
   readonly program: ProgramName;
   /** The commands of all programs, for help pages and completion. */
@@ -94,6 +104,8 @@ async function runFound(
   dispatcher: Dispatcher,
 ): Promise<void> {
   if (found.node.id === undefined) {
+    // The line names only the program or a group, such as `lease`. That prints a help page, except
+    // for `--version`.
     const inherited: Flags = Object.assign({}, ...found.path.map((node) => node.inheritedFlags));
     const versionNode = found.path.length === 1 ? found.node.children.get('version') : undefined;
     const { flags } = parseArguments(
@@ -108,10 +120,14 @@ async function runFound(
   const { id } = found.node;
   const { argv } = found;
   const { program, terminal } = invocation;
+  // A command that is silent for a while shows "working, N s". That is only for a person who runs
+  // `etcdkit` directly or at the prompt of `batch`, not for the lines of a script.
   if (program !== 'etcdkit' || (terminal !== processTerminal && !terminal.keyboard)) {
     return dispatcher.run(id, argv, invocation);
   }
-  // The others wait by design, or write past the terminal.
+  // Nor is it for commands that run until they are interrupted, such as `watch`, whose silence is
+  // normal. Full-screen commands and plugins write to the screen directly, so the notice could not
+  // be erased before their output.
   const isWanted = () =>
     unsuitability(id, argv) === undefined &&
     !OWNING_THE_SCREEN.includes(id) &&
@@ -133,6 +149,10 @@ interface FailedCommand {
   readonly terminal: Terminal;
 }
 
+/**
+ * Prints the error or the help page that ended a command line, and returns the exit code. Under the
+ * names of etcd's programs, the text and the stream are those of the original.
+ */
 async function report(error: unknown, failed: FailedCommand): Promise<number> {
   const { known, found, terminal } = failed;
   const { program } = known;

@@ -8,8 +8,9 @@ import { wantsDebug } from './debug-flag.js';
 import { reportFailure } from './failure-report.js';
 
 /**
- * Ends a command line under the name `etcdkit`: prints its help page, or its error and the line
- * that was probably meant.
+ * Reports why a command line did not run to its end, if the program was started as `etcdkit`. It
+ * prints the help page if that was asked for, and otherwise the error and the line that was
+ * probably meant. Under the names of etcd's programs, `main.ts` reports as those do.
  * @returns the exit code
  */
 export async function reportOwn(
@@ -32,7 +33,8 @@ export async function reportOwn(
   }
   const error = toolFailure(thrown);
   const exitCode = reportFailure(error, terminal, wantsDebug(argv));
-  // Without a message, the exit code is an answer, as that of `grep` or of a program under `lock`.
+  // A failure without a message needs no advice. Its exit code is the answer, as when `grep` finds
+  // nothing, or the command has already explained it.
   if (error instanceof CommandFailure && error.message === '') return exitCode;
   const { adviceAfterFailure } = await import('../guess/advice.js');
   const advice = await adviceAfterFailure(error, failedLine());
@@ -40,7 +42,10 @@ export async function reportOwn(
   return exitCode;
 }
 
-/** At the prompt of `batch`, lines are typed without the name of the program. */
+/**
+ * Removes `etcdkit` from the suggested lines at the prompt of `batch`, where commands are typed
+ * without the name of the program.
+ */
 function asTypedAt({ keyboard }: Terminal, advice: string): string {
   return keyboard === undefined ? advice : advice.replace(/^ {2}etcdkit /gm, '  ');
 }

@@ -1,3 +1,8 @@
+/**
+ * Loads the oclif plugins that the variable ETCDKIT_PLUGINS names, and adapts their commands and
+ * errors to this program.
+ */
+
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { isAbsolute, join } from 'node:path';
@@ -36,7 +41,11 @@ export async function loadPlugins(names: string, root: string): Promise<Plugin[]
   return plugins;
 }
 
-/** Finds a package where this package finds its dependencies. The current directory has no part. */
+/**
+ * Returns the directory of a plugin. A package name is looked up where etcdkit finds its own
+ * dependencies. The current directory is never searched, so that merely working in a directory
+ * cannot run code from it.
+ */
 function pluginDirectory(name: string, root: string): string {
   const isPackage = (directory: string): boolean => existsSync(join(directory, 'package.json'));
   if (isAbsolute(name)) {

@@ -1,3 +1,9 @@
+/**
+ * The fast way to run a command. Loading oclif takes longer than a `get` or a `put` itself, and
+ * scripts call these hundreds of times. So the build also puts the commands that declare
+ * `hasShortcut` into a bundle without oclif, and this file runs them from there.
+ */
+
 import { findCommand } from '../args/command-tree.js';
 import type { Invocation } from '../bases/base-command.js';
 import { readManifest } from '../catalog/manifest.js';

@@ -8,8 +8,8 @@ const MAX_LINE_BYTES = 256 * 1024 * 1024;
 const MAX_REST_BYTES = 2 ** 31 - 1;
 
 /**
- * Reads a stream line by line, or reads all remaining input at once. Bytes that are not UTF-8 are
- * preserved.
+ * Reads stdin for `txn`, `watch -i` and `put`, either line by line or all that remains at once.
+ * Bytes that are not UTF-8 are preserved, because keys and values may be binary.
  */
 export class LineReader {
   readonly #chunks: AsyncIterator<Buffer | string>;
@@ -44,7 +44,7 @@ export class LineReader {
   /**
    * Returns the rest of the stream, but drops the bytes that are already buffered. etcdctl drops
    * them too: it buffers the input for reading lines, but reads the rest directly from stdin.
-   * @throws CommandFailure if no request could carry it
+   * @throws CommandFailure if the input is larger than any gRPC request can be
    */
   async readRest(): Promise<Buffer> {
     const parts: Buffer[] = [];

@@ -1,3 +1,5 @@
+/** Asks the user for a password, or for a confirmation. */
+
 import type { Readable } from 'node:stream';
 import { ReadStream } from 'node:tty';
 import { toUtf8 } from '../../../base/decode-text.js';
@@ -57,7 +59,8 @@ async function readUntil(
   for (;;) {
     const chunk = await nextChunk(stdin, signal);
     if (chunk === undefined) return bytes.toString();
-    // A file with passwords is small enough to arrive in one chunk.
+    // Stdin may be a file in UTF-16, as Windows writes them. Only the first chunk is converted,
+    // because a file with passwords is small enough to arrive in one.
     bytes = bytes.length === 0 ? toUtf8(chunk) : Buffer.concat([bytes, chunk]);
     const found = cut(bytes);
     if (found === undefined) {

@@ -1,3 +1,8 @@
+/**
+ * Runs the user's program for `lock`, `watch` and `exec`, and describes its failure in the words
+ * and with the exit code that etcdctl would use.
+ */
+
 import { execa } from 'execa';
 import { argumentBytes } from '../../../base/argument-bytes.js';
 import { quoteGo } from '../../../base/go-format.js';
@@ -32,8 +37,10 @@ export interface RunOptions {
   /** Whether to pass on SIGTERM, SIGHUP and SIGQUIT. Default: false. */
   readonly passesTermination?: boolean | undefined;
   /**
-   * When the signal is aborted, the program and all that it has started get SIGTERM, and SIGKILL
-   * after `graceMillis`. They then run in a process group of their own, which gets our signals.
+   * Lets the caller stop the program. When `signal` is aborted, the program and all its descendants
+   * get SIGTERM, and SIGKILL after `graceMillis`. To reach them all, the program is started in a
+   * process group of its own, and the signals that this process receives are forwarded to that
+   * group.
    */
   readonly stop?: { readonly signal: AbortSignal; readonly graceMillis: number } | undefined;
 }
@@ -50,7 +57,8 @@ export async function runProgram(
 ): Promise<ProgramFailure | undefined> {
   if (isKnownMissing(program, environment))
     return startFailure(program, errnoError('ENOENT', 'spawn', program));
-  // A signal may come as soon as the program runs, which can be before `execa` has returned.
+  // Start forwarding before the program starts. A signal may arrive as soon as the program runs,
+  // which can be before `execa` has returned.
   const stopForwarding = passesTermination
     ? forwardEndingSignals({ kill: (signal) => child.kill(signal) })
     : undefined;

@@ -9,9 +9,12 @@ const SILENT_TICKS = 2;
 const NEWLINE = 0x0a;
 
 /**
- * A terminal that shows the seconds since the start while a command is silent, for work whose
- * progress is not known. It stays away from a progress bar, from a question, and from the screen of
- * a program that reads the output.
+ * Wraps a command's terminal, and shows "working, 12 s" on stderr while the command prints nothing,
+ * so that the user knows that it has not hung. The notice is erased before any other output.
+ *
+ * It is not shown on an unfinished line, such as a progress bar or a question. It also ends for
+ * good once the command writes to a pipe, because the reader of the pipe, such as `less`, may use
+ * the screen.
  */
 export class SilenceNotice implements Terminal {
   readonly environment: Terminal['environment'];
@@ -22,9 +25,13 @@ export class SilenceNotice implements Terminal {
   #silentTicks = 0;
   #isAtLineStart = true;
   #isShown = false;
+  /** The stream from which the command reads the user's answers, once it has asked for one. */
   #input: Readable | undefined;
 
-  /** @param isWanted is asked only after the command has been silent, because it may be slow */
+  /**
+   * @param isWanted whether this command should get the notice. It is called only after the command
+   *   has been silent for a while, because it may be slow.
+   */
   constructor(terminal: Terminal, clock: Pick<Clock, 'setPeriodic'>, isWanted: () => boolean) {
     this.environment = terminal.environment;
     this.#terminal = terminal;
@@ -78,6 +85,7 @@ export class SilenceNotice implements Terminal {
     this.#isShown = false;
   }
 
+  /** Erases the notice, and records that the command has printed something. */
   #beforeWrite(content: string | Uint8Array): void {
     if (content.length === 0) return;
     this.#wipe();

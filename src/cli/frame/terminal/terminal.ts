@@ -1,3 +1,9 @@
+/**
+ * Commands read and write only through a {@link Terminal}, so that tests and `batch` can give them
+ * other streams. This file has the interface, and its implementation for the real process, which
+ * also handles a closed pipe, a closed terminal and a full disk.
+ */
+
 import { once } from 'node:events';
 import { fstatSync, writeSync } from 'node:fs';
 import type { Readable } from 'node:stream';
@@ -10,15 +16,21 @@ import { StatusLineWriter } from './status-line.js';
 export interface Terminal {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly stdin: Readable;
-  /** Set at the prompt of `batch`, whose commands may ask the user but have no `stdin`. */
+  /**
+   * Set only at the interactive prompt of `batch`. Commands there cannot read data from `stdin`,
+   * but they can read the answer to a question from this stream.
+   */
   readonly keyboard?: Readable | undefined;
-  /** At that prompt, is aborted when the command is to end. */
+  /** Set only at the prompt of `batch`, and aborted when the user presses Ctrl-C. */
   readonly interruption?: AbortSignal | undefined;
   /** Whether stderr is a terminal. If so, commands print more than etcdctl does. */
   readonly errorIsTerminal: boolean;
   /** Whether stdout is a terminal, which must not get binary data from `-w raw`. */
   readonly outIsTerminal?: boolean;
-  /** Whether a person types the input, so that a question takes nothing that a script has piped in. */
+  /**
+   * Whether stdin is a terminal. If it is not, a command must not ask a question, because it would
+   * take data that a script has piped in for the answer.
+   */
   readonly inIsTerminal?: boolean;
   /** The width of the terminal of stdout, if it has one. */
   readonly columns?: number | undefined;
@@ -78,7 +90,11 @@ function use(name: StreamName): NodeJS.WriteStream {
   return stream;
 }
 
-/** A closed terminal refuses writes. That must not end a command that is cleaning up after it. */
+/**
+ * After the user has closed the terminal's window, writes to it fail with EIO. That error would end
+ * the process in the middle of a command's clean-up. So it is turned into the signal SIGHUP, and is
+ * ignored if the command handles that signal.
+ */
 function outliveHangUp(stream: NodeJS.WriteStream): void {
   const write = stream._write.bind(stream);
   stream._write = (chunk, encoding, done) =>
@@ -88,8 +104,9 @@ function outliveHangUp(stream: NodeJS.WriteStream): void {
 }
 
 /**
- * Node.js takes a short write to a file for a complete one. If the disk filled up during the last
- * write, the command would succeed with a part of its output.
+ * Makes writes to a redirected stdout complete or fail. If the system writes only a part of a chunk
+ * to a file, Node.js ignores the rest. When the disk fills up during the last write, the command
+ * would then exit with 0 although its output is cut off.
  */
 function completeWrites(stream: typeof process.stdout): void {
   if (stream.fd === undefined || !isRegularFile(stream.fd)) return;
@@ -103,7 +120,10 @@ function completeWrites(stream: typeof process.stdout): void {
   };
 }
 
-/** An output that the process has inherited from another kind of system may tell nothing of itself. */
+/**
+ * On some systems `fstat` fails for an inherited descriptor. Such an output is treated as not being
+ * a file.
+ */
 function isRegularFile(descriptor: number): boolean {
   try {
     return fstatSync(descriptor).isFile();

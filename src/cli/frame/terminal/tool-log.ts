@@ -1,3 +1,5 @@
+/** The logger of the command-line tools. The server has a logger of its own. */
+
 import { type LogFields, type Logger, type LogLevel, SEVERITY } from '../../../base/logger.js';
 import type { Terminal } from './terminal.js';
 

@@ -1,3 +1,9 @@
+/**
+ * `serve --read-only SOURCE` lets any etcd client look into a snapshot, a backup or a data
+ * directory. The data is copied into a temporary directory, and a server of one member that refuses
+ * writes is started on the copy. The original is never changed.
+ */
+
 import { errorMessage } from '../../../base/errors.js';
 import {
   boolFlag,
@@ -18,7 +24,7 @@ import { namedSource } from '../../sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../sources/source-flags.js';
 
 const NAME = 'default';
-/** Never used: the server has no peers. */
+/** A member must have a peer URL. This one is never contacted, because the server has no peers. */
 const PEER_URLS = ['http://127.0.0.1:2380'];
 
 /**
@@ -156,6 +162,8 @@ export async function serveReadOnly(
           throw new CommandFailure(ExitCode.Error, message, { cause: error });
         },
       );
+      // Report damage under the name that the user has typed, not that of an unpacked temporary
+      // file.
       const named = (file: string) => (file === path ? source : file);
       return { ...made, damage: made.damage.map((each) => ({ ...each, file: named(each.file) })) };
     });
