@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import EndpointHealth from '../../src/commands/endpoint/health.js';
 import Get from '../../src/commands/get.js';
 import LeaseGrant from '../../src/commands/lease/grant.js';
 import MemberList from '../../src/commands/member/list.js';
@@ -19,6 +20,14 @@ afterAll(() => etcd.stop());
 
 const run = (command: Parameters<typeof runCommand>[0], ...argv: string[]) =>
   runCommand(command, [`--endpoints=${etcd.endpoint}`, ...argv]);
+
+describe('endpoint health', () => {
+  it.each(EndpointHealth.formats)('prints the format %s, which its help offers', async (format) => {
+    const { stdout, exitCode } = await run(EndpointHealth, '-w', format);
+    expect(exitCode).toBe(0);
+    expect(stdout).toContain(etcd.endpoint);
+  });
+});
 
 describe('get', () => {
   it('prints only the value with -w raw', async () => {
