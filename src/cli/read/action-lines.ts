@@ -1,3 +1,7 @@
+/**
+ * The lines that show the changes of one action to a person, such as `~ deployment/web  replicas: 2 -> 5`,
+ * and the command that takes the action back. `history` and the plans of `revert` print them.
+ */
 import { type Colours, coloursFor, NO_COLOURS } from '../../base/platform/colours.js';
 import { shellWord } from '../../base/shell-word.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
@@ -28,7 +32,7 @@ export interface LineStyle {
   readonly namespace: string | undefined;
 }
 
-/** @param isTerminal whether the stream of the lines is one */
+/** @param isTerminal whether the lines go to a terminal; only then are they coloured and clipped */
 export function lineStyle(
   terminal: Terminal,
   isTerminal: boolean | undefined,

@@ -1,3 +1,7 @@
+/**
+ * Prints the summary of a change (`tools/read/describe-change.ts`) for `history`: as one line of text
+ * with its time, revision, key and fields, or as further members of a JSON record.
+ */
 import { plainObject } from '../../base/plain-value.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import type { ChangeSummary } from '../../tools/read/describe-change.js';
@@ -8,9 +12,9 @@ import type { Members } from '../output/record-fields.js';
 /** A line names at most this many fields, and shows this many characters of a value. */
 const SHOWN_FIELDS = 3;
 const SHOWN_CHARACTERS = 48;
-/** Of a long text that two values begin with, this many characters are shown. */
+/** If two long values begin alike, they are shown from this many characters before they differ. */
 const SHARED_CHARACTERS = 16;
-/** `2026-01-31T` and `12:00:00`, in a text of `timeText`. */
+/** Where the day and the time of day end in a text such as `2026-01-31T12:00:00+01:00`. */
 const DAY_LENGTH = 11;
 const CLOCK_END = 19;
 
@@ -25,14 +29,20 @@ export class DayClock {
     this.#day = day || this.#day;
     const clock = (text: string) =>
       dayOf(text) === day ? text.slice(DAY_LENGTH, CLOCK_END) : text;
-    const when =
-      start === undefined
-        ? end && `before ${clock(end)}`
-        : end === undefined
-          ? `after ${clock(start)}`
-          : [...new Set([start, end])].map(clock).join('..');
+    const when = boundsOnClock(start, end, clock);
     return { heading, when: time.isDoubtful ? `${when} (doubtful)` : when };
   }
+}
+
+/** Returns `12:00:00`, `12:00:00..12:00:30`, `before 12:00:30` or `after 12:00:00`. */
+function boundsOnClock(
+  start: string | undefined,
+  end: string | undefined,
+  clock: (time: string) => string,
+): string | undefined {
+  if (start === undefined) return end && `before ${clock(end)}`;
+  if (end === undefined) return `after ${clock(start)}`;
+  return start === end ? clock(start) : `${clock(start)}..${clock(end)}`;
 }
 
 /** Writes one line for each change. */
@@ -88,7 +98,7 @@ export function fieldsText({
   return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join(', ');
 }
 
-/** Returns what a record of a change has in addition. */
+/** Returns the members that the JSON record of a change gets from its summary. Empty ones are left out. */
 export function summaryMembers(
   change: Pick<ChangeSummary, 'time' | 'fields' | 'moreFields'> & Partial<ChangeSummary>,
 ): Members {

@@ -1,3 +1,8 @@
+/**
+ * Reads from the command line of `diff` which two states it compares. A state is some sources with a
+ * revision or a time, and may be named by flags (`--from backup.db --rev 17`) or by an argument
+ * (`backup.db@17`).
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { needsUnpacking } from '../../tools/sources/open/source-kind.js';
@@ -26,7 +31,8 @@ interface SideFlags extends StateFlags {
 /** Whether both states are read from one open source. */
 export async function shareSource(left: Side, right: Side): Promise<boolean> {
   const [name, other] = left.names;
-  // Two states in a directory of backups may come from two backups, even from two histories.
+  // A directory of backups is opened once for each state. The two states may be in different backups,
+  // and even on different sides of a restore of the cluster.
   const isStore = name !== undefined && other === undefined && (await needsUnpacking(name));
   return !isStore && isDeepStrictEqual(left.names, right.names);
 }
@@ -69,7 +75,7 @@ async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side
     };
   }
   const [, place, time = ''] = /^(.*?)@(@?[^@]*)$/s.exec(text ?? '') ?? [];
-  // The name of a file may contain a time, too.
+  // `backup@2026-01-31` may also be the name of a file. If that file exists, it is meant.
   if (!isMoment(time) || (await nodeFs.stat(`${place}@${time}`)) !== undefined) {
     return { names: namesOf(text), state: chosenState(flags) };
   }

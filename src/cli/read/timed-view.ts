@@ -16,7 +16,7 @@ const MAX_RELEASES = 10;
 interface TimedViewOptions {
   readonly decoding: ShownOptions;
   readonly format: RecordFormat | undefined;
-  /** `lines`: one for each change, with its fields. Otherwise as without times. */
+  /** `lines`: one line for each change, with its changed fields. `values`: each change with its value. */
   readonly layout: 'lines' | 'values';
   readonly showsKey: boolean;
   /** Whether routine changes are only counted. */
@@ -25,10 +25,17 @@ interface TimedViewOptions {
   readonly connection: readonly string[] | undefined;
 }
 
-/** A change that is shown. Its text depends on the one before it. */
+/**
+ * Returns the text of a change that is shown. The text is made only when it is printed, because it
+ * begins with the day if the entry printed before it was of another day.
+ */
 type Entry = () => string;
 
-/** What `history` prints when it shows times. */
+/**
+ * Prints the changes of `history` one by one, with their times. Routine changes, such as heartbeats,
+ * are folded: they are only counted. The lines at the end give those counts, say what the estimated
+ * times rest on, and print the commands that take changes back.
+ */
 export class TimedView {
   readonly #options: TimedViewOptions;
   readonly #lines = new ChangeLines();
@@ -98,6 +105,7 @@ export class TimedView {
     return true;
   }
 
+  /** Remembers a `helm uninstall`, which begins by marking the record of its release. */
   #noteUninstall({ key, fields }: ChangeSummary): void {
     const release = fields.some(({ after }) => after === 'uninstalling') && recordedRelease(key);
     if (!release || this.#uninstalls.size >= MAX_RELEASES) return;

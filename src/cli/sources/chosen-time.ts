@@ -9,7 +9,12 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 import { noticesOn } from './named-source.js';
 import type { ChosenState } from './source-flags.js';
 
-/** @param name the source; undefined for the cluster of `--endpoints` */
+/**
+ * Decides who turns a `--time` into a state. Backups with manifests record their times, so opening
+ * them chooses the state. Any other source is opened first, and the time becomes a `moment`, whose
+ * revision is estimated from what that source contains.
+ * @param name the source; undefined for the cluster of `--endpoints`
+ */
 export async function wantedState(
   name: string | undefined,
   state: ChosenState,

@@ -1,3 +1,7 @@
+/**
+ * Tells the user what an answer may lack (its shortfalls, see `tools/sources/completeness.ts`), and
+ * chooses the exit code for that. One table serves all commands that read keys.
+ */
 import type { Completeness, ShortfallKind } from '../../tools/sources/completeness.js';
 import { CommandFailure } from '../exit.js';
 import type { Terminal } from '../frame/terminal/terminal.js';

@@ -84,7 +84,7 @@ type KeyModule = typeof import('../../tools/backup/encryption-keys.js');
 
 async function checked<T>(read: (keys: KeyModule, fs: Fs) => Promise<T>): Promise<T> {
   const keys = await import('../../tools/backup/encryption-keys.js');
-  // A plain `get` has these flags, and must not load the file system.
+  // Loaded only here, because `get` imports this file for its flags, and must start quickly.
   const { nodeFs } = await import('../../base/platform/files/node-fs.js');
   try {
     return await read(keys, nodeFs);

@@ -1,3 +1,7 @@
+/**
+ * Hints for users who have put a file or an endpoint where a command expects a key, as in
+ * `ls backup.db` or `get /a backup.db`. Such a line is valid, so it would silently find nothing.
+ */
 import { readdir, stat } from 'node:fs/promises';
 import { isSystemError } from '../../base/platform/errno.js';
 import { shellWord } from '../../base/shell-word.js';

@@ -1,3 +1,8 @@
+/**
+ * The steps that all commands share which read keys: open the sources, with the connection and the
+ * backups of the user's context; run the command's work; print what the answer may lack; choose the
+ * exit code; and close the sources.
+ */
 import { errorMessage } from '../../base/errors.js';
 import { shellWord } from '../../base/shell-word.js';
 import { diagnosesOf } from '../../client/errors.js';
@@ -20,10 +25,13 @@ import { type Progress, progressDisplay, withProgress } from '../reading.js';
 import { printShortfalls, type ReadPurpose, requireComplete } from './completeness-report.js';
 import { decryptionKeysOf } from './key-flags.js';
 
-/** The keys that some flags or a context name. A file of keys may be a pipe, which is read once. */
+/**
+ * The decryption keys that were read for a command's flags, or for a context. They are remembered
+ * because a file of keys may be a pipe, which can be read only once.
+ */
 const readKeysOf = new WeakMap<object, Promise<DecryptionKeys>>();
 
-/** Without a location it stands for the cluster of `--endpoints`. */
+/** Says which source to open. A request without a location means the cluster of `--endpoints`. */
 export type KeysRequest = Partial<SourceRequest>;
 
 export type KeysRequests = readonly (KeysRequest | undefined)[];
@@ -107,7 +115,7 @@ async function withSources<const Requests extends KeysRequests, Summary>(
       }
       const { summary, completeness } = await work(keys as SourcesOf<Requests>).catch(
         (error: unknown) => {
-          // A shortfall may be the cause, as of a selection that has matched nothing.
+          // Damage may explain the error: an object may not be found because its backup is unreadable.
           printShortfalls(Completeness.soFar(...keys), purpose, terminal, errorMessage(error));
           throw error;
         },

@@ -2,7 +2,8 @@ import { type CommandLine, givenFlags } from '../frame/args/flag-set.js';
 import { UNPACK_FLAGS } from './source-flags.js';
 
 /**
- * Returns the flags with which another command reads the same sources. They are not quoted.
+ * Returns the flags with which another command reads the same sources, for a command line that is
+ * printed as advice. The caller quotes them for the shell.
  * @param names default: those of `--from`
  */
 export function sourceWords(

@@ -1,3 +1,7 @@
+/**
+ * Turns `--from`, `--rev` and `--time` into a request to open sources, and into the state that is
+ * wanted of them. Several sources of one cluster are joined into one history.
+ */
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import type { SourceRequest } from '../../tools/sources/open/open-source.js';
@@ -28,7 +32,7 @@ export async function stateRequest(
   { readsChanges, state = chosenState(input.flags) }: Reading = {},
 ): Promise<{ readonly request: SourceRequest | undefined; readonly wanted: WantedState }> {
   const sorted: string[] = [];
-  // The first location may be a running cluster.
+  // Only the first location of a request may be a running cluster, so an endpoint goes to the front.
   for (const name of new Set(names))
     sorted[(await isEndpoint(nodeFs, name)) ? 'unshift' : 'push'](name);
   const [location, ...others] = sorted;

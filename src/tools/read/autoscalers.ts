@@ -9,20 +9,24 @@ import { isAnonymousScaling } from '../decoding/routine-changes.js';
 import { gapsIn, knownKey, unlessUnknown } from '../sources/gaps.js';
 import { type KeySource, prefixRange, type SourceChange } from '../sources/source.js';
 
-/** An autoscaler notes a scaling in its status at once, which is within this many revisions. */
+/** An autoscaler writes its status right after it scales. This many revisions are searched for that. */
 const STATUS_REVISIONS = 200;
-/** Maximum number of autoscalers of a namespace that are read, and of all that are remembered. */
+/** At most this many autoscalers are read from one namespace, and remembered in all. */
 const MAX_AUTOSCALERS = 5000;
 
 /**
- * Tells the scalings of HorizontalPodAutoscalers from those of people. Mostly the managed fields do
- * that. But a manifest that leaves `replicas` to an autoscaler omits the field, and an API server notes
- * no writer for a field that has never had one. Then only the autoscaler's own status tells.
+ * Tells whether a HorizontalPodAutoscaler or a person has changed the replicas of an object. `history`
+ * folds the autoscaler's changes, and `revert` must not take them back.
+ *
+ * Usually the object's managed fields name the writer. But a manifest that leaves `replicas` to an
+ * autoscaler omits the field, and the API server records no writer for a field that has never had one.
+ * For such a change, this class looks at the autoscaler: right after scaling from 2 to 5, it writes
+ * `currentReplicas: 2, desiredReplicas: 5` into its own status.
  */
 export class Autoscalers {
   readonly #source: KeySource;
   readonly #decoding: DecodeOptions;
-  /** The key of each scaled object's autoscaler. */
+  /** Maps the key of a scaled object to the key of its autoscaler. */
   readonly #keys = new Map<KeyText, Buffer>();
 
   constructor(source: KeySource, decoding: DecodeOptions = {}) {

@@ -1,3 +1,7 @@
+/**
+ * Compiles and runs the regular expressions that users give to `grep` and to the page's search. A
+ * pattern such as `(a+)+$` can backtrack for hours, so matching has a limit of CPU time.
+ */
 import { createContext, Script } from 'node:vm';
 import { errorMessage } from '../../base/errors.js';
 import { shownText } from '../../base/shown-key.js';
@@ -23,7 +27,7 @@ export function compilePattern({ pattern, isLiteral, ignoresCase }: PatternOptio
   const modes = ignoresCase ? 'gmi' : 'gm';
   const invalid = (message: string, hint: string) =>
     new ToolError('invalid-argument', shownText(message), { hint });
-  // JavaScript would accept it with another meaning, and find nothing.
+  // JavaScript has no POSIX classes. It would read `[[:digit:]]` as a set of letters, and find nothing.
   if (!isLiteral && /\[:[a-z]+:\]/.test(source)) {
     throw invalid('classes such as [:digit:] are not supported', 'write \\d, \\w, \\s or [a-z]');
   }
@@ -39,8 +43,9 @@ const CALL = new Script('work()');
 const context = createContext({ work: undefined });
 
 /**
- * Calls `match` for each item. A pattern that backtracks for hours can be ended only by V8 itself,
- * so `match` must not depend on running to its end.
+ * Calls `match` for each item, within the limit of CPU time. Only the timeout of a `vm` script can
+ * interrupt a running regular expression. That may stop `match` at any point, and it may then be
+ * called again for the same item, so it must have no side effects.
  * @param nameOf names an item for the error
  * @throws ToolError if the time is exceeded
  */
@@ -56,7 +61,8 @@ export function matchAll<Item, Result>(
   };
   try {
     while (results.length < items.length) {
-      // The timer measures wall time, which also passes on a busy machine.
+      // The script's timeout counts wall time, so on a busy machine it may stop a harmless pattern.
+      // The work then goes on, unless it has really used up its CPU time.
       const { user, system } = process.cpuUsage(before);
       if (user + system > 1000 * MAX_MATCH_MILLIS) throw tooSlow(items[results.length] as Item);
       runUntilTimeout();

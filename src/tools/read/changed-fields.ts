@@ -1,3 +1,7 @@
+/**
+ * Compares two JSON or YAML values field by field, so that `history` and `revert` can show a change as
+ * `spec.replicas: 2 -> 5` instead of two whole values.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { diffArrays } from 'diff';
 import { parseDocument } from 'yaml';
@@ -72,7 +76,10 @@ export function fieldText(value: PlainValue | undefined): string | undefined {
 
 type Members = Map<string, PlainValue>;
 
-/** Returns the members of two values by their steps in a path, if both are of one structure. */
+/**
+ * Returns the members of two mappings or of two lists, each under the step that leads to it in a path:
+ * `.name`, `[0]` or `[web]`. Returns undefined if the values must be compared as wholes.
+ */
 function membersOfBoth(
   before: PlainValue | undefined,
   after: PlainValue | undefined,
@@ -107,41 +114,75 @@ function byName(items: readonly PlainValue[]): Members | undefined {
 }
 
 /**
- * Returns the items that only one list has, by their positions there. An item that takes the place of
- * another gets the position of that one, so that their fields are compared.
+ * Pairs the items of two lists by their content, and returns those that only one of the lists has.
+ * Inserting `x` into `[a, b]` thus shows as one new item, and not as a change of every later one.
  */
 function differingItems(
   before: readonly PlainValue[],
   after: readonly PlainValue[],
 ): [Members, Members] {
   const [old, current] = [before.map(canonicalText), after.map(canonicalText)];
-  const parts = diffArrays(old, current, { maxEditLength: MAX_EDITS });
-  const edits = parts?.reduce(
-    (sum, part) => sum + (part.added || part.removed ? part.count : 0),
-    0,
-  );
-  const moved = old.filter((text, index) => text !== current[index]).length;
-  // In a list such as [0, 0, 1], the position tells more than the value.
-  if (parts === undefined || (old.length === current.length && 2 * moved <= (edits ?? 0)))
+  const runs = diffArrays(old, current, { maxEditLength: MAX_EDITS });
+  if (runs === undefined || isShorterByPosition(old, current, runs))
     return [byIndex(before), byIndex(after)];
-  const [removed, added]: [Members, Members] = [new Map(), new Map()];
-  let [from, to] = [0, 0];
-  /** The positions of the items that were removed at this place. */
+  return removedAndAdded(before, after, runs);
+}
+
+/** Consecutive items that both lists have, or that only one of them has. */
+interface ItemRun {
+  readonly count: number;
+  readonly added: boolean;
+  readonly removed: boolean;
+}
+
+/**
+ * Whether comparing two lists position by position finds no more edits than pairing their items. From
+ * `[0, 0, 1]` to `[0, 1, 1]`, the second item has changed; nobody has removed a 0 and added a 1.
+ */
+function isShorterByPosition(
+  old: readonly string[],
+  current: readonly string[],
+  runs: readonly ItemRun[],
+): boolean {
+  if (old.length !== current.length) return false;
+  const edits = runs.reduce((sum, run) => sum + (run.added || run.removed ? run.count : 0), 0);
+  const replaced = old.filter((text, index) => text !== current[index]).length;
+  // Replacing an item counts as two edits: a removal and an addition.
+  return 2 * replaced <= edits;
+}
+
+/**
+ * Returns the removed items by their old positions, and the added ones by their new positions. An
+ * item that is added where another was removed gets the position of that one, so that the caller
+ * compares the fields of the two.
+ */
+function removedAndAdded(
+  before: readonly PlainValue[],
+  after: readonly PlainValue[],
+  runs: readonly ItemRun[],
+): [Members, Members] {
+  const removed: Members = new Map();
+  const added: Members = new Map();
+  let oldIndex = 0;
+  let newIndex = 0;
+  /** The positions of the items that were removed since the last item that both lists have. */
   let vacant: number[] = [];
-  for (const part of parts) {
-    if (!part.added && !part.removed) vacant = [];
-    for (let left = part.count; left > 0; left--) {
-      if (part.removed) {
-        vacant.push(from);
-        removed.set(`[${from}]`, before[from] ?? null);
-      } else if (part.added) {
-        let step = `[${vacant.shift() ?? to}]`;
-        // Positions in two lists may coincide.
-        if (added.has(step)) step = `[+${to}]`;
-        added.set(step, after[to] ?? null);
+  for (const run of runs) {
+    if (run.removed) {
+      for (const end = oldIndex + run.count; oldIndex < end; oldIndex++) {
+        vacant.push(oldIndex);
+        removed.set(`[${oldIndex}]`, before[oldIndex] ?? null);
       }
-      if (!part.added) from++;
-      if (!part.removed) to++;
+    } else if (run.added) {
+      for (const end = newIndex + run.count; newIndex < end; newIndex++) {
+        const step = `[${vacant.shift() ?? newIndex}]`;
+        // Another added item may already have this number, as its position in the other list.
+        added.set(added.has(step) ? `[+${newIndex}]` : step, after[newIndex] ?? null);
+      }
+    } else {
+      vacant = [];
+      oldIndex += run.count;
+      newIndex += run.count;
     }
   }
   return [removed, added];

@@ -1,3 +1,7 @@
+/**
+ * Says what one change of a key did: which fields it changed, when, who made it, and whether it is
+ * routine, such as a heartbeat. `history`, the plans of `revert` and the page all show this summary.
+ */
 import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodedValue, type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
@@ -16,10 +20,13 @@ import { changedFields, type FieldDifference, fieldText, structureOf } from './c
 
 /** Maximum number of fields that are listed for one change. */
 const MAX_FIELDS = 50;
-/** Managed fields that are this much older than their revision were restored with it, in ms. */
+/**
+ * Managed fields record who wrote an object, and when. If that time is this many milliseconds before
+ * the revision was made, an old copy of the object was written back, and not by the recorded writer.
+ */
 const RESTORED_MILLIS = 5000;
-/** A key beats if it is written again within this time, in ms, or else if it has this many versions. */
-const BEAT = { millis: 120_000, versions: 100 };
+/** A key changes often if its previous write was at most this long ago, or it has this many versions. */
+const OFTEN = { millis: 120_000, versions: 100 };
 /** A key with fewer versions than this has not shown that it keeps changing. */
 const MIN_BEATING_VERSIONS = 3;
 
@@ -37,9 +44,9 @@ export interface ChangeSummary {
   readonly key: Buffer;
   readonly action: 'created' | 'changed' | 'deleted';
   readonly time: TimeBounds;
-  /** Set if this is the net difference across a gap. */
+  /** Set if no source has these revisions, so that this is the difference between their two ends. */
   readonly gap?: RevisionSpan | undefined;
-  /** The user of etcd, which only a log tells. */
+  /** The user of etcd who made the change. Only a write-ahead log records that. */
   readonly user: string | undefined;
   /** The field manager that Kubernetes has noted. Clients choose that name themselves. */
   readonly manager: string | undefined;
@@ -47,7 +54,7 @@ export interface ChangeSummary {
   readonly fields: readonly ChangedField[];
   /** The number of changed fields that are not listed. */
   readonly moreFields: number;
-  /** Set for heartbeats and bookkeeping: a plural by which they are counted. */
+  /** Set for heartbeats and bookkeeping: the name under which they are counted, such as `compactions`. */
   readonly routine: string | undefined;
 }
 
@@ -84,23 +91,10 @@ export function describeChange(
   const isUpdate = !isDelete && previous !== undefined;
   const isKnown = isUpdate || version === 1;
   const writer = after && isKnown ? writerOf(before?.object, after.object) : undefined;
-  let routine: string | undefined;
-  let differences: FieldDifference[] = [];
-  if (before || after) {
-    const isOpen = ![before, after].some((side) => side?.storage === 'encrypted' || side?.damage);
-    routine =
-      routineOfKey(key) ?? (isOpen ? routineOfChange(before?.object, after?.object) : undefined);
-    if (before && after) {
-      differences = [...changedFields(userContent(before.object), userContent(after.object))];
-      if (differences.length === 0)
-        differences = [...changedFields(before.object.status, after.object.status, 'status')];
-    }
-  } else {
-    routine = routineOfKey(key);
-    if (isUpdate) differences = valueDifferences(previous, keyValue);
-    if (isUpdate && differences.length === 0) routine ??= 'puts of the same value';
-    else if (isUpdate && isHeartbeat(previous, keyValue, time, timeline)) routine ??= HEARTBEATS;
-  }
+  const { routine, differences } =
+    before || after
+      ? compareObjects(key, { before, after })
+      : comparePlainValues(change, time, timeline);
   const isRestored = (writer?.millis ?? Infinity) < (time.notBefore ?? 0) - RESTORED_MILLIS;
   return {
     revision,
@@ -120,9 +114,44 @@ export function describeChange(
   };
 }
 
+interface Comparison {
+  /** See {@link ChangeSummary.routine}. */
+  readonly routine: string | undefined;
+  readonly differences: readonly FieldDifference[];
+}
+
+/** Compares two versions of a Kubernetes object. Its status is shown only if nothing else differs. */
+function compareObjects(key: Buffer, { before, after }: Sides): Comparison {
+  const isReadable = ![before, after].some((side) => side?.storage === 'encrypted' || side?.damage);
+  const routine =
+    routineOfKey(key) ?? (isReadable ? routineOfChange(before?.object, after?.object) : undefined);
+  if (!before || !after) return { routine, differences: [] };
+  const differences = [...changedFields(userContent(before.object), userContent(after.object))];
+  if (differences.length > 0) return { routine, differences };
+  const ofStatus = changedFields(before.object.status, after.object.status, 'status');
+  return { routine, differences: [...ofStatus] };
+}
+
+/** Compares two versions of a key that holds no Kubernetes object. */
+function comparePlainValues(
+  { isDelete, keyValue, previous }: OriginalChange,
+  time: TimeBounds,
+  timeline: Timeline | undefined,
+): Comparison {
+  const routine = routineOfKey(keyValue.key);
+  if (isDelete || previous === undefined) return { routine, differences: [] };
+  const differences = valueDifferences(previous, keyValue);
+  if (routine !== undefined) return { routine, differences };
+  if (differences.length === 0) return { routine: 'puts of the same value', differences };
+  const isBeat = isHeartbeat(previous, keyValue, time, timeline);
+  return { routine: isBeat ? HEARTBEATS : undefined, differences };
+}
+
 /**
- * Whether a change only moves a key's clocks and positions forward. People raise numbers too, so a key
- * without a lease must also keep doing that, and other numbers count only in a key that has both signs.
+ * Whether a program has written a plain key only to show that it is alive, as Patroni does. Such a
+ * write does nothing but raise numbers in the value. People raise numbers too, so the key must also
+ * look like a program's: it has a lease, or it changes often. One of these two signs is enough if the
+ * numbers are times, or too large for a person to type. For any other numbers, both are needed.
  */
 function isHeartbeat(
   before: KeyValue,
@@ -134,14 +163,14 @@ function isHeartbeat(
   if (before.lease !== after.lease || (!isLeased && after.version < MIN_BEATING_VERSIONS))
     return false;
   const earlier = timeline?.boundsOf(before.modRevision).notBefore ?? 0;
-  const isFrequent =
-    after.version >= BEAT.versions ||
+  const changesOften =
+    after.version >= OFTEN.versions ||
     (after.version >= MIN_BEATING_VERSIONS &&
-      (time.notBefore ?? Infinity) - earlier <= BEAT.millis);
-  if (!isLeased && !isFrequent) return false;
+      (time.notBefore ?? Infinity) - earlier <= OFTEN.millis);
+  if (!isLeased && !changesOften) return false;
   const [old, current] = [plainText(before.value), plainText(after.value)];
   const progress = old && current ? progressOf(old, current) : undefined;
-  return progress === 'clocks' || (progress === 'counters' && isLeased && isFrequent);
+  return progress === 'clocks' || (progress === 'counters' && isLeased && changesOften);
 }
 
 function valueDifferences(before: KeyValue, after: KeyValue): FieldDifference[] {

@@ -1,3 +1,7 @@
+/**
+ * The question behind `diff`: which keys differ between two states? The states may come from one
+ * source or from two. `read.ts` explains questions.
+ */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { Equality } from '../../base/key-join.js';
 import type { OperationOptions } from '../../base/operation.js';

@@ -1,3 +1,8 @@
+/**
+ * Turns `--since` and `--until` of `history` into a range of revisions. etcd stores no times, so the
+ * time of a revision may be known only within bounds. The range includes every revision that may lie
+ * in the period. This file is loaded only if times are needed.
+ */
 import { hasLog, isExtensible, isJoined } from '../sources/abilities.js';
 import { reachBack } from '../sources/gaps.js';
 import type { KeySource, RevisionSpan } from '../sources/source.js';
@@ -14,7 +19,7 @@ export interface HistoryPeriod extends TimeOptions {
 
 interface PeriodRevisions extends RevisionSpan {
   readonly timeline: Timeline;
-  /** See `HistoryRequest`. */
+  /** The first compacted revision whose puts are listed, as far as their keys have kept them. */
   readonly keptFrom: number | undefined;
 }
 
@@ -36,7 +41,8 @@ export async function revisionsOf(
   const { compacted } = await source.revisions();
   times.tellNotes();
   const isCompacted = (moment: Moment): boolean => times.chooser.around(moment).high < compacted;
-  // This throws, and says from which time on the source can be read.
+  // If the whole period is compacted, asking for the state at its end throws the error that says from
+  // which time on the source can be read.
   if (until && isCompacted(until)) times.state(until);
   const after = since && (isCompacted(since) ? 1 : times.around(since, '--since').low);
   const last = until ? times.around(until, '--until').high : timeline.current;
@@ -45,7 +51,8 @@ export async function revisionsOf(
     const gone = `the changes up to revision ${compacted}, made ${when}, are compacted`;
     onNotice?.(`Warning: ${gone}; ${whereOlderChangesAre(source)}`);
   }
-  // A log may date revisions whose changes it does not prove.
+  // A write-ahead log may know the times of revisions whose changes it cannot work out. If the
+  // period begins among those, at least the puts whose values the keys still have are listed.
   const start = since && isExtensible(source) ? times.chooser.around(since) : undefined;
   return {
     timeline,

@@ -1,3 +1,8 @@
+/**
+ * The question behind `history`: what has changed some keys in a range of revisions or times? It adds
+ * the times, and the report of what is lost, to the changes that `history.ts` reads. `read.ts` explains
+ * questions.
+ */
 import { hasLog, isJoined } from '../sources/abilities.js';
 import type { OriginalChange } from '../sources/change-origins.js';
 import { spanText } from '../sources/gaps.js';
@@ -9,7 +14,7 @@ import type { ObjectHistory } from './object-history.js';
 import type { Question } from './read.js';
 
 interface HistoryQuestionOptions extends HistoryOptions {
-  /** Default: `range`. */
+  /** The keys for which the source is opened, if they are more than `range`. */
   readonly scope?: SourceRange | undefined;
   /** The first revision. Default: the oldest one that is left. */
   readonly from?: number | undefined;
@@ -64,7 +69,7 @@ export function historyQuestion(
   };
 }
 
-/** Says which of the revisions from `from` on no source has. */
+/** Returns a line for each range of revisions, from `from` on, whose changes no source has. */
 async function lostChanges(
   source: KeySource,
   { compacted, gaps }: HistoryReader,
@@ -74,7 +79,7 @@ async function lostChanges(
   // Revision 1 is the empty store.
   if (Math.max(2, from) <= compacted)
     lines.unshift(`the changes up to revision ${compacted} are compacted`);
-  // The cluster has gone on after its last backup.
+  // Backups alone cannot tell what the cluster did after the last of them, so say where they end.
   if (source.kind !== 'cluster' && isJoined(source)) {
     const { current } = await source.revisions();
     if (from > current) lines.push(`the backups end with revision ${current}`);

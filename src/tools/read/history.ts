@@ -32,7 +32,10 @@ interface HistoryGap extends RevisionSpan {
   readonly hasDeletion: boolean;
 }
 
-/** Reads the changes of keys once, and then tells what it could not see. */
+/**
+ * Reads the changes of a key, a range or some Kubernetes objects, for one question. Afterwards its
+ * fields say what could not be read: the compacted revisions, and the gaps between backups.
+ */
 export class HistoryReader {
   /** The number of changes so far. */
   count = 0;
@@ -85,7 +88,7 @@ export class HistoryReader {
         yield changes;
       }
       this.revision = total;
-      // A backup may have turned out to be unreadable.
+      // The gaps are worked out only now, because a backup may have turned out to be unreadable.
       const parts = partsIn(source, 0, revisions.current);
       const [first, last] = [parts[0]?.from ?? revisions.current + 1, parts.at(-1)?.to ?? total];
       this.compacted = isJoined(source) ? first - 1 : revisions.compacted;
@@ -123,7 +126,9 @@ export class HistoryReader {
     const batches =
       this.objects?.changes(source, request, revisions) ?? keyHistory(source, request, revisions);
     for await (const changes of batches) {
-      // Of a single key only true revisions are listed, and its gap tells of a deletion.
+      // Across a gap, a source reports a key that has vanished as deleted at the gap's last revision,
+      // which is only a bound. The history of a single key lists only real revisions, so it leaves that
+      // change out, and marks the gap as one with a deletion.
       const hidden = this.#isOneKey
         ? changes.find(({ gap, isDelete }) => gap && isDelete)
         : undefined;

@@ -1,3 +1,10 @@
+/**
+ * Finds locks and elections for `holders`, with who holds each and who waits. etcd has no list of them,
+ * so they are recognised by their keys, in three forms:
+ * - etcd's own recipes: each contender writes `NAME/LEASE`, and the oldest key holds the name.
+ * - one fixed key with the holder's lease, such as Patroni's `/service/main/leader`.
+ * - a Lease object of Kubernetes, which names its holder.
+ */
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { ToolError } from '../../base/tool-error.js';
@@ -13,12 +20,14 @@ const CONTENDER = /\/-?[0-9a-f]{1,16}$/;
 const LEASE_OBJECT = /\/leases\/(?!kube-node-lease\/)[^/]+\/[^/]+$/;
 /** One key with the leader's lease, as Patroni and others have it. */
 const FIXED_NAME = /(^|[/_.:-])(leader|lock|master|primary)$/i;
-/** Number of keys among which other leases are looked for. Only a read of values shows leases. */
+/** If no lock is found, at most this many keys are read with their values, to find one with a lease. */
 const MAX_OTHER_KEYS = 2_000;
 const MAX_NAMES = 10_000;
 /** Number of contenders of one name that are returned. */
 const MAX_CONTENDERS = 1_000;
 const MAX_VALUE_BYTES = 1_000;
+/** Number of leases that are asked for at the same time. */
+const CONCURRENT_LEASES = 16;
 
 export interface Contender {
   readonly key: Buffer;
@@ -48,7 +57,7 @@ export interface ContestOptions extends OperationOptions {
   readonly decoding?: DecodeOptions | undefined;
 }
 
-interface FoundContests {
+export interface FoundContests {
   readonly contests: readonly Contest[];
   /** Number of Lease objects whose holder is not known, because they were not decrypted. */
   readonly encrypted: number;
@@ -62,38 +71,93 @@ interface FoundContests {
  */
 export function findContests(source: KeySource, options: ContestOptions): Promise<FoundContests> {
   return runStep('searching', options, async (report) => {
-    const names = new Set<KeyText>();
-    const contests: Contest[] = [];
-    let [{ revision }, done, encrypted] = [options, 0, 0];
+    const found: Findings = { recipeNames: new Set(), contests: [], encrypted: 0 };
+    const { recipeNames, contests } = found;
+    let { revision } = options;
+    let done = 0;
     const range = prefixRange(options.prefix);
     for await (const page of narrowPages(source, { range, revision, keysOnly: true })) {
       revision = page.revision;
-      for await (const keyValue of candidatesIn(source, page.keyValues, revision)) {
-        const key = keyText(keyValue.key);
-        const name = key.slice(0, key.lastIndexOf('/'));
-        if (isContender(keyValue, name)) names.add(name);
-        else if (LEASE_OBJECT.test(key)) {
-          const decoded = decodeValue(keyValue.key, keyValue.value, options.decoding);
-          if (decoded?.storage === 'encrypted') encrypted++;
-          else if (decoded !== undefined) contests.push(...leaseObject(keyValue, decoded));
-        } else if (keyValue.lease !== 0n && FIXED_NAME.test(key)) {
-          const name = Buffer.from(keyValue.key);
-          contests.push({ name, contenders: [contenderOf(keyValue, false)], more: 0 });
-        }
-      }
-      if (names.size + contests.length > MAX_NAMES) {
+      for await (const keyValue of candidatesIn(source, page.keyValues, revision))
+        classify(keyValue, found, options.decoding);
+      if (recipeNames.size + contests.length > MAX_NAMES) {
         const message = `there are more than ${MAX_NAMES} locks and elections`;
         throw new ToolError('failed', message, { hint: 'give a prefix of their names' });
       }
       done += page.keyValues.length;
       report(done, page.total);
     }
-    for (const name of names) contests.push(await contestOf(source, name, revision));
+    for (const name of recipeNames) contests.push(await contestOf(source, name, revision));
+    contests.sort((a, b) => a.name.compare(b.name));
     const leased = contests.length > 0 ? undefined : await leasedKey(source, range, revision);
-    return { contests: contests.sort((a, b) => a.name.compare(b.name)), encrypted, leased };
+    return { contests, encrypted: found.encrypted, leased };
   });
 }
 
+/** What the search has found so far. */
+interface Findings {
+  /** The names of locks and elections by etcd's recipes. Their contenders are read at the end. */
+  readonly recipeNames: Set<KeyText>;
+  /** Those of the other two forms, which consist of one key. */
+  readonly contests: Contest[];
+  encrypted: number;
+}
+
+/** Adds a key to the findings if it has one of the three forms. */
+function classify(keyValue: KeyValue, found: Findings, decoding: DecodeOptions | undefined): void {
+  const key = keyText(keyValue.key);
+  const parent = key.slice(0, key.lastIndexOf('/'));
+  if (isContender(keyValue, parent)) {
+    found.recipeNames.add(parent);
+  } else if (LEASE_OBJECT.test(key)) {
+    const decoded = decodeValue(keyValue.key, keyValue.value, decoding);
+    if (decoded?.storage === 'encrypted') found.encrypted++;
+    else if (decoded !== undefined) found.contests.push(...leaseObject(keyValue, decoded));
+  } else if (keyValue.lease !== 0n && FIXED_NAME.test(key)) {
+    const name = Buffer.from(keyValue.key);
+    found.contests.push({ name, contenders: [contenderOf(keyValue, false)], more: 0 });
+  }
+}
+
+/** A contender with its role, and the seconds of its lease. */
+export interface Participant extends Contender, LeaseTimes {
+  readonly contest: Contest;
+  readonly role: 'holder' | 'waiter';
+}
+
+/** The seconds of a lease. Only a running cluster knows how many are left. */
+export interface LeaseTimes {
+  readonly granted: number | undefined;
+  readonly left?: number;
+}
+
+/**
+ * Lists the contenders of all contests, each holder before its waiters.
+ * @param timesOf looks up a lease of etcd. A Lease object of Kubernetes has its seconds in itself
+ */
+export async function participantsOf(
+  contests: readonly Contest[],
+  timesOf: (lease: bigint) => Promise<LeaseTimes>,
+): Promise<Participant[]> {
+  const all = contests.flatMap((contest) =>
+    contest.contenders.map(
+      (each, at) => ({ ...each, contest, role: at === 0 ? 'holder' : 'waiter' }) as const,
+    ),
+  );
+  const participants: Participant[] = [];
+  for (let at = 0; at < all.length; at += CONCURRENT_LEASES) {
+    const some = all.slice(at, at + CONCURRENT_LEASES).map(async (each) => {
+      const { lease, contest } = each;
+      const hasEtcdLease = lease !== 0n && contest.renewal === undefined;
+      const times = hasEtcdLease ? await timesOf(lease) : { granted: contest.renewal?.seconds };
+      return { ...each, ...times };
+    });
+    participants.push(...(await Promise.all(some)));
+  }
+  return participants;
+}
+
+/** Returns any key with a lease, so that the user learns of locks of a form that is not recognised. */
 async function leasedKey(
   source: KeySource,
   range: SourceRange,
@@ -115,7 +179,10 @@ function contenderOf(
   return { key: Buffer.from(key), value: shown, lease, createRevision, isForeign };
 }
 
-/** etcd 3.7 leaves out the lease with the value, so the keys that look right are read again. */
+/**
+ * Reads again, with values, the part of a page whose keys look like locks. The page was read without
+ * values, and etcd 3.7 then leaves out the leases too.
+ */
 async function* candidatesIn(
   source: KeySource,
   keyValues: readonly KeyValue[],
@@ -135,7 +202,10 @@ function isContender({ key, lease }: KeyValue, name: KeyText): boolean {
   return lease !== 0n && keyText(key) === `${name}/${lease.toString(16)}`;
 }
 
-/** etcd's recipes wait for every older key below the name, whatever it is. */
+/**
+ * Reads the contenders of one name, the oldest first. etcd's recipes wait for every older key below
+ * `NAME/`, even for one that is no lock, so such foreign keys are listed too.
+ */
 async function contestOf(source: KeySource, name: KeyText, revision?: number): Promise<Contest> {
   let [oldest, count] = [[] as Contender[], 0];
   const range = prefixRange(keyBytes(`${name}/`));

@@ -1,3 +1,8 @@
+/**
+ * Lists one level of keys, as if they were files, for `ls`, `top` and the page. etcd has no
+ * directories: below `/app/`, the keys `/app/db/host` and `/app/db/port` are added up to one entry,
+ * the directory `/app/db/`.
+ */
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
 import { type OperationOptions, runStep } from '../../base/operation.js';
@@ -11,8 +16,9 @@ const MAX_EXACT_KEYS = 20_000;
 const MAX_EXACT_BYTES = 32 * 1024 * 1024;
 /** Number of keys of a file between two reports of progress. */
 const REPORT_KEYS = 10_000;
-/** With `keysOnly`: the keys of a read after a skipped directory, and the reads for one result. */
+/** With `keysOnly`, the first read and each read behind a skipped directory ask for this many keys. */
 const FIRST_KEYS = 50;
+/** With `keysOnly`, a result is cut off after this many reads. Its `next` says where to go on. */
 const MAX_READS = 30;
 
 /** The progress counts keys. Its total is 0 for a file. */
@@ -77,6 +83,7 @@ export function listLevel(source: KeySource, options: LevelOptions): Promise<Lev
 
 type Report = (done: number, total: number) => void;
 
+/** Lists only names. When a read ends inside a directory, the next one begins behind that directory. */
 async function listNames(
   source: KeySource,
   range: SourceRange,
@@ -98,6 +105,7 @@ async function listNames(
   }
 }
 
+/** Reads the size of every key, which a file tells without reading the values. */
 async function listFile(
   source: KeySource,
   range: SourceRange,
@@ -114,6 +122,10 @@ async function listFile(
   return tally.level(revision);
 }
 
+/**
+ * Reads values to learn their sizes. In a large range, only the first page of each directory is read.
+ * Its other keys are counted by the server, and their size is estimated.
+ */
 async function listCluster(
   source: KeySource,
   range: SourceRange,
@@ -227,7 +239,7 @@ export function subdirectoryOf(
   separator: string,
 ): KeyText | undefined {
   const start = parent.length;
-  // A separator at the beginning belongs to the first part.
+  // A separator right after the parent ends no directory: the top level of `/a/b` has `/a/`, not `/`.
   const from = key.startsWith(separator, start) ? start + separator.length : start;
   const end = key.indexOf(separator, from);
   return end < 0 ? undefined : key.slice(0, end + separator.length);

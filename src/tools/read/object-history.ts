@@ -17,14 +17,21 @@ import { isJoined } from '../sources/abilities.js';
 import { gapAround, knownKey, revisionBefore } from '../sources/gaps.js';
 import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-history.js';
 import { findMatches, selectChanges, selectKeys } from '../sources/selected-objects.js';
+import type { SourceRange } from '../sources/source.js';
 import {
   type KeySource,
   prefixRange,
   type SourceChange,
   type SourceRevisions,
 } from '../sources/source.js';
+import type { SourceState } from '../sources/source-diff.js';
 
-/** Reads the changes of selected Kubernetes objects. */
+/**
+ * Reads the changes of the Kubernetes objects that `--namespace`, `--kind` and such flags select. On
+ * the way it learns three things: the custom kinds that are defined, which may select further keys;
+ * whether a selected namespace was deleted; and whether each part of the selection has matched
+ * anything, so that a mistyped name is an error and not an empty history.
+ */
 export class ObjectHistory {
   readonly #selection: Selection;
   readonly #keyPrefix: Buffer;
@@ -54,6 +61,7 @@ export class ObjectHistory {
     const { current, compacted } = revisions;
     const last = Math.min(to ?? current, current);
     const first = Math.max(1, compacted, Math.min(from - 1, last));
+    // No state is known inside a gap, so both ends of the revisions move out of one.
     const start = { source, revision: (gapAround(revisions, first)?.from ?? first + 1) - 1 };
     const end = Math.max(start.revision, gapAround(revisions, last)?.to ?? last);
     const keys = await selectChanges(
@@ -66,15 +74,48 @@ export class ObjectHistory {
     this.#selector = selector;
     this.#unknownKinds = this.#unknownKinds.filter((kind) => keys.unknownKinds.includes(kind));
     const namespaces = `${selector.prefix}${NAMESPACES_DIRECTORY}/`;
-    for (const [name, life] of start.revision > last ? [] : this.#lives) {
-      life.see(
-        await knownKey(source, Buffer.from(namespaces + name), start.revision),
-        start.revision,
-      );
+    if (start.revision <= last) {
+      for (const [name, life] of this.#lives) {
+        const namespace = await knownKey(source, Buffer.from(namespaces + name), start.revision);
+        life.see(namespace, start.revision);
+      }
     }
-    const hasDefinitions = hasCustomKinds(this.#selection);
+    // With custom kinds, no key can be ruled out beforehand: a later definition may select it.
+    const keyFilter = hasCustomKinds(this.#selection)
+      ? undefined
+      : (key: Buffer) => selector.matches(key) || key.toString().startsWith(namespaces);
+    const range = this.#rangeToRead(selector);
+    const batches = keyHistory(
+      source,
+      { ...request, range, from, to: last, keyFilter },
+      revisions,
+      this.#changeFilter(selector, compacted),
+    );
+    for await (const changes of batches) {
+      yield this.#selection.content === undefined
+        ? changes
+        : changes.filter((change) => this.#hasSelectedContent(change, selector));
+    }
+    for (const life of this.#lives.values()) life.unchangedUpTo(last);
+    await this.#findUnchangedMatches(start, selector);
+  }
+
+  /** Returns the directory of the only selected kind if that is enough, and else the whole registry. */
+  #rangeToRead(selector: ObjectSelector): SourceRange {
+    const [only, other] = selector.directories ?? [];
+    const isOne = only !== undefined && other === undefined && this.#lives.size === 0;
+    return prefixRange(Buffer.from(isOne ? `${selector.prefix}${only}/` : selector.prefix));
+  }
+
+  /**
+   * Returns a function that says whether a change is of a selected key. It must see all changes in
+   * order, because it also learns from those of namespaces and of definitions of custom kinds.
+   */
+  #changeFilter(selector: ObjectSelector, compacted: number): (change: SourceChange) => boolean {
+    const namespaces = `${selector.prefix}${NAMESPACES_DIRECTORY}/`;
     const definitions = `${selector.prefix}${DEFINITIONS_DIRECTORY}/`;
-    const isWanted = (change: SourceChange): boolean => {
+    const hasDefinitions = hasCustomKinds(this.#selection);
+    return (change) => {
       const { isDelete, keyValue } = change;
       const { key, value, modRevision } = keyValue;
       const text = key.toString();
@@ -92,30 +133,26 @@ export class ObjectHistory {
       if (hasDefinitions) this.#directories.add(object.directory);
       return key.subarray(0, this.#keyPrefix.length).equals(this.#keyPrefix);
     };
-    const [only, other] = selector.directories ?? [];
-    const isOne = only !== undefined && other === undefined && this.#lives.size === 0;
-    const range = prefixRange(Buffer.from(isOne ? `${selector.prefix}${only}/` : selector.prefix));
-    const hasContent = ({ keyValue, previous }: KeyChange): boolean => {
-      const matches = (side: typeof previous) =>
-        matchesContent(this.#selection, side, this.#decoding);
-      const object = (matches(previous) || matches(keyValue)) && selector.select(keyValue.key);
-      if (object) this.#matches.see(object);
-      return !!object;
-    };
-    // A definition that is still to be read may select further keys.
-    const keyFilter = hasDefinitions
-      ? undefined
-      : (key: Buffer) => selector.matches(key) || key.toString().startsWith(namespaces);
-    for await (const changes of keyHistory(
-      source,
-      { ...request, range, from, to: last, keyFilter },
-      revisions,
-      isWanted,
-    )) {
-      yield this.#selection.content === undefined ? changes : changes.filter(hasContent);
-    }
-    for (const life of this.#lives.values()) life.unchangedUpTo(last);
-    // A running cluster answers faster than a backup.
+  }
+
+  /** Whether the object had the selected labels or Helm release before or after a change. */
+  #hasSelectedContent({ keyValue, previous }: KeyChange, selector: ObjectSelector): boolean {
+    const matches = (side: typeof previous): boolean =>
+      matchesContent(this.#selection, side, this.#decoding);
+    if (!matches(previous) && !matches(keyValue)) return false;
+    const object = selector.select(keyValue.key);
+    if (object === undefined) return false;
+    this.#matches.see(object);
+    return true;
+  }
+
+  /**
+   * Looks among the existing objects for the parts of the selection that no change has matched. An
+   * object that exists and did not change is no mistake. A running cluster is asked before the state
+   * at the start, because it answers faster than a backup.
+   */
+  async #findUnchangedMatches(start: SourceState, selector: ObjectSelector): Promise<void> {
+    const { source } = start;
     const hasCluster = source.kind === 'cluster' && isJoined(source);
     for (const state of hasCluster ? [{ source }, start] : [start]) {
       if (this.#matches.unmatched() === undefined) return;

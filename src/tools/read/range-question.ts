@@ -1,3 +1,8 @@
+/**
+ * The question behind `get` with `--from`, a time or a selection of Kubernetes objects. A running
+ * cluster answers the request itself if it can. Otherwise the keys are read from the source, and
+ * `read-range.ts` makes the response that a server would give. `read.ts` explains questions.
+ */
 import { isEtcdError } from '../../protocol/proto/errors.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -17,7 +22,7 @@ import { answerRange, passesFilters } from './read-range.js';
 /** The calls to the source's cluster, if it has one. */
 export interface RangeServer {
   header(): Promise<RangeResponse['header']>;
-  /** @param expectsCompaction whether a compacted revision is no failure worth a line in a log */
+  /** @param expectsCompaction whether the caller handles a compacted revision, so that no warning is due */
   range(request: RangeRequest, expectsCompaction: boolean): Promise<RangeResponse>;
 }
 
@@ -92,7 +97,8 @@ async function* keysOf(
   { selection, prefix, decoding }: RangeQuestionOptions,
 ): AsyncGenerator<KeyValue> {
   const { source, revision } = state;
-  // A cluster refuses a revision in its own words, and may still have a key as it was.
+  // `stateOf` throws if a file lacks the revision. A cluster is not checked here: it reports that with
+  // etcd's own message, and a key that has not changed since can be read although it is compacted.
   if (source.kind !== 'cluster') await stateOf(source, revision);
   const range = { key: request.key, rangeEnd: request.rangeEnd };
   if (selection === undefined) {

@@ -1,3 +1,8 @@
+/**
+ * The one operation by which keys are read. `get`, `ls`, `grep`, `history` and `diff` each build a
+ * `Question` (the files `*-question.ts`), and `read` runs it against open sources. The result always
+ * says how complete the answer is, so that no caller can forget to ask.
+ */
 import { Completeness, type Shortfall } from '../sources/completeness.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
 
@@ -8,7 +13,7 @@ type Sources = readonly [KeySource, ...KeySource[]];
 export interface Question<Part, Summary> {
   /** The only keys that are read. A source that is opened for fewer keys is faster. */
   readonly scope: SourceRange;
-  /** @param report takes what the answer lacks although the sources are sound, such as a gap */
+  /** @param report is told what the answer lacks for other reasons than damage, such as a compaction */
   answer(sources: Sources, report: (shortfall: Shortfall) => void): AsyncGenerator<Part, Summary>;
 }
 

@@ -1,3 +1,7 @@
+/**
+ * Searches keys and values for a pattern, for `grep` and the page. A Kubernetes object is searched as
+ * one line for each field, such as `spec.replicas: 3`, because its stored form is binary.
+ */
 import { setImmediate } from 'node:timers/promises';
 import type { OperationOptions } from '../../base/operation.js';
 import { isPlainList, isPlainObject, type PlainValue, plainJson } from '../../base/plain-value.js';
@@ -38,7 +42,7 @@ interface MatchedLine {
 }
 
 export interface SearchMatch {
-  /** Has the stored value, in which a Secret is not hidden. It may be empty `within` keys. */
+  /** The value is as it is stored, so a Secret is not hidden. A search of keys alone may leave it empty. */
   readonly keyValue: KeyValue;
   readonly inKey: boolean;
   readonly lines: readonly MatchedLine[];
@@ -94,7 +98,7 @@ async function* readAhead(batches: AsyncGenerator<Batch>): AsyncGenerator<Batch>
       const { done, value } = await next;
       if (done) return;
       next = batches.next();
-      // The next round awaits it. If there is none, the batch is not needed.
+      // The next round awaits this promise, and so gets its error. If the caller stops, nobody needs it.
       next.catch(() => {});
       // Let the request leave before the matching takes the thread.
       await setImmediate();
@@ -144,7 +148,10 @@ function textOf({ key, value }: KeyValue, options: SearchOptions): string | unde
   return lines.join('\n');
 }
 
-/** YAML would fold a long text, so that a phrase in it could not be found. */
+/**
+ * Adds a line `path: value` for each field. The object is not simply printed as YAML, which folds
+ * long texts, so that a phrase could be split over two lines and not be found.
+ */
 function addFields(lines: string[], path: string, value: PlainValue, isBase64: boolean): void {
   if (typeof value === 'string') {
     const text = (isBase64 && plainText(Buffer.from(value, 'base64'))) || value;
@@ -153,7 +160,7 @@ function addFields(lines: string[], path: string, value: PlainValue, isBase64: b
     for (const [at, item] of value.entries()) addFields(lines, `${path}[${at}]`, item, isBase64);
   } else if (isPlainObject(value) && Object.keys(value).length > 0) {
     for (const [name, member] of Object.entries(value)) {
-      // It only repeats the names of all other fields.
+      // `fieldsV1` of the managed fields repeats the names of all other fields, so it would match too.
       if (name !== 'fieldsV1') addFields(lines, `${path}.${name}`, member, isBase64);
     }
   } else lines.push(`${path}: ${plainJson(value)}`);

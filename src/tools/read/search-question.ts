@@ -1,3 +1,7 @@
+/**
+ * The question behind `grep`. It works out the revisions and the ranges of keys to search, and runs
+ * `search-keys.ts` on each range. `read.ts` explains questions.
+ */
 import { matchesContent } from '../decoding/content-match.js';
 import type { Selection } from '../decoding/object-selector.js';
 import { requireKnownKinds } from '../decoding/selection-matches.js';
@@ -50,7 +54,8 @@ export function searchQuestion(
   return {
     scope: range,
     async *answer([source], report) {
-      // The end of a history may lie in a gap, or after the last backup.
+      // `pastRevision` refuses a revision whose state no source has. A search of the history needs no
+      // state, so it may end inside a gap between backups, or after the last one.
       const end = searchesHistory && isJoined(source) ? wanted.state.revision : undefined;
       const revision = end ?? (await pastRevision(source, wanted, times));
       const from = await firstRevision(source, since, times);
@@ -95,7 +100,7 @@ async function searchesOf(
   const { selector } = keys;
   const isWanted: SearchOptions['isWanted'] = (keyValue) =>
     selector.select(keyValue.key) !== undefined && matchesContent(selection, keyValue, decoding);
-  // The objects of a history may lie in directories that are empty now.
+  // `keys.ranges` covers the kinds that have objects now. Deleted objects may be of other kinds.
   const ranges = history ? [prefixRange(Buffer.from(selector.prefix))] : keys.ranges;
   const pinned = revision ?? (await source.revisions()).current;
   return ranges.map((range) => ({ ...whole, range, revision: pinned, isWanted }));
