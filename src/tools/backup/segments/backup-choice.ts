@@ -1,3 +1,9 @@
+/**
+ * The part of the backup follower (`backup follow`) that decides which full backup the next segments
+ * extend, and when a new full backup is due. Segments may only be added to a backup if the cluster is
+ * proved to continue that backup's history. Otherwise a restore would mix two histories, for example
+ * from before and after a restore of the cluster.
+ */
 import { errorMessage } from '../../../base/errors.js';
 import { FROM_KEY_END } from '../../../base/key-range.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
@@ -23,8 +29,8 @@ import { SegmentReader, SegmentRefusal } from './segment-store.js';
 import { UsersWatch } from './users-watch.js';
 
 /**
- * If the cluster was not followed for longer than this, a new full backup is made, because the
- * times of the changes in the gap are unknown.
+ * If nobody has stored the cluster's changes for longer than this, a new full backup is made,
+ * because the times of the changes in that pause are unknown.
  */
 const LONG_PAUSE_MILLIS = 60 * 60 * 1000;
 /** How often the store is searched for lost files, and for newer backups of other processes. */
@@ -34,18 +40,21 @@ const SEARCH_MILLIS = 60_000;
  * backup is smaller.
  */
 const MIN_OUTGROWN_BYTES = 1024 * 1024;
-/** Age at which a full backup is replaced. A window can only move on by whole backups. */
+/**
+ * Age at which a full backup is replaced. Old states are removed only by whole backups with their
+ * segments, so without new backups the store would keep everything.
+ */
 const MAX_AGE_MILLIS = DAY;
 /**
- * Minimum interval at which users and members are compared. Each question for the users is an entry
- * in the cluster's log.
+ * Minimum interval at which the cluster's users and members are compared with those of the backup.
+ * etcd writes an entry to its Raft log for each request about users, so these must be rare.
  */
 const COMPARE_MILLIS = 5000;
-/** The same if the comparison has to read all users. */
+/** That interval for the users of etcd 3.4, where each comparison must read all users and roles. */
 const COSTLY_COMPARE_MILLIS = 60_000;
 /** Minimum interval of full backups for changed users or members. */
 const CHANGED_BACKUP_MILLIS = 60_000;
-/** Time limit of such a backup at the end. Kubernetes waits for 30 s. */
+/** Time limit of such a backup when the process stops. Kubernetes kills a pod after 30 s. */
 const LAST_BACKUP_MILLIS = 20_000;
 const UNWATCHED: readonly Unwatched[] = ['users', 'members'];
 /** Pause after a failed full backup. Segments are still written during the pause. */
@@ -54,7 +63,7 @@ const RETRY_MILLIS = 5 * 60 * 1000;
 const HASH_MILLIS = 10 * 60 * 1000;
 
 /** A full backup that is being extended. */
-export interface FollowedBackup {
+export interface ExtendedBackup {
   readonly manifest: Manifest;
   end: Position;
   untilMillis: number;
@@ -62,7 +71,7 @@ export interface FollowedBackup {
   bytes: number;
   /** File name of the last segment at the start, if that segment is empty. */
   readonly idleFile: string | undefined;
-  /** Whether it is of the same history as the backup that this process has extended before. */
+  /** Whether this backup is of the same history as the one that this process has extended before. */
   readonly isContinued?: boolean;
   /** Up to these revisions the cluster had the users and the members of the backup. */
   readonly sameUntil: Record<Unwatched, number>;
@@ -75,23 +84,34 @@ export class BackupChoice {
   readonly #options: FollowerOptions;
   readonly #watches: { readonly users: UsersWatch; readonly members: MembersWatch };
   readonly #keys: OwnKeys;
-  /** A backup of the cluster's current history, as long as the watch has not been interrupted. */
+  /**
+   * The name of a backup that is known to be of the cluster's current history, and so needs no further
+   * proof. An interruption of the watch clears it.
+   */
   #trusted: string | undefined;
   /** The names of the backups in the last listing. */
   #listed: readonly string[] = [];
   /** Backups that cannot be extended. */
   #lost: ReadonlySet<string> = new Set();
-  /** A backup whose history the cluster has left. The next full backup records that. */
+  /**
+   * The name of a backup whose history the cluster no longer continues, as after a restore. The
+   * manifest of the next full backup records that, so that readers do not join the two.
+   */
   #left: string | undefined;
-  /** The start of the span that the followed backup belongs to. */
+  /** The earliest time from which every state up to the present one can be restored, for metrics. */
   #fromMillis: number | undefined;
   readonly #comparedMillis = { users: Number.NEGATIVE_INFINITY, members: Number.NEGATIVE_INFINITY };
   #changedBackupMillis = Number.NEGATIVE_INFINITY;
-  /** The latest time of the wall clock since the last full backup of this process. */
+  /** The highest reading of the wall clock since this process made a backup, to notice a set-back. */
   #highestMillis = Number.POSITIVE_INFINITY;
-  /** The last segment of this process that has changes. The name of an encrypted segment lacks its hash. */
+  /**
+   * The last segment with changes that this process has written. It is remembered for the hash of its
+   * end, which the file name of an encrypted segment does not show.
+   */
   #lastOwn: Segment | undefined;
+  /** A newer full backup, which is extended as soon as the segments have reached its revision. */
   #successor: Manifest | undefined;
+  /** The full backup that is being made in the background. */
   #making: Promise<void> | undefined;
   #searchedMillis = 0;
   /** When a full backup may be tried again after a failure. */
@@ -109,7 +129,7 @@ export class BackupChoice {
    * longer continues the backup's history, or after a long pause.
    * @throws RpcError, StoreError, and what a full backup throws
    */
-  async next(): Promise<FollowedBackup> {
+  async next(): Promise<ExtendedBackup> {
     const { client, callOptions, onEvent, signal } = this.#options;
     await this.#making;
     this.#successor = undefined;
@@ -130,11 +150,11 @@ export class BackupChoice {
     const chains = history.filter(({ manifest }) => manifest.raftTerm <= Number(raftTerm));
     const recent = chains.filter((chain) => !this.#isTooOld(chain));
     const latest = await this.#lastExtensible(recent);
-    const followed = await this.#lastExtensible(recent.filter(({ segments }) => segments.length));
-    const isReached = (latest?.manifest.revision ?? 0) <= (followed?.end.revision ?? 0);
+    const extended = await this.#lastExtensible(recent.filter(({ segments }) => segments.length));
+    const isReached = (latest?.manifest.revision ?? 0) <= (extended?.end.revision ?? 0);
     const isContinued = history.some(({ manifest }) => manifest.name === this.#lastOwn?.backup);
     if (!isContinued) this.#lastOwn = undefined;
-    for (const chain of isReached ? [latest] : [followed, latest]) {
+    for (const chain of isReached ? [latest] : [extended, latest]) {
       const resumed = chain && (await this.#resume(chain));
       if (resumed === undefined) continue;
       await this.#markWindow(inventory, resumed.manifest);
@@ -146,10 +166,10 @@ export class BackupChoice {
     await this.#markWindow(inventory, manifest);
     this.#noteSpan(await this.#list(), manifest);
     this.#options.onOutcome?.(true);
-    return followedOf(chainOf(manifest, []));
+    return extendedOf(chainOf(manifest, []));
   }
 
-  /** Tells other programs that remove backups which window this follower was given. */
+  /** Records `--window` in the store, so that `backup prune` and other programs keep that period too. */
   async #markWindow({ files }: Inventory, { name: backup }: Manifest): Promise<void> {
     const { store, windowMillis: millis } = this.#options;
     if (millis === undefined) return;
@@ -158,7 +178,10 @@ export class BackupChoice {
     if (!files.some(({ name }) => name === file)) await writeMark(store, mark);
   }
 
-  /** Changes for another key than that of their backup could not be restored with either key. */
+  /**
+   * Returns the newest chain that is whole and is encrypted for the keys of this process. If a backup
+   * and its segments had different keys, neither key could restore them.
+   */
   async #lastExtensible(chains: readonly Chain[]): Promise<Chain | undefined> {
     for (const chain of chains.toReversed()) {
       const { manifest, restorable, end } = chain;
@@ -172,23 +195,24 @@ export class BackupChoice {
     return this.#options.clock.wallMillis() - lastMillis(chain) > LONG_PAUSE_MILLIS;
   }
 
-  /** Returns undefined if nothing proves that the cluster continues a chain. */
-  async #resume(chain: Chain): Promise<FollowedBackup | undefined> {
+  /** Returns where to go on with a chain, or undefined if nothing can prove that the cluster continues it. */
+  async #resume(chain: Chain): Promise<ExtendedBackup | undefined> {
     const { manifest, end } = chain;
-    const followed = followedOf(chain);
+    const extended = extendedOf(chain);
     const own = this.#lastOwn;
     const ownHash = own?.end.revision === end.revision ? own.end.hash : undefined;
     // With the hash of the last changes, the watch proves that the history is the same.
     const hash = end.hash ?? ownHash ?? (await this.#encryptedHash(chain));
-    if (hash !== undefined) return { ...followed, end: { ...end, hash } };
+    if (hash !== undefined) return { ...extended, end: { ...end, hash } };
     if (end.revision === manifest.revision) {
-      return (await this.#isOfCluster(manifest)) ? followed : undefined;
+      return (await this.#isOfCluster(manifest)) ? extended : undefined;
     }
-    // Another follower has gone further, in files that this one cannot read.
+    // Another backup follower has gone further, in files that this one cannot decrypt. So this one
+    // goes on from its own last segment.
     if (own?.backup === manifest.name && own.end.revision < end.revision) {
-      return { ...followed, end: own.end, untilMillis: own.untilMillis, idleFile: undefined };
+      return { ...extended, end: own.end, untilMillis: own.untilMillis, idleFile: undefined };
     }
-    return this.#trusted === manifest.name ? followedOf(chainOf(manifest, [])) : undefined;
+    return this.#trusted === manifest.name ? extendedOf(chainOf(manifest, [])) : undefined;
   }
 
   /** Returns the hash at the end of encrypted segments, if this process can decrypt them. */
@@ -212,13 +236,13 @@ export class BackupChoice {
     }
   }
 
-  /** After an interruption, the endpoint may lead to a cluster that was restored. */
+  /** Call it after an interruption of the watch: the endpoint may now lead to a restored cluster. */
   distrust(): void {
     this.#trusted = undefined;
   }
 
   /** Ensures that neither this backup nor an older one is extended again. */
-  giveUp({ manifest: { name } }: FollowedBackup, isOtherHistory: boolean): void {
+  giveUp({ manifest: { name } }: ExtendedBackup, isOtherHistory: boolean): void {
     const at = isOtherHistory ? -1 : this.#listed.indexOf(name);
     this.#lost = new Set([name, ...(at < 0 ? this.#listed : this.#listed.slice(0, at))]);
     if (isOtherHistory) this.#left = name;
@@ -230,12 +254,12 @@ export class BackupChoice {
   }
 
   /** Records a new segment. */
-  add(followed: FollowedBackup, segment: Segment): void {
+  add(extended: ExtendedBackup, segment: Segment): void {
     const { untilMillis, end, bytes } = segment;
     if (!isEmptySegment(segment)) this.#lastOwn = segment;
-    followed.untilMillis = untilMillis;
-    followed.end = end;
-    followed.bytes += bytes;
+    extended.untilMillis = untilMillis;
+    extended.end = end;
+    extended.bytes += bytes;
     const fromMillis = this.#fromMillis;
     if (fromMillis !== undefined) this.#options.onRestorable?.({ fromMillis, untilMillis });
   }
@@ -244,19 +268,19 @@ export class BackupChoice {
    * Checks from time to time that the store still has the backup, and starts a new one if needed.
    * @throws StoreError, HistoryLostError
    */
-  async review(followed: FollowedBackup): Promise<void> {
+  async review(extended: ExtendedBackup): Promise<void> {
     const { clock, signal } = this.#options;
     if (signal.aborted) return;
     const now = clock.monotonicMillis();
-    if (now - this.#searchedMillis >= SEARCH_MILLIS) await this.search(followed);
+    if (now - this.#searchedMillis >= SEARCH_MILLIS) await this.search(extended);
     for (const kind of UNWATCHED) {
       const isCostly = kind === 'users' && this.#watches.users.isCostly;
       const pause = isCostly ? COSTLY_COMPARE_MILLIS : COMPARE_MILLIS;
-      if (now - this.#comparedMillis[kind] >= pause) await this.#compare(followed, kind);
+      if (now - this.#comparedMillis[kind] >= pause) await this.#compare(extended, kind);
     }
     const hasChanged =
-      followed.changed.size > 0 && now - this.#changedBackupMillis >= CHANGED_BACKUP_MILLIS;
-    if (!this.#isOutdated(followed) && !hasChanged) return;
+      extended.changed.size > 0 && now - this.#changedBackupMillis >= CHANGED_BACKUP_MILLIS;
+    if (!this.#isOutdated(extended) && !hasChanged) return;
     if (this.#successor !== undefined || this.#making !== undefined) return;
     if (now < this.#retryMillis) return;
     if (hasChanged) this.#changedBackupMillis = now;
@@ -275,10 +299,12 @@ export class BackupChoice {
     );
   }
 
-  #isOutdated({ manifest, bytes, untilMillis }: FollowedBackup): boolean {
+  #isOutdated({ manifest, bytes, untilMillis }: ExtendedBackup): boolean {
     const now = this.#options.clock.wallMillis();
     this.#highestMillis = Math.max(this.#highestMillis, now);
-    // The clock of another follower may be ahead for good. That must not cause a backup each time.
+    // Stored times never go back (chain-clock.ts), so after the clock was set back, only a new backup
+    // can date changes again. But `untilMillis` may also come from another backup follower whose clock
+    // is always ahead. So the set-back counts only if this process has seen the later time itself.
     const wasSetBack = Math.min(this.#highestMillis, untilMillis) - now >= JUMP_MILLIS;
     return (
       wasSetBack ||
@@ -288,9 +314,9 @@ export class BackupChoice {
   }
 
   /** Marks the backup if the cluster has other users or members, so that a restore can say so. */
-  async #compare(followed: FollowedBackup, kind: Unwatched): Promise<void> {
+  async #compare(extended: ExtendedBackup, kind: Unwatched): Promise<void> {
     const { clock, store } = this.#options;
-    const { manifest, end, sameUntil, changed } = followed;
+    const { manifest, end, sameUntil, changed } = extended;
     if (changed.has(kind)) return;
     this.#comparedMillis[kind] = clock.monotonicMillis();
     const differ = await this.#watches[kind].differFrom(manifest);
@@ -304,11 +330,11 @@ export class BackupChoice {
    * Stores users or members that have changed shortly before the end, if that is quick.
    * @throws StoreError
    */
-  async finish(followed: FollowedBackup): Promise<void> {
+  async finish(extended: ExtendedBackup): Promise<void> {
     await this.#making;
-    await Promise.all(UNWATCHED.map((kind) => this.#compare(followed, kind)));
-    if (followed.changed.size === 0) return;
-    const what = followed.changed.has('users') ? 'users or roles' : 'the members';
+    await Promise.all(UNWATCHED.map((kind) => this.#compare(extended, kind)));
+    if (extended.changed.size === 0) return;
+    const what = extended.changed.has('users') ? 'users or roles' : 'the members';
     const { clock, onEvent } = this.#options;
     const limit = new AbortController();
     const timer = clock.setTimer(LAST_BACKUP_MILLIS, () =>
@@ -346,7 +372,7 @@ export class BackupChoice {
     return inventory;
   }
 
-  /** Reports the newest span of a backup's cluster. */
+  /** Reports the newest period in which every state of a backup's cluster can be restored. */
   #noteSpan({ spans }: Inventory, { name, clusterId }: Manifest): void {
     const own = spans.filter(({ chains }) => chains[0]?.manifest.clusterId === clusterId);
     this.#options.onRestorable?.(restorablePeriod(own));
@@ -359,7 +385,7 @@ export class BackupChoice {
    * Looks for a newer full backup that another process has made.
    * @throws HistoryLostError if the store no longer has all that was written for this one
    */
-  async search({ manifest, end }: FollowedBackup): Promise<void> {
+  async search({ manifest, end }: ExtendedBackup): Promise<void> {
     const inventory = await this.#list();
     const isOwn = (chain: Chain): boolean => chain.manifest.name === manifest.name;
     const history = inventory.histories.find((chains) => chains.some(isOwn)) ?? [];
@@ -405,7 +431,7 @@ export class BackupChoice {
   }
 }
 
-function followedOf({ manifest, segments, end, untilMillis }: Chain): FollowedBackup {
+function extendedOf({ manifest, segments, end, untilMillis }: Chain): ExtendedBackup {
   const last = segments.at(-1);
   return {
     manifest,
@@ -413,7 +439,7 @@ function followedOf({ manifest, segments, end, untilMillis }: Chain): FollowedBa
     untilMillis,
     bytes: segments.reduce((sum, { bytes }) => sum + bytes, 0),
     idleFile: last !== undefined && isEmptySegment(last) ? last.file : undefined,
-    // The follower before this one may have missed a change, or may not have looked.
+    // An earlier process may not have compared them, so only the backup's own revision is certain.
     sameUntil: { users: manifest.revision, members: manifest.revision },
     changed: new Set(),
   };

@@ -5,16 +5,20 @@ import type { Period } from '../period.js';
 export const JUMP_MILLIS = 60_000;
 
 /**
- * Dates the changes after one full backup. Its times never go back, so that a clock which is set
- * back does not make the earlier ones ambiguous. They stand still until the next full backup.
+ * The clock with which the changes after one full backup are dated. A restore to a time needs times
+ * that ascend with the revisions. So if the wall clock is set back from 12:10 to 12:00, this clock
+ * stays at 12:10, until the wall clock has caught up or a new full backup is made.
  */
 export class ChainClock {
   readonly #clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>;
+  /** The highest reading of the wall clock. */
   #highest: number;
+  /** The last time that was returned. */
   #latest: number;
+  /** The wall clock minus the monotonic clock. It changes only if the wall clock is set. */
   #offset: number;
 
-  /** @param untilMillis the last time that the backup has */
+  /** @param untilMillis the time up to which the backup and its segments are complete */
   constructor(clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>, untilMillis: number) {
     this.#clock = clock;
     this.#highest = untilMillis;

@@ -1,3 +1,8 @@
+/**
+ * Works out, from the names of the files in a store, how far the segments of a full backup reach. A
+ * backup at revision 100 with the segments 101-150 and 151-160 is a chain that can restore every
+ * revision up to 160. If a segment is missing, the chain ends before it.
+ */
 import type { Manifest } from '../manifest.js';
 import type { Period } from '../period.js';
 import type { Mark, Unwatched } from './marks.js';
@@ -19,13 +24,14 @@ export interface Chain {
   readonly untimed: readonly Period[];
   /** From this revision on, the cluster may have had other users than the backup. */
   readonly usersChangedAt: number;
-  /** The same for its members. */
+  /** From this revision on, the cluster may have had other members than the backup. */
   readonly membersChangedAt: number;
-  /** The longest window that a follower of this backup was given, or 0. */
+  /** The longest `--window` with which `backup follow` has extended this backup, or 0. */
   readonly windowMillis: number;
   /**
-   * The part that is neither known to be damaged nor archived. A restore still tries the rest,
-   * because it may have been repaired.
+   * This chain without the files that are known to be damaged or are in a cloud's archive tier.
+   * Undefined if that is true of the full backup. A restore still tries such files last, because
+   * they may have been repaired.
    */
   readonly restorable?: Chain;
 }

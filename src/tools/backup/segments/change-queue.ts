@@ -7,7 +7,11 @@ const SEGMENT_BYTES = 16 * 1024 * 1024;
 /** No more changes are taken while sealed segments of this size wait for the store. */
 export const MAX_QUEUED_BYTES = 4 * SEGMENT_BYTES;
 
-/** The changes that have been received, but are not stored yet. */
+/**
+ * The changes that the backup follower has received, but has not stored yet. The receiving loop adds
+ * them to the open segment, which is sealed after an interval or at a size. The storing loop takes the
+ * sealed segments. So a slow store does not delay the receiving, until the queue is full.
+ */
 export class ChangeQueue {
   /** The segment to which changes are added. Call {@link added} afterwards. */
   open: OpenSegment;

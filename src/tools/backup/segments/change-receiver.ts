@@ -17,8 +17,8 @@ import type { LeaseTimes } from './lease-times.js';
 /** Pause between two questions for the cluster's revision. */
 const ASK_MILLIS = 500;
 /**
- * The watch is given up if it sends nothing although this many answers in a row have newer changes.
- * Answers are counted instead of time, so that a pause of this process is not blamed on the member.
+ * A watch counts as stuck if it sends nothing while the cluster reports a newer revision this many
+ * times in a row. Answers are counted instead of time, so that a pause of this process is not blamed on the member.
  */
 const MAX_OWING_ANSWERS = 120;
 const NO_LEASES: ReadonlyMap<bigint, number> = new Map();
@@ -31,11 +31,13 @@ interface ReceiverOptions extends FollowerOptions {
 }
 
 /**
- * Puts the changes after one full backup into a queue, each with its time. It never waits for the
- * store unless the queue is full.
+ * The receiving loop of the backup follower. It watches the changes after one full backup, and puts
+ * them into a queue, each with its time. Beside the watch it keeps asking the cluster for its revision.
+ * The answers date the changes (`change-times.ts`), and reveal a stuck watch or a restored cluster.
+ * It never waits for the store unless the queue is full.
  */
 export class ChangeReceiver {
-  /** Hash of the revision before the first change. Undefined until that is received again. */
+  /** Hash of the revision at which the watch began. Undefined until the watch has sent its rows. */
   startHash: number | undefined;
   readonly #options: ReceiverOptions;
   readonly #chainClock: ChainClock;
@@ -79,7 +81,8 @@ export class ChangeReceiver {
    * Returns whether the cluster has confirmed since the last call that it has no changes beyond the
    * open segment, which must be empty. A watch is just as silent if the cluster is unreachable, or
    * was restored behind a proxy.
-   * @param minimumMillis the segment gets the confirmed time if that moves it on by this much
+   * @param minimumMillis the segment records the confirmed time only if that is this much later than
+   *   its last one, so that an idle cluster does not cause a file at each interval
    */
   confirmIdle(minimumMillis: number): boolean {
     const { open } = this.#options.queue;

@@ -1,13 +1,14 @@
 import { firstIndex } from '../../../base/sorted-keys.js';
 
 /**
- * A change counts as made when it arrives if the cluster is known not to have had it this long
- * before. That is a second more than the time between two questions for the cluster's revision.
+ * A change is dated by its arrival if the cluster did not have it yet this long before. Otherwise it
+ * is late, and gets a period instead. The cluster is asked for its revision every 500 ms, so this
+ * leaves a second for delays.
  */
 const LATE_MILLIS = 1500;
 /** At most this many arrivals are remembered. */
 const MAX_ARRIVALS = 100_000;
-/** Further answers are dropped while the watch is behind this many. That only widens the bounds. */
+/** At most this many answers are kept for a watch that lags. Dropping one only widens some periods. */
 const MAX_ANSWERS = 10_000;
 
 /** When a change has arrived, by the wall clock. */
@@ -32,9 +33,9 @@ interface Answer {
  * new full backup.
  */
 export class ChangeTimes {
-  /** The answers with revisions that have not arrived, and the one before them. Ascending. */
+  /** The answers whose revisions the watch has not reached yet, and the one before them. Ascending. */
   #answers: Answer[] = [];
-  /** The last revision of each arrival. Ascending. */
+  /** The arrivals, each with the last revision that arrived at that time. Ascending. */
   #arrivals: (Arrival & { revision: number })[] = [];
   #firstRevision = Number.POSITIVE_INFINITY;
 
@@ -56,7 +57,7 @@ export class ChangeTimes {
       return this.#arrivals[firstIndex(this.#arrivals, (at) => at.revision >= revision)] as Arrival;
     }
     const answeredMillis = this.#lastAnswerBefore(revision)?.millis ?? earliestMillis;
-    // A stored time that lies ahead comes from a clock that has been set back.
+    // If `earliestMillis` lies in the future, the clock has been set back, and it is no lower bound.
     const delay =
       nowMillis - Math.max(answeredMillis, earliestMillis <= nowMillis ? earliestMillis : 0);
     const arrival = { revision, millis: nowMillis, lateMillis: delay < LATE_MILLIS ? 0 : delay };

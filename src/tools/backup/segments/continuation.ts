@@ -13,7 +13,11 @@ export class SegmentDamage extends BackupDamage {
   }
 }
 
-/** Joins segments, which may overlap, and checks that each continues the one before. */
+/**
+ * Joins segments into one sequence of changes. They may overlap, because several processes may write
+ * them, and merged ones cover small ones: after 101-150, only 151-160 is taken from 140-160. Both
+ * segments record a hash of revision 150. If the two differ, the segments are of different histories.
+ */
 export class Continuation {
   /** The hash of the revision `after`, as the first segment records it. */
   startHash: number | undefined;
@@ -36,7 +40,10 @@ export class Continuation {
     /** Hash of the revision `start`, as this segment records it. */
     let known = segment.firstRevision > start ? header.previousHash : undefined;
     const added: SegmentRecord[] = [];
-    /** The number of records up to the last row of a key. The rest belong to a later revision. */
+    /**
+     * The number of records in `added` up to the last change. A time or a lease comes before the change
+     * that it describes, so those after it belong to a revision that is not wanted.
+     */
     let used = 0;
     for (const record of records()) {
       if (record.kind !== 'key') {

@@ -1,3 +1,6 @@
+/**
+ * The settings of the backup follower (`follower.ts`), which all its parts share, and its events.
+ */
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
@@ -7,7 +10,7 @@ import type { Period } from '../period.js';
 import type { BackupStore } from '../store.js';
 import type { Segment } from './segment.js';
 
-/** What a follower reports. */
+/** What the backup follower reports, for the log of `backup follow`. */
 export type FollowerEvent =
   | { readonly kind: 'backup'; readonly manifest: Manifest }
   | { readonly kind: 'following'; readonly backup: string; readonly revision: number }
@@ -44,7 +47,7 @@ export interface FollowerOptions {
   readonly onEvent: (event: FollowerEvent) => void;
   /** Called after each failure, and whenever the store is known to be up to date. */
   readonly onOutcome?: ((isSuccess: boolean) => void) | undefined;
-  /** Called with the times of the newest span, whenever they are known anew. */
+  /** Called with the newest period in which every state can be restored, whenever that may have changed. */
   readonly onRestorable?: ((period: Period) => void) | undefined;
   /** Called when the follower has found a newer full backup of another program. */
   readonly onAdopted?: ((manifest: Manifest) => void) | undefined;

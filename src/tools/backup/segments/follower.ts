@@ -7,7 +7,7 @@ import { RpcError } from '../../../protocol/proto/errors.js';
 import { SnapshotSaveError } from '../../files/snapshots/snapshot-save.js';
 import { isoText } from '../period.js';
 import { StoreError } from '../store.js';
-import { BackupChoice, type FollowedBackup } from './backup-choice.js';
+import { BackupChoice, type ExtendedBackup } from './backup-choice.js';
 import { ChangeQueue } from './change-queue.js';
 import { ChangeReceiver } from './change-receiver.js';
 import { ChangeTimes } from './change-times.js';
@@ -25,7 +25,7 @@ const MAX_PAUSE_MILLIS = 30_000;
 
 /** The work on one full backup. */
 interface Extension {
-  readonly followed: FollowedBackup;
+  readonly extended: ExtendedBackup;
   readonly queue: ChangeQueue;
   readonly receiver: ChangeReceiver;
   readonly writer: SegmentWriter;
@@ -36,9 +36,9 @@ interface Extension {
 }
 
 /**
- * Stores all changes of a cluster after its last full backup, as segments. Makes a new full backup
- * when the last one cannot be extended, or when its segments have become too large. Several
- * followers can use the same store.
+ * The backup follower, which `backup follow` runs. It stores all changes of a cluster after its last
+ * full backup, as segments. It makes a new full backup when the last one cannot be extended, or when
+ * its segments have become too large. Several backup followers can use the same store.
  *
  * Two loops run side by side, with a queue between them: one receives changes, one stores them.
  */
@@ -51,7 +51,7 @@ export class Follower {
   #queue: ChangeQueue | undefined;
   /** Failed attempts since the store was last known to be up to date. */
   #failures = 0;
-  #hasFollowed = false;
+  #hasWatched = false;
   #hasStored = false;
   #hasWarnedOfUntidy = false;
   #hasWarnedOfIndex = false;
@@ -83,7 +83,7 @@ export class Follower {
   /**
    * Follows until the signal is aborted. Failures of the cluster and of the store are reported and
    * retried.
-   * @throws a cluster error if the cluster has never been followed successfully; a store error if
+   * @throws a cluster error if the cluster has never been watched successfully; a store error if
    *   nothing has been stored yet; any permanent error; StoreError if the last changes cannot be
    *   stored; GaveUpError if nothing could be stored for `giveUpMillis`
    */
@@ -92,9 +92,9 @@ export class Follower {
     try {
       while (!signal.aborted) {
         try {
-          await this.#followNext();
+          await this.#extendNext();
         } catch (error) {
-          // A new watch or a new backup follows. If that fails, it counts as a failure.
+          // These errors only call for a new watch or a new backup, so they do not count as an outage.
           const isRestart = error instanceof HistoryLostError || error instanceof ReconnectedError;
           if (!isRestart && this.#isFinal(error)) throw error;
           if (signal.aborted) break;
@@ -109,13 +109,17 @@ export class Follower {
     }
   }
 
+  /**
+   * Whether an error ends the program. Before the first success every error does, because it is
+   * probably a wrong setting. Later, errors that may pass are retried.
+   */
   #isFinal(error: unknown): boolean {
     const { signal } = this.#options;
     if (error instanceof GaveUpError) return true;
     // A store error during shutdown is final: the last changes could not be stored.
     if (error instanceof StoreError) return signal.aborted || !this.#hasStored;
     if (signal.aborted) return this.#queue?.oldest !== undefined;
-    return !(this.#hasFollowed && isTemporary(error));
+    return !(this.#hasWatched && isTemporary(error));
   }
 
   /** The first failure is retried at once. */
@@ -126,33 +130,33 @@ export class Follower {
   }
 
   /** Chooses a backup and extends it. */
-  async #followNext(): Promise<void> {
+  async #extendNext(): Promise<void> {
     await this.#options.chooseMember?.();
-    const followed = await this.#backups.next();
-    // The same revision numbers may now belong to other, later changes.
-    if (!followed.isContinued) this.#times = new ChangeTimes();
+    const extended = await this.#backups.next();
+    // In another history the same revisions stand for other changes, so their times are forgotten.
+    if (!extended.isContinued) this.#times = new ChangeTimes();
     try {
-      await this.#extend(followed);
-      if (this.#options.signal.aborted) await this.#backups.finish(followed);
+      await this.#extend(extended);
+      if (this.#options.signal.aborted) await this.#backups.finish(extended);
     } catch (error) {
       this.#backups.distrust();
       if (error instanceof HistoryLostError) {
-        this.#backups.giveUp(followed, error instanceof OtherHistoryError);
+        this.#backups.giveUp(extended, error instanceof OtherHistoryError);
       }
       throw error;
     }
   }
 
   /** Extends a backup until a newer one replaces it or the signal is aborted. */
-  async #extend(followed: FollowedBackup): Promise<void> {
+  async #extend(extended: ExtendedBackup): Promise<void> {
     const { store, signal } = this.#options;
-    const { manifest, end, untilMillis, idleFile } = followed;
+    const { manifest, end, untilMillis, idleFile } = extended;
     const keys = await segmentEncryption(store, manifest.name, this.#options.keys);
     if (signal.aborted) return;
     const queue = new ChangeQueue(end, untilMillis);
     const shared = { clusterId: manifest.clusterId, times: this.#times, leases: this.#leases };
     const extension: Extension = {
-      followed,
+      extended,
       queue,
       receiver: new ChangeReceiver({ ...this.#options, ...shared, queue }),
       writer: new SegmentWriter({
@@ -186,14 +190,14 @@ export class Follower {
    */
   async #keepReceiving(extension: Extension): Promise<void> {
     const { clock, chooseMember, onEvent } = this.#options;
-    const { followed, queue, receiver } = extension;
+    const { extended, queue, receiver } = extension;
     const { signal } = extension.stop;
     let hasReported = false;
     const onWatching = (): void => {
-      this.#hasFollowed = true;
+      this.#hasWatched = true;
       hasReported = false;
       const { revision } = queue.open.end;
-      onEvent({ kind: 'following', backup: followed.manifest.name, revision });
+      onEvent({ kind: 'following', backup: extended.manifest.name, revision });
     };
     for (let isRepeated = false; !signal.aborted; isRepeated = true) {
       try {
@@ -236,13 +240,13 @@ export class Follower {
     if (!open.isEmpty || open.untilMillis > open.startMillis) queue.seal();
   }
 
-  /** Repeats {@link #store} while the store fails. The signal leaves it one more attempt. */
+  /** Repeats {@link #store} while the store fails. After the signal to stop, it tries once more. */
   async #storeUntilDone(extension: Extension): Promise<void> {
     extension.isWaitingForStore = true;
     for (let isRepeated = false; extension.isWaitingForStore; isRepeated = true) {
       try {
         // The store may have come back without the backup.
-        if (isRepeated) await this.#backups.search(extension.followed);
+        if (isRepeated) await this.#backups.search(extension.extended);
         await this.#store(extension);
         extension.isWaitingForStore = false;
       } catch (error) {
@@ -253,23 +257,26 @@ export class Follower {
     }
   }
 
-  /** Publishes the oldest sealed segment, if there is one, and looks after the backup. */
-  async #store({ followed, queue, receiver, writer }: Extension): Promise<void> {
+  /** Publishes the oldest sealed segment, if there is one, and checks whether a full backup is due. */
+  async #store({ extended, queue, receiver, writer }: Extension): Promise<void> {
     const sealed = queue.oldest;
     if (sealed !== undefined) {
       const segment = await writer.publish(sealed, sealed.start.hash ?? receiver.startHash);
       queue.removeOldest();
       this.#hasStored = true;
       this.#failures = 0;
-      this.#backups.add(followed, segment);
+      this.#backups.add(extended, segment);
       this.#outage.stored();
-      followed.bytes -= await writer.tidy();
+      extended.bytes -= await writer.tidy();
       this.#options.onEvent({ kind: 'segment', segment });
     }
-    await this.#backups.review(followed);
+    await this.#backups.review(extended);
   }
 
-  /** The next watch does not wait for indexes, because changes that nobody watches get no times. */
+  /**
+   * Lets a writer finish its last indexes in the background. The watch for the next backup must start
+   * at once, because the changes that are made while nobody watches cannot be dated.
+   */
   async #finishBeside(writer: SegmentWriter): Promise<void> {
     await this.#finishing;
     this.#finishing = writer.finish();

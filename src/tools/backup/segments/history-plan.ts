@@ -1,3 +1,8 @@
+/**
+ * Chooses from which backups a range of revisions is read. One store may hold several histories: if a
+ * cluster at revision 500 is restored from a backup at revision 400, then the revisions from 401 on
+ * exist twice, with different changes. A reader must stay within one history.
+ */
 import { historiesOf } from '../history-change.js';
 import type { Chain } from './chain.js';
 
@@ -7,7 +12,7 @@ export interface RevisionRange {
   readonly to: number;
 }
 
-/** Revisions that are read from one backup. Its compaction may have removed the first of them. */
+/** Revisions that are read from one backup. The first of them may be compacted in that backup. */
 export interface HistoryPart extends RevisionRange {
   readonly chain: Chain;
 }
@@ -39,7 +44,7 @@ export function historyParts(lineage: readonly Chain[], wanted: RevisionRange): 
   return parts;
 }
 
-/** Returns a backup that has a revision too, but from the other side of a restore. */
+/** Returns a backup that has `revision` as `chosen` does, but belongs to another history. */
 export function rivalOf(
   chains: readonly Chain[],
   chosen: Chain,

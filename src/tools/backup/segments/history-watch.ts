@@ -38,8 +38,10 @@ export class ReconnectedError extends Error {
 }
 
 /**
- * All changes after a position, as the rows that etcd writes for them. The watch begins with the
- * revision of the position itself: its rows prove that the cluster has the same history.
+ * The backup follower's watch on all keys. It yields every change after a position, as the rows that
+ * etcd writes for them. If the store ends with revision 150, the watch begins with 150, not 151. The
+ * rows of 150 are thus received again, and their hash must equal the stored one. That proves that the
+ * cluster has not been restored to another history meanwhile.
  */
 export class HistoryWatch {
   /** Throws HistoryLostError, ReconnectedError or RpcError. */
@@ -61,16 +63,8 @@ export class HistoryWatch {
     this.#feed.end();
   }
 
-  /** A compaction at a revision may remove its deletions. Then other rows prove nothing. */
-  async #requireUncompacted(revision: number): Promise<void> {
-    const { client, callOptions } = this.#cluster;
-    await client.kv.range(
-      { key: FROM_KEY_END, keysOnly: true, revision },
-      { ...callOptions(), expected: 'any' },
-    );
-  }
-
   async *#changes(start: Position): AsyncGenerator<RevisionPart, void> {
+    /** The number of the next change within its revision, which is a part of its row's key. */
     let sub = 0;
     try {
       for await (const parts of this.#feed) {
@@ -78,23 +72,51 @@ export class HistoryWatch {
           const rows = events.map((event) => rowOf(event, revision, sub++));
           const isStart = revision === start.revision;
           if (isComplete) sub = 0;
-          if (isStart) for (const row of rows) this.startHash = hashRow(row, this.startHash);
-          // Do not wait for the next revision: an idle cluster may be at the same one by chance.
-          if ((isComplete || !isStart) && (start.hash ?? this.startHash) !== this.startHash) {
-            await this.#requireUncompacted(start.revision - 1);
-            throw new OtherHistoryError('the cluster has another history than the backups');
-          }
-          const leases = new Set(events.flatMap(({ kv }) => (kv?.lease ? [kv.lease] : [])));
-          if (!isStart) yield { revision, rows, leases, isComplete };
+          if (isStart) this.#hashStart(rows);
+          // Compare as soon as the first revision is whole. Waiting for the next one would not do: a
+          // restored cluster may be idle, and be at the same revision by chance.
+          if ((isComplete || !isStart) && this.#differsFrom(start))
+            await this.#refuseHistory(start);
+          if (!isStart) yield { revision, rows, leases: leasesOf(events), isComplete };
         }
       }
     } catch (error) {
-      if (error instanceof InterruptedError)
-        throw new ReconnectedError('the watch was interrupted');
-      if (!isEtcdError(error, 'Compacted')) throw error;
-      throw new HistoryLostError('the cluster has compacted changes that are not stored yet');
+      throw watchError(error);
     }
   }
+
+  #hashStart(rows: readonly Row[]): void {
+    for (const row of rows) this.startHash = hashRow(row, this.startHash);
+  }
+
+  #differsFrom({ hash }: Position): boolean {
+    return hash !== undefined && hash !== this.startHash;
+  }
+
+  /**
+   * Throws the error for a first revision whose rows differ from the stored ones. A compaction at that
+   * very revision may have removed its deletions, so the history may be the same after all. A read of
+   * the revision before it then fails, and the compaction is reported instead.
+   */
+  async #refuseHistory(start: Position): Promise<never> {
+    const { client, callOptions } = this.#cluster;
+    await client.kv.range(
+      { key: FROM_KEY_END, keysOnly: true, revision: start.revision - 1 },
+      { ...callOptions(), expected: 'any' },
+    );
+    throw new OtherHistoryError('the cluster has another history than the backups');
+  }
+}
+
+/** Translates an error of the watch into one that tells the backup follower what to do next. */
+function watchError(error: unknown): unknown {
+  if (error instanceof InterruptedError) return new ReconnectedError('the watch was interrupted');
+  if (!isEtcdError(error, 'Compacted')) return error;
+  return new HistoryLostError('the cluster has compacted changes that are not stored yet');
+}
+
+function leasesOf(events: readonly Event[]): Set<bigint> {
+  return new Set(events.flatMap(({ kv }) => (kv?.lease ? [kv.lease] : [])));
 }
 
 /** Returns the row that etcd writes to the bucket `key` for an event. */

@@ -1,3 +1,7 @@
+/**
+ * A watch shows which lease a key has, but not when leases are granted or revoked. So a segment stores a
+ * row for each lease that its keys use, and a restore keeps those leases that still have keys.
+ */
 import type { KeyText } from '../../../base/bytes.js';
 import { Lease } from '../../../protocol/proto/gen/leasepb/lease.js';
 import { keyOf, leaseOf } from '../../../protocol/proto/hot/key-value.js';

@@ -6,7 +6,10 @@ const MAX_REMEMBERED = 10_000;
 /** Maximum number of concurrent calls to the cluster. */
 const MAX_CALLS = 32;
 
-/** Reads the TTLs of leases from the cluster. */
+/**
+ * Reads the TTLs of leases from the cluster, and remembers them. The backup follower needs them to
+ * store a key's lease, because a watch shows only the lease's id.
+ */
 export class LeaseTimes {
   readonly #client: Pick<Client, 'lease'>;
   readonly #callOptions: () => CallOptions;

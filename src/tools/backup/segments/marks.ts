@@ -3,19 +3,23 @@ import type { Period } from '../period.js';
 import { type BackupStore, listedInstead, writeStored } from '../store.js';
 import { millisOfName, NAME_TIME } from './segment.js';
 
-/** What no watch has, so that only a full backup stores it. `users` includes roles and passwords. */
+/**
+ * The state of a cluster that no watch reports, so that only a full backup stores it. `users` includes
+ * roles and passwords.
+ */
 export type Unwatched = 'users' | 'members';
 
 /**
- * What a follower knows about the limits of a backup's stored changes. A mark is an empty file, so
- * a listing shows it to those who have no key.
+ * A note of the backup follower about the segments of one backup, which a restore or a prune must
+ * know. A mark is an empty file whose name says everything, so that it can be read from a listing,
+ * without the key of the backup.
  */
 export type Mark = { readonly backup: string } & (
-  | /** The follower was interrupted or stalled, or its clock jumped ahead. */
+  | /** The changes of this period have no exact times: the watch stalled, or the clock jumped ahead. */
   ({ readonly kind: 'untimed' } & Period)
-  /** They changed while the cluster was at this revision or a later one. */
+  /** The users or the members changed while the cluster was at this revision or a later one. */
   | { readonly kind: Unwatched; readonly revision: number }
-  /** The follower was told to keep every state of a period of this length. */
+  /** `--window` asked to keep every state of a period of this length. */
   | { readonly kind: 'window'; readonly millis: number }
 );
 

@@ -8,8 +8,9 @@ interface Endpoints extends ClusterChoiceOptions {
 }
 
 /**
- * Chooses the endpoint of a follower. It sends all calls to one member, so that the answers show
- * when the member that has its watch is cut off from the others.
+ * Chooses the one member to which the backup follower sends all its calls. A member that is cut off
+ * from the others keeps a watch open but silent. Reads fail on such a member, so sending them to the
+ * member that has the watch reveals that.
  */
 export class MemberChoice {
   readonly #onWarning: (warning: string) => void;
@@ -28,7 +29,7 @@ export class MemberChoice {
   async next(options: Endpoints): Promise<string> {
     const { endpoints, unanswered, strayWarning, silenceWarning } = await chooseCluster(options);
     const answering = endpoints.filter((endpoint) => !unanswered.includes(endpoint));
-    // While the real members are down, a stray one has the majority of the answers.
+    // If the real members are down, an endpoint of another cluster would win the vote of the answers.
     if (answering.length > 0 && answering.every((endpoint) => this.#strays.includes(endpoint))) {
       throw new ToolError(
         'failed',

@@ -4,12 +4,16 @@ import { membersDigest } from '../stored-members.js';
 import type { FollowerOptions } from './follower-options.js';
 import { CALL_MILLIS, TEMPORARY_CODES } from './users-watch.js';
 
-/** Notices changes of the voting members. No watch has them, and only a snapshot can. */
+/**
+ * Notices that the voting members of the cluster differ from those in a full backup. A watch does not
+ * report such changes, so the backup follower polls with this class, and then makes a new full backup.
+ */
 export class MembersWatch {
   readonly #options: FollowerOptions;
   /**
-   * What the cluster listed when a backup had this digest. The two can differ for good: a proxy
-   * lists itself, and the database of an old release may have members that are gone.
+   * The digest of the members in a backup, and that of the members which the cluster listed when the
+   * backup was made. The two may always differ, which then is no change: a proxy lists only itself,
+   * and the database of an old release may still have members that were removed.
    */
   #known: { readonly stored: string | undefined; readonly listed: string } | undefined;
   #hasWarned = false;

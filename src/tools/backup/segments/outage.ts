@@ -7,7 +7,10 @@ export class GaveUpError extends Error {
   override readonly name = 'GaveUpError';
 }
 
-/** Tracks for how long a follower has been unable to store changes. */
+/**
+ * Tracks for how long the backup follower has been unable to store changes, because the cluster or the
+ * store fails. It reports each failure, and ends the program after `giveUpMillis`.
+ */
 export class Outage {
   readonly #options: FollowerOptions;
   /** The time of the first failure since the last success. */

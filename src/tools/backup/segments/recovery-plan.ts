@@ -1,3 +1,8 @@
+/**
+ * Chooses the full backup and the segments from which a revision, a time or the latest state is
+ * restored. It refuses rather than restore another state than the wanted one: if segments are missing,
+ * or if it is not known on which side of a time a change was made.
+ */
 import { ToolError } from '../../../base/tool-error.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { DecryptionKeys } from '../encryption-keys.js';
@@ -10,7 +15,7 @@ import { coveredTimes, spansOf } from '../spans.js';
 import type { BackupStore } from '../store.js';
 import { type Chain, completeMillis, firstRevisionOf, furthestOf } from './chain.js';
 import type { Segment } from './segment.js';
-import type { TimeRecord } from './segment-content.js';
+import type { SegmentRecord, TimeRecord } from './segment-content.js';
 import { SegmentReader } from './segment-store.js';
 
 /** What to read to restore a state. */
@@ -71,7 +76,10 @@ export function plansFor(history: readonly Chain[], revision: number): RecoveryP
   return [...sound, ...others].map((chain) => planWith(chain, revision));
 }
 
-/** Returns the chains that have a revision. The users and leases of the first are closest to it. */
+/**
+ * Returns the chains that have a revision, the best first. Users and leases are restored from the full
+ * backup, so the best is the last one made before that revision. Later backups follow, the earliest first.
+ */
 function holdersOf(chains: readonly Chain[], revision: number): Chain[] {
   const all = chains.filter((at) => firstRevisionOf(at) <= revision && revision <= at.end.revision);
   return [
@@ -128,7 +136,8 @@ async function planTime(
   const sound = histories.map((history) => history.flatMap(({ restorable }) => restorable ?? []));
   const pauseIn = ({ untimed }: Pick<Chain, 'untimed'>): Period | undefined =>
     untimed.find((each) => each.fromMillis < timeMillis && timeMillis < each.untilMillis);
-  // While a snapshot is stored, a follower adds the later changes to the backup before it.
+  // Making a full backup takes time, during which the backup follower still extends the previous one.
+  // That older chain may then know of later changes than the new backup, and takes precedence.
   const isOvertaken = (chain: Chain, history: readonly Chain[]): boolean =>
     chain.untilMillis < timeMillis &&
     history.some(
@@ -158,6 +167,11 @@ async function planTime(
       throw unknownTime(timeMillis, timeMillis, revision, found.untimed);
     return planWith(chain, revision);
   }
+  throw uncoveredTime(chains, timeMillis);
+}
+
+/** Returns the error for a time that no chain covers, with the nearest state that can be restored. */
+function uncoveredTime(chains: readonly Chain[], timeMillis: number): RecoveryError {
   const wanted = isoText(timeMillis);
   const earlier = chains
     .toSorted((a, b) => a.untilMillis - b.untilMillis)
@@ -165,19 +179,22 @@ async function planTime(
   if (earlier !== undefined) {
     const { untilMillis, end } = earlier;
     const known = isoText(untilMillis);
-    throw new RecoveryError(
+    return new RecoveryError(
       `the backups do not have the changes between ${known} and ${wanted}`,
       `--rev=${end.revision} restores the state of ${known}`,
     );
   }
   const [first] = chains;
-  throw new RecoveryError(
+  return new RecoveryError(
     `no backup was complete at ${wanted}`,
     first && `the first one was complete at ${isoText(completeMillis(first.manifest))}`,
   );
 }
 
-/** Returns the revision that was current at `timeMillis`. Reads the segments around that time. */
+/**
+ * Returns the revision that was current at `timeMillis`. The names of the segments tell up to which
+ * revision all changes are earlier. Only the segments after that are read.
+ */
 async function revisionAt(
   reader: SegmentReader,
   { chain: { manifest, segments }, untimed }: { chain: Chain; untimed: readonly Period[] },
@@ -185,36 +202,58 @@ async function revisionAt(
 ): Promise<number> {
   const isBefore = ({ isBehind, untilMillis }: Segment) => !isBehind && untilMillis <= timeMillis;
   const isAfter = ({ isBehind, untilMillis }: Segment) => !isBehind && untilMillis > timeMillis;
-  const known = segments.findLastIndex(isBefore);
-  let revision = segments[known]?.end.revision ?? manifest.revision;
-  const before = revision;
-  if (segments.some((segment, index) => index < known && isAfter(segment)))
-    throw clockJumped(timeMillis, revision);
-  if (segments[known]?.untilMillis === timeMillis) return revision;
-  let time: TimeRecord | undefined;
-  let isPast = false;
+  const lastBefore = segments.findLastIndex(isBefore);
+  const start = segments[lastBefore]?.end.revision ?? manifest.revision;
+  if (segments.slice(0, Math.max(0, lastBefore)).some(isAfter))
+    throw clockJumped(timeMillis, start);
+  if (segments[lastBefore]?.untilMillis === timeMillis) return start;
+  const search = new TimeSearch(timeMillis, start, untimed);
   for (const [index, segment] of segments.entries()) {
-    if (index <= known) continue;
-    const content = await reader.read(segment);
-    for (const record of content.records()) {
-      if (record.kind === 'time') time = record;
-      if (record.kind !== 'key' || time === undefined) continue;
-      const changed = mainRevisionOf(record.row[0]);
-      if (changed <= before) continue;
-      if (time.millis <= timeMillis) {
-        if (isPast) throw clockJumped(timeMillis, revision);
-        revision = changed;
-      } else {
-        if (!isPast && time.sinceMillis < timeMillis)
-          throw unknownTime(timeMillis, time.millis, revision, untimed);
-        isPast = true;
-      }
-    }
+    if (index <= lastBefore) continue;
+    for (const record of (await reader.read(segment)).records()) search.add(record);
     // If the clock was set back after this segment, later segments can cover the same time again.
     const isEarlier = (later: Segment) => later.untilMillis < segment.untilMillis;
     if (isAfter(segment) && !segments.slice(index + 1).some(isEarlier)) break;
   }
-  return revision;
+  return search.revision;
+}
+
+/** Finds the last change up to a time, among the records of consecutive segments. */
+class TimeSearch {
+  /** The last revision so far that was made no later than the wanted time. */
+  revision: number;
+  readonly #wantedMillis: number;
+  readonly #start: number;
+  readonly #untimed: readonly Period[];
+  /** The time of the changes that come next. */
+  #time: TimeRecord | undefined;
+  #hasPassedTime = false;
+
+  /** @param start the changes up to this revision are known to be earlier than the wanted time */
+  constructor(wantedMillis: number, start: number, untimed: readonly Period[]) {
+    this.#wantedMillis = wantedMillis;
+    this.#start = start;
+    this.revision = start;
+    this.#untimed = untimed;
+  }
+
+  /** @throws RecoveryError if the times do not tell which revision was current */
+  add(record: SegmentRecord): void {
+    if (record.kind === 'time') this.#time = record;
+    const time = this.#time;
+    if (record.kind !== 'key' || time === undefined) return;
+    const changed = mainRevisionOf(record.row[0]);
+    if (changed <= this.#start) return;
+    if (time.millis <= this.#wantedMillis) {
+      if (this.#hasPassedTime) throw clockJumped(this.#wantedMillis, this.revision);
+      this.revision = changed;
+      return;
+    }
+    // The first later change arrived after the wanted time, but may have been made before it.
+    if (!this.#hasPassedTime && time.sinceMillis < this.#wantedMillis)
+      throw unknownTime(this.#wantedMillis, time.millis, this.revision, this.#untimed);
+    this.#hasPassedTime = true;
+  }
 }
 
 function clockJumped(timeMillis: number, revision: number): RecoveryError {
@@ -224,7 +263,7 @@ function clockJumped(timeMillis: number, revision: number): RecoveryError {
   );
 }
 
-/** @param earliestMillis no time before this one is known */
+/** @param earliestMillis the advice names the first time from this one on whose revision is known */
 function unknownTime(
   timeMillis: number,
   earliestMillis: number,

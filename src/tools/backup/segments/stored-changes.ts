@@ -1,3 +1,6 @@
+/**
+ * How far the segments of a backup reach, for `backup list`, and their check, for `backup verify`.
+ */
 import { errorMessage } from '../../../base/errors.js';
 import { BackupDamage } from '../damage.js';
 import type { DecryptionKeys } from '../encryption-keys.js';

@@ -8,10 +8,15 @@ import type { FollowerOptions } from './follower-options.js';
 /** Time limit of a question. The next segment, or the end of the program, waits for it. */
 export const CALL_MILLIS = 3000;
 const PARALLEL_CALLS = 8;
-/** With these codes the cluster is away, which the watch reports. */
+/** These codes mean that the cluster is unreachable. The watch reports that, so no warning is due here. */
 export const TEMPORARY_CODES: readonly number[] = [GrpcCode.Unavailable, GrpcCode.DeadlineExceeded];
 
-/** Notices changes of users, roles and passwords. No watch has them, and only a snapshot can. */
+/**
+ * Notices that the users, roles or passwords of the cluster differ from those in a full backup. A watch
+ * does not report such changes, so the backup follower polls with this class, and then makes a new
+ * full backup. It compares etcd's revision of the users. etcd 3.4 does not tell that revision, so there
+ * it compares a hash of all users and roles.
+ */
 export class UsersWatch {
   readonly #options: FollowerOptions;
   /** What the cluster had just before the last full backup of this process. */
@@ -28,7 +33,8 @@ export class UsersWatch {
   async differFrom({ name, auth_revision, auth_enabled }: Manifest): Promise<boolean | undefined> {
     const state = await this.#read();
     if (state === undefined) return undefined;
-    // No manifest has a fingerprint, so the last one stands for the backups of other programs too.
+    // Manifests record the revision of the users, but not the hash for etcd 3.4. So there the hash from
+    // this process's last backup is used, even if another program has made the backup that is compared.
     const stored = this.isCostly || this.#stored?.backup === name ? this.#stored?.state : undefined;
     return state !== stored && state !== stateOf(auth_revision, auth_enabled);
   }
