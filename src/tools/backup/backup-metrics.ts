@@ -19,7 +19,9 @@ export interface GaugeRegistry {
   labelledGauge(name: string, help: string): { with(): Gauge };
 }
 
-/** `follow` is an attempt of `backup follow` to store the latest changes. */
+/**
+ * What an outcome is about. `follow` is an attempt of `backup follow` to store the latest changes.
+ */
 export type OutcomeKind = 'backup' | 'drill' | 'follow';
 
 /** The outcome of a backup, or of a drill. */

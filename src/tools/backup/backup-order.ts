@@ -10,7 +10,7 @@ import type { StoredFile } from './store.js';
 
 /** A time that is further ahead than this comes from a wrong clock. */
 const CLOCK_TOLERANCE_MILLIS = 5 * 60 * 1000;
-/** Limit of {@link Manifest.made_after}. */
+/** The most names that {@link Manifest.made_after} lists. */
 const MAX_LATER_NAMES = 1000;
 
 interface Named {

@@ -20,7 +20,7 @@ import { StoreError } from './store.js';
  * warnings that are not repeated, and a time limit for stopping.
  */
 
-/** A warning is not repeated while it is among this many of the latest. */
+/** A warning is not repeated while it is among this many of the latest warnings. */
 const REMEMBERED_WARNINGS = 16;
 /** How long the work may go on after the signal. Kubernetes kills a pod 30 s after SIGTERM. */
 const STOP_MILLIS = 25_000;
@@ -92,11 +92,12 @@ export async function followBackups(job: FollowJob): Promise<void> {
       prune(manifest);
       return manifest;
     },
-    // The follower has turned to a full backup that another program made. If that program makes all
-    // full backups, `backUp` is never called, and old backups must be pruned here instead.
+    // The backup follower has found a newer full backup that another program made. If that program
+    // makes all full backups, `backUp` is never called, and old backups must be pruned here
+    // instead.
     onAdopted: retention?.withinMillis === undefined ? undefined : prune,
-    // The follower extends an existing backup. The program that made it may write no metrics, or
-    // write them to another file, so the backup is recorded here too.
+    // The backup follower extends an existing backup. The program that made it may write no
+    // metrics, or write them to another file, so the backup is recorded here too.
     onResumed(manifest) {
       if (manifest.name !== recorded) metrics.record('backup', backupOutcome(manifest));
       recorded = manifest.name;

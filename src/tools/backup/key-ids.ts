@@ -21,7 +21,10 @@ import { type BackupStore, isFileRefusal, readStored } from './store.js';
  */
 
 const ID_CHARACTERS = 16;
-/** A new backup tries this many ids of passphrases. Each costs a derivation of the key. */
+/**
+ * A new backup tries its passphrase on earlier backups with at most this many different ids,
+ * because each try costs a slow derivation of the key.
+ */
 const MAX_PASSPHRASE_IDS = 3;
 /** {@link KeyTrial.preferred} tries at most this many backups. Each may cost a request. */
 const MAX_TRIALS = 64;

@@ -12,7 +12,7 @@ import { clusterIdOf, clustersOf, looksRestoredFrom } from './succession.js';
  * later by a reader of the store.
  */
 
-/** Limit of {@link Manifest.succeeds}. */
+/** The most cluster ids that {@link Manifest.succeeds} lists. */
 const MAX_PREDECESSORS = 16;
 
 /** A backup whose manifest is not written yet. */
@@ -22,7 +22,7 @@ interface NewBackup {
   /** The path of its snapshot. */
   readonly snapshot: string;
   readonly source: SnapshotSource;
-  /** See machineSecret. */
+  /** The secret of this machine (`machine-secret.ts`), if the backup is encrypted. */
   readonly secret?: Uint8Array | undefined;
 }
 

@@ -10,6 +10,11 @@ import type { BucketOptions, BucketRequest } from './bucket.js';
 import type { BucketLocation } from './bucket-url.js';
 import { type CredentialSource, type Expiring, RenewedCredentials } from './renewed-credentials.js';
 
+/*
+ * The retry loop and the handling of credentials that all three clouds share. Every request to a
+ * bucket goes through `Requests.run`.
+ */
+
 /** How long a request is retried if the service does not answer or is overloaded. */
 const RETRY_MILLIS = 5000;
 const FIRST_PAUSE_MILLIS = 100;

@@ -23,12 +23,16 @@ import type { Step } from './plan.js';
 
 /** Pause between two polls of the members. */
 const POLL_MILLIS = 200;
-/** The work stops if the members make no progress for this long, or for as long as a call may take. */
+/**
+ * The work stops if the members make no progress for this long. If the time limit of a call
+ * (`--command-timeout`) is longer, that counts instead.
+ */
 const PATIENCE_MILLIS = 30_000;
 /**
  * A compaction counts as finished once it frees less than this fraction of a database per second.
  */
 const COMPACTION_IS_OVER = 0.002;
+/** The interval at which the sizes of the databases are read during a compaction. */
 const COMPACTION_LOOK_MILLIS = 1_000;
 
 /** A step that was carried out. */

@@ -126,7 +126,8 @@ export class MirroredLeases {
 
   /**
    * Yields the keys of suspected leases that the destination lacks, as the source had them at the
-   * mirror's revision. Keys that the source has changed since may be missing: their changes follow.
+   * mirror's revision. Keys that the source has changed since then may be left out, because the
+   * mirror is about to copy those changes anyway.
    */
   async *lostKeys(revision: number): AsyncGenerator<KeyValue[]> {
     const { source, destination, keys } = this.#sides;
