@@ -16,7 +16,7 @@ import { LogDisplay } from '../cli/logs/log-reading.js';
 import { dumpRaw } from '../cli/logs/raw-dump.js';
 import type { OutputFormat } from '../cli/output/output-format.js';
 import { ENTRY_TYPES, entryFilter } from '../tools/logs/decode-entry.js';
-import { limitsOf } from '../tools/logs/log-limits.js';
+import { limitsOfDump } from '../tools/logs/log-limits.js';
 import { type LogChoice, logPathOf, type OpenedLog, openLog } from '../tools/logs/open-log.js';
 import type { LogOutcomes } from '../tools/replay/outcomes/log-outcomes.js';
 
@@ -83,7 +83,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     const format = flags.raw
       ? this.requireFormat('simple', 'json')
       : this.requireFormat('simple', 'json', 'yaml', 'k8s');
-    const parts = await entryParts(format, flags);
+    const printing = await dumpFormat(format, flags);
     const { terminal } = this;
     const display = new LogDisplay(terminal, (content) => this.write(content));
     const { write, onProgress } = display;
@@ -99,7 +99,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
       }
       const outcomes = flags.outcomes ? await outcomesOf(choice, display) : undefined;
       opened = await openLog(nodeFs, choice, { onProgress });
-      await this.#dump(opened, choice, input, { ...parts, display, outcomes });
+      await this.#dump(opened, choice, input, { ...printing, display, outcomes });
     } catch (error) {
       throw logFailure(error, path);
     } finally {
@@ -109,12 +109,15 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
     requireDecrypted(await decodeOptions(flags));
   }
 
-  /** @throws CommandFailure, WalError, ErrnoException */
+  /**
+   * Prints the heading, the entries and the footer, and then says what the log lacks.
+   * @throws CommandFailure, WalError, ErrnoException
+   */
   async #dump(
     { snapshot, from, reader }: OpenedLog,
     { startIndex }: LogChoice,
     { flags }: Input,
-    { asJson, entryText, jsonText, display, outcomes }: DumpParts,
+    { asJson, entryText, jsonText, display, outcomes }: DumpContext,
   ): Promise<void> {
     const { terminal } = this;
     const { outline } = reader;
@@ -146,14 +149,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
       await dump.close();
     }
     const { count } = dump;
-    const { faults, notes } = limitsOf(reader, range);
-    const first = outline.firstIndex;
-    const purged = first > Math.max(1, from) ? [`the log begins with entry ${first}`] : [];
-    // An index of 0 or 1 is how users ask for all that is left.
-    const limits =
-      from > 1
-        ? { faults: [...purged, ...faults], notes }
-        : { faults, notes: [...purged, ...notes] };
+    const limits = limitsOfDump(reader, range);
     const isIncomplete = limits.faults.length > 0;
     const end = jsonText?.(endJson(typeList, count, isIncomplete)) ?? footer(typeList, count);
     await write(end);
@@ -167,7 +163,7 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
 }
 
 /** How a format prints the entries, and what it prints before and after them. */
-interface EntryParts {
+interface DumpFormat {
   readonly asJson: boolean;
   readonly entryText: EntryDumpOptions['entryText'];
   /**
@@ -177,12 +173,15 @@ interface EntryParts {
   readonly jsonText: ((json: string) => string) | undefined;
 }
 
-interface DumpParts extends EntryParts {
+interface DumpContext extends DumpFormat {
   readonly display: LogDisplay;
   readonly outcomes: LogOutcomes | undefined;
 }
 
-/** Outcomes depend on the entries before the first one that is shown, so all files are read. */
+/**
+ * Works out what became of each request, for `--outcomes`. That depends on the entries before the
+ * first one that is shown, so the log is opened a second time, with all of its files.
+ */
 async function outcomesOf(choice: LogChoice, display: LogDisplay): Promise<LogOutcomes> {
   const { path, walDirectory } = choice;
   const log = await display.open([path], walDirectory ?? '');
@@ -194,7 +193,7 @@ async function outcomesOf(choice: LogChoice, display: LogDisplay): Promise<LogOu
 }
 
 /** @throws CommandFailure if the format cannot include the output of a decoder */
-async function entryParts(format: OutputFormat, flags: Input['flags']): Promise<EntryParts> {
+async function dumpFormat(format: OutputFormat, flags: Input['flags']): Promise<DumpFormat> {
   if (format === 'simple') return { asJson: false, entryText: entryLine, jsonText: undefined };
   if (format === 'json') {
     const entryText: EntryText = (entry, content) => entryJson(entry, content).toString();
@@ -219,6 +218,7 @@ async function entryParts(format: OutputFormat, flags: Input['flags']): Promise<
       };
 }
 
+/** Turns `-start-index` into `--start-index`. Other words are returned unchanged. */
 function withTwoDashes(word: string): string {
   const name = /^-([a-z][a-z-]+)(=.*)?$/s.exec(word)?.[1];
   return name !== undefined && Object.hasOwn(FLAGS, name) ? `-${word}` : word;

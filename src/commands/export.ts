@@ -103,6 +103,7 @@ function targetOf(text: string): ExportTarget {
   throw badArguments(`unknown --target-version "${text}": it is 3.4, 3.5, 3.6 or 3.7`);
 }
 
+/** Warns if the export lacks the cluster version or a downgrade, which the target cannot read. */
 function warnOfDropped(logger: ToolLogger, versions: ExportedVersions): void {
   const { target, droppedClusterVersion, droppedDowngrade } = versions;
   if (droppedClusterVersion !== undefined) {
@@ -119,6 +120,7 @@ function warnOfDropped(logger: ToolLogger, versions: ExportedVersions): void {
   }
 }
 
+/** The classes of the export's errors. They are passed in, because that module is loaded late. */
 type ExportErrors = Pick<
   typeof import('../tools/files/export/export-data-directory.js'),
   'ExportError' | 'RestoreError' | 'BackendOpenError' | 'BboltError' | 'WalError'

@@ -61,22 +61,18 @@ export default class Migrate extends DatabaseCommand<typeof FLAGS> {
 function targetVersion(text: string): TargetVersion {
   const parts = text.split('.');
   if (parts.length !== 2) {
-    throw badVersion(`wrong target version format, expected "X.Y", got "${text}"`);
+    throw badArguments(`wrong target version format, expected "X.Y", got "${text}"`);
   }
   const [major = 0, minor = 0] = parts.map((part) => {
     try {
       return Number(parseGoInt(part, 10));
     } catch (error) {
-      throw badVersion(`failed to parse target version: ${(error as Error).message}`);
+      throw badArguments(`failed to parse target version: ${(error as Error).message}`);
     }
   });
   const target = { major, minor };
   if (major < 3 || (major === 3 && minor < 5)) {
-    throw badVersion(`target version "${major}.${minor}" not supported. Minimal "3.5"`);
+    throw badArguments(`target version "${major}.${minor}" not supported. Minimal "3.5"`);
   }
   return target;
-}
-
-function badVersion(message: string): CommandFailure {
-  return badArguments(message);
 }

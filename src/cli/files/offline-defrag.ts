@@ -19,7 +19,8 @@ export interface OfflineDefragOptions {
 }
 
 /**
- * Runs `defrag --data-dir`.
+ * Runs `defrag --data-dir`, which defragments the database of a stopped member, with the log lines
+ * and exit codes of etcdutl.
  * @throws CommandFailure
  */
 export async function defragOffline(

@@ -6,8 +6,9 @@ import { replaceFile } from '../../base/platform/files/whole-file.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
 /**
- * Writes a report. A file that cannot be replaced, because it is mounted by itself or belongs to
- * another user, is overwritten if its permissions allow that.
+ * Writes a text, such as a report, to a file that the user has named. Normally a complete new file
+ * replaces the old one. That is impossible if the file is a mount point, as in a container, or
+ * belongs to another user. It is then overwritten in place, if its permissions allow that.
  * @throws CommandFailure if the file cannot be written
  */
 export async function writeTextFile(path: string, text: string): Promise<void> {

@@ -12,6 +12,12 @@ import { kubernetesDocument } from '../output/value-printers.js';
 import type { EntryText } from './entry-dump.js';
 import { entryJson, entryRow, marksText } from './entry-rows.js';
 
+/*
+ * The formats of log entries that show Kubernetes objects decoded: `-w yaml` and `-w k8s` of
+ * `dump-logs` and `wal grep`, and the default format of `wal grep`. The decoders are large, so the
+ * commands load this file only for these formats.
+ */
+
 /**
  * Fields with ids that are printed in hexadecimal, the form that commands accept. Request ids stay
  * decimal.
@@ -36,7 +42,7 @@ export function yamlEntryText(decoding: DecodeOptions): EntryText {
 export function kubernetesEntryText(decoding: DecodeOptions): EntryText {
   return (entry, content) => {
     if (content.kind !== 'request') return undefined;
-    // An object that was stored needs no comment.
+    // The comment above an object mentions the outcome only if the request was not simply applied.
     const outcome = entry.outcome?.kind === 'applied' ? undefined : entry.outcome;
     const place = `index ${entry.index}${marksText({ ...entry, outcome }).replaceAll('\t', ', ')}`;
     const documents = [...storedValues(content.request)].flatMap(([key, value]) => {
@@ -69,7 +75,7 @@ export function rowWithObjects(
   return { row: entryRow(entry, { ...content, request }), objects };
 }
 
-/** Returns a request with other values in its puts. */
+/** Returns a copy of a request in which the value of each put has been passed through `replace`. */
 function withPutValues(
   message: DecodedMessage,
   replace: (key: Buffer, value: Buffer) => Buffer,

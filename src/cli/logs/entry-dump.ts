@@ -10,6 +10,7 @@ import { entryJson, entryRow, marksText, type ShownEntry } from './entry-rows.js
 import { type Line, LineBatch } from './line-batch.js';
 import { StreamDecoder } from './stream-decoder.js';
 
+/** Formats an entry, without a line break at the end. Returns undefined to leave the entry out. */
 export type EntryText = (entry: ShownEntry, content: EntryContent) => string | undefined;
 
 export interface EntryDumpOptions {
@@ -21,11 +22,14 @@ export interface EntryDumpOptions {
   readonly passes: EntryFilter;
   /** Entries from this index on are left out. */
   readonly endIndex: number;
-  /** Command line of the decoder; empty if there is none. */
+  /** The command line of the program that `--stream-decoder` names; empty if there is none. */
   readonly decoder: string;
 }
 
-/** Prints the log entries that pass a filter. If a decoder is set, its output is printed too. */
+/**
+ * Prints the log entries that pass a filter, for `dump-logs` and `wal follow`. If the user has
+ * named a decoder program, each entry is sent to it, and its answer is printed with the entry.
+ */
 export class EntryDump {
   readonly #options: EntryDumpOptions;
   readonly #lines: LineBatch;
@@ -98,7 +102,9 @@ export class EntryDump {
     await this.#addBytes(json.toString());
   }
 
-  /** Adds a line with the very bytes that a decoder has answered, even if they are not UTF-8. */
+  /**
+   * Adds a line that keeps the bytes of a decoder's answer unchanged, even if they are not UTF-8.
+   */
   #addBytes(line: string): Promise<void> | undefined {
     return this.#lines.add((text) => text.addBytes(argumentBytes(line)));
   }

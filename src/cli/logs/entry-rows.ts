@@ -14,19 +14,28 @@ import type { Line } from './line-batch.js';
 import { messageJson } from './message-json.js';
 import { addProtoText, protoText } from './proto-text.js';
 
+/*
+ * Formats one log entry as a row of text or as a JSON object, for `dump-logs`, `wal grep` and `wal
+ * follow`. The rows match those of etcd-dump-logs, because scripts parse them. What only etcdkit
+ * knows about an entry is added in further columns.
+ */
+
 const TERM_WIDTH = 4;
 const INDEX_WIDTH = 10;
 const NANOS_PER_SECOND = 1_000_000_000n;
 
 export const ROW_HEADER = `${'term'.padStart(TERM_WIDTH)}\t${'index'.padStart(INDEX_WIDTH)}\ttype\tdata`;
 
-/** An entry, and what is known about it. */
+/** An entry, with whether its checksum was verified and what became of its request, if known. */
 export interface ShownEntry extends EntryFields {
   readonly isVerified?: boolean | undefined;
   readonly outcome?: Outcome | undefined;
 }
 
-/** Returns the columns that follow the row of an entry, each after a tab. */
+/**
+ * Returns the columns that etcdkit adds to the row of an entry, each after a tab: the outcome, such
+ * as `applied at revision 140`, and `not verified` if the entry may be damaged.
+ */
 export function marksText({ isVerified, outcome }: ShownEntry): string {
   const mark = isVerified === false ? '\tnot verified' : '';
   if (outcome === undefined) return mark;
@@ -43,7 +52,10 @@ export function entryRow(entry: EntryFields, content: EntryContent): string {
   return rowStart(entry, content) + contentText(content);
 }
 
-/** Returns the row of an entry with its marks. Values are copied only once, into the output. */
+/**
+ * Returns the row of an entry with the columns of {@link marksText}. For a request it returns a
+ * function that writes straight into the output, so that large values are copied only once.
+ */
 export function entryLine(entry: ShownEntry, content: EntryContent): Line {
   if (content.kind !== 'request') return entryRow(entry, content) + marksText(entry);
   return (text) => {
@@ -84,6 +96,7 @@ function withoutNewPassword(request: DecodedMessage): DecodedMessage {
   return { ...request, values };
 }
 
+/** Formats a request to the store of etcd's old v2 API. */
 function storeRequestText(request: DecodedMessage): string {
   const method = bytesOf(request, 'Method').toString();
   const path = excerpt(bytesOf(request, 'Path'), 64, 64);

@@ -2,13 +2,13 @@ import { TextBytes } from './text-bytes.js';
 
 /** Number of bytes that are collected before they are written. */
 const BATCH_BYTES = 1 << 18;
-/** Room for the line that fills a batch. */
+/** Extra room, so that the line which fills a batch usually fits without growing the buffer. */
 const SPARE_BYTES = 1 << 16;
 
 /** A line without its newline, or a function that writes it. */
 export type Line = string | ((text: TextBytes) => void);
 
-/** Collects lines and writes them in larger pieces. */
+/** Collects lines and writes them in large chunks, which is much faster than one write per line. */
 export class LineBatch {
   readonly #write: (bytes: Uint8Array) => Promise<void>;
   #text: TextBytes | undefined;

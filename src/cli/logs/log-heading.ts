@@ -4,6 +4,11 @@ import { JsonObject, jsonArray } from '../output/go-json.js';
 import { hexId } from '../output/go-text.js';
 import { ROW_HEADER } from './entry-rows.js';
 
+/*
+ * What `dump-logs` prints before and after the entries: as text in the words of etcd-dump-logs, or
+ * as the first and the last object of `-w json`.
+ */
+
 /** The data printed before the entries of a log. */
 export interface Heading {
   /** The snapshot after which the dump starts, if there is one. */

@@ -11,6 +11,11 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 import { logFailure } from './log-failure.js';
 import type { LOG_FLAGS } from './log-flags.js';
 
+/*
+ * What the `wal` commands and `dump-logs` share around reading a log: opening it, showing progress,
+ * turning errors into messages, and telling the user what the log lacks.
+ */
+
 type Write = (content: string | Uint8Array) => Promise<void>;
 
 /** @throws CommandFailure if no log is named */
@@ -20,7 +25,10 @@ export function logPaths(positionals: readonly string[], command: string): [stri
   throw badArguments(`${command} requires a data directory, a WAL directory or files of a log`);
 }
 
-/** Runs `work` with a log. @throws CommandFailure for all errors of files */
+/**
+ * Opens a log, runs `work` with it, and closes it.
+ * @throws CommandFailure for all errors of files
+ */
 export async function withLog(
   terminal: Terminal,
   write: Write,
@@ -64,7 +72,10 @@ export class LogDisplay {
     this.#progress?.update(done, total, `${Math.floor((100 * done) / Math.max(1, total))}%`);
   };
 
-  /** @param walDirectory empty if the paths lead to the log */
+  /**
+   * Opens a log, together with the member's database if that can be found.
+   * @param walDirectory the value of `--wal-dir`; if it is set, `paths` is just the data directory
+   */
   async open(
     paths: readonly string[],
     walDirectory: string,
@@ -77,7 +88,10 @@ export class LogDisplay {
     return MemberLog.open(nodeFs, walDirectory, { ...options, dataDirectory: paths[0] });
   }
 
-  /** Works out the outcomes, and says so if the database would have told more. */
+  /**
+   * Works out what became of the log's requests. For a log that lacks its beginning this needs the
+   * member's database, so the user is told if that is missing or cannot be used.
+   */
   async outcomesOf(log: MemberLog): Promise<LogOutcomes> {
     const outcomes = await log.outcomes();
     if (outcomes.facts !== undefined || outcomes.beginsEmpty) return outcomes;
@@ -90,6 +104,7 @@ export class LogDisplay {
     return outcomes;
   }
 
+  /** Writes to stderr, after erasing the progress bar. */
   tell(text: string): void {
     this.end();
     this.#terminal.error(text);
@@ -99,7 +114,10 @@ export class LogDisplay {
     for (const line of [...notes, ...faults]) this.tell(`${line}\n`);
   }
 
-  /** @throws CommandFailure if there are faults */
+  /**
+   * Tells the user what the log lacks.
+   * @throws CommandFailure if damage has made the result incomplete
+   */
   requireComplete(limits: LogLimits): void {
     this.tellLimits(limits);
     if (limits.faults.length > 0) throw incompleteLog();

@@ -23,7 +23,8 @@ export interface RawDumpOptions {
 }
 
 /**
- * Prints the records of a log, like `etcd-dump-logs -raw`, and goes on behind damage.
+ * Prints the records of a log as they are stored, like `etcd-dump-logs -raw`. Unlike that tool, it
+ * continues after damage.
  * @param path a data directory, a WAL directory or a file of a log
  * @throws CommandFailure
  */

@@ -19,6 +19,7 @@ import { entryJson } from './entry-rows.js';
 import { messageJson } from './message-json.js';
 import { protoText } from './proto-text.js';
 
+/** How `dump-logs --raw` prints one kind of record. */
 interface Form {
   readonly label: string;
   readonly schema: MessageSchema;
@@ -84,6 +85,7 @@ function isBelow(message: DecodedMessage, field: string | undefined, startIndex:
 
 function tryDecode(schema: MessageSchema, data: Buffer): DecodedMessage | undefined {
   try {
+    // `rawJson` decodes an entry once more with the server's decoder, which must accept it too.
     if (schema === ENTRY) decodeEntry(data);
     return decodeMessage(schema, data);
   } catch (error) {

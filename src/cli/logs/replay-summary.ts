@@ -4,7 +4,7 @@ import type { ReplayCounts } from '../../tools/write/wal-replay/log-replay.js';
 /** The summary reports that the cluster fell behind if the delay reached this many milliseconds. */
 const LATE_MILLIS = 1_000;
 
-/** Summarizes a replay: what was sent, and where the target cluster behaved differently. */
+/** Summarizes `wal replay`: what was sent, and where the target cluster behaved differently. */
 export function summaryText(
   { sent, refused, otherBranch, unknownLeases, unknownOutcomes, leftOut, lateMillis }: ReplayCounts,
   seconds: number,

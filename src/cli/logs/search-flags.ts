@@ -5,7 +5,7 @@ import { type EntrySearch, SEARCH_KINDS } from '../../tools/logs/entry-search.js
 import { CommandFailure, ExitCode } from '../exit.js';
 import { type ChosenKeys, prefixFlag } from '../frame/args/grammar.js';
 
-/** The flags that select entries of a log. */
+/** The flags by which `wal grep` and `wal follow` select entries of a log. */
 export const SEARCH_FLAGS = {
   key: valueFlag('string', '', 'entries that write this key'),
   prefix: prefixFlag('entries that write any key that begins with the given one'),
@@ -20,7 +20,10 @@ export const SEARCH_FLAGS = {
 
 type Values = FlagValues<typeof SEARCH_FLAGS>;
 
-/** @throws CommandFailure */
+/**
+ * Turns the flags, and the key that was given as an argument, into a search.
+ * @throws CommandFailure
+ */
 export function searchOf(flags: Values, { key, isPrefix }: ChosenKeys): EntrySearch {
   if (flags.key !== '' && key !== '') {
     const message = `--key and ${isPrefix ? '--prefix' : 'another key'} cannot be used together`;

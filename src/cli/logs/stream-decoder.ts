@@ -12,7 +12,13 @@ export interface DecoderAnswer {
   readonly data: string;
 }
 
-/** A program that reads each entry as a line of hexadecimal digits and answers with a line. */
+/**
+ * Runs the user's program for `dump-logs --stream-decoder`. As with etcd-dump-logs, the program
+ * reads each entry as a line of hexadecimal digits, and answers with a line `status|data`.
+ *
+ * It is started with `spawn` and not through `execa`, because it is no short-lived program: it runs
+ * for the whole dump, and each line must be answered before the next one is sent.
+ */
 export class StreamDecoder {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #answers: LineReader;

@@ -1,12 +1,15 @@
 import { dataViewOf } from '../../base/bytes.js';
 import { MAX_ESCAPE_BYTES, writeQuotedOctal } from '../../protocol/proto/text/quote.js';
 
-/** A character takes at most this many bytes in UTF-8. */
+/** One UTF-16 code unit of a string takes at most this many bytes in UTF-8. */
 const MAX_CHARACTER_BYTES = 3;
 /** Up to this length, a loop copies ASCII faster than a call of the encoder. */
 const SHORT_TEXT = 32;
 
-/** Text that is put together as UTF-8, without building and encoding a long string. */
+/**
+ * A growing buffer of UTF-8 text. A dump of a log prints very many short parts, and writing them
+ * straight into bytes is faster than joining them into a string and encoding that.
+ */
 export class TextBytes {
   #bytes: Buffer;
   #view: DataView;
@@ -45,7 +48,7 @@ export class TextBytes {
     this.#length += bytes.length;
   }
 
-  /** Adds bytes as a C string. */
+  /** Adds bytes in double quotes, with octal escapes for those that are not printable. */
   addQuoted(bytes: Uint8Array): void {
     this.#reserve(MAX_ESCAPE_BYTES * bytes.length + 2);
     this.#length = writeQuotedOctal(this.#view, this.#length, bytes);

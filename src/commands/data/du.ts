@@ -1,20 +1,21 @@
 import { valueFlag } from '../../base/flags/declaration.js';
-import { humanizeBytes } from '../../base/go-format.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { decodeOptions, PROVIDER_CONFIG_FLAG } from '../../cli/decoding/decode-flags.js';
 import { badArguments } from '../../cli/exit.js';
+import {
+  diskUsageJsonLines,
+  diskUsageSummary,
+  diskUsageTable,
+} from '../../cli/files/disk-usage-report.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { chosenKeys, prefixFlag } from '../../cli/frame/args/grammar.js';
 import { SourceCommand } from '../../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
-import { columns } from '../../cli/output/columns.js';
-import { JsonObject } from '../../cli/output/go-json.js';
-import { shownKey } from '../../cli/output/shown-value.js';
 import { sourceOptions } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
 import { nothingSelected, requireKnownKinds } from '../../tools/decoding/selection-matches.js';
-import type { DiskUsage, PrefixUsage } from '../../tools/files/keys/disk-usage.js';
+import type { DiskUsage } from '../../tools/files/keys/disk-usage.js';
 import { type Source, withSource } from '../../tools/sources/open/open-source.js';
 
 /** The values of `--by`. */
@@ -72,13 +73,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
     const [name, surplus] = given.has('from') ? [flags.from, ...rest] : rest;
     if (surplus !== undefined) throw badArguments('data du reads one source');
     const format = this.requireFormat();
-    if (flags.separator === '') throw badArguments('--separator must not be empty');
-    const by = GROUPINGS.find((each) => each === flags.by);
-    if (by === undefined) throw badArguments(`--by must be ${GROUPINGS.join(' or ')}`);
-    for (const flag of ['depth', 'separator']) {
-      if (by === 'prefix' || !given.has(flag)) continue;
-      throw badArguments(`--${flag} cannot be used with --by ${by}`);
-    }
+    const by = groupingOf(input);
     const source = sourceOptions({
       terminal: this.terminal,
       flags,
@@ -103,13 +98,7 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
       );
     };
     const usage = await (name === undefined
-      ? this.withSession(async (session) => {
-          const location = { name: session.endpoints.join(), client: await session.client() };
-          return withSource(
-            { ...source, location, callOptions: () => session.deadline() },
-            measure,
-          );
-        })
+      ? this.#withCluster(source, measure)
       : this.withAnySource({ ...source, location: name }, measure));
     if (scan !== undefined) {
       const selected = scan.result();
@@ -118,82 +107,40 @@ export default class DataDu extends SourceCommand<typeof FLAGS> {
         throw nothingSelected(selected.selector, `in ${name ?? 'the cluster'}`);
     }
     const limit = flags.limit === 0n ? usage.prefixes.length : Number(flags.limit);
-    const shown = usage.prefixes.slice(0, limit);
     if (format === 'json') {
-      for (const each of shown) await this.write(`${prefixJson(each, flags.by)}\n`);
-      await this.write(`${summaryJson(usage)}\n`);
+      for (const line of diskUsageJsonLines(usage, by, limit)) await this.write(line);
       return;
     }
-    const { table } = await import('../../cli/output/table-printer.js');
-    const rows = [...shown, { ...usage.total, prefix: undefined }].map((row) => cells(row, by));
-    const heading = [...AMOUNT_COLUMNS, flags.by.toUpperCase()];
-    await this.write(
-      format === 'table'
-        ? table(heading, rows)
-        : columns([heading, ...rows], { rightAligned: AMOUNT_COLUMNS.length }),
-    );
-    await this.write(summary(usage));
+    await this.write(await diskUsageTable(usage, by, limit, format));
+    await this.write(diskUsageSummary(usage));
+  }
+
+  /** Runs `work` with the cluster of `--endpoints` as the source, which is read as a snapshot. */
+  #withCluster(
+    options: ReturnType<typeof sourceOptions>,
+    work: (source: Source) => Promise<DiskUsage>,
+  ): Promise<DiskUsage> {
+    return this.withSession(async (session) => {
+      const location = { name: session.endpoints.join(), client: await session.client() };
+      return withSource({ ...options, location, callOptions: () => session.deadline() }, work);
+    });
   }
 }
 
-const AMOUNT_COLUMNS = ['KEYS', 'LIVE', 'SUPERSEDED', 'DELETED'];
-
-type Shown = Omit<PrefixUsage, 'prefix'> & { readonly prefix: string | undefined };
-
-function cells({ prefix, live, superseded, deleted }: Shown, by: string): string[] {
-  const isOther = by !== 'prefix' && prefix === '';
-  const name =
-    prefix === undefined
-      ? 'total'
-      : isOther
-        ? '(other keys)'
-        : shownKey(Buffer.from(prefix, 'latin1'));
-  const sizes = [live, superseded, deleted].map(({ bytes }) => humanizeBytes(bytes));
-  return [String(live.rows), ...sizes, name];
+/**
+ * Returns the value of `--by`.
+ * @throws CommandFailure if the flags that group keys are wrong or contradict each other
+ */
+function groupingOf({ flags, given }: ParsedArguments<typeof FLAGS>): (typeof GROUPINGS)[number] {
+  if (flags.separator === '') throw badArguments('--separator must not be empty');
+  const by = GROUPINGS.find((each) => each === flags.by);
+  if (by === undefined) throw badArguments(`--by must be ${GROUPINGS.join(' or ')}`);
+  const prefixOnly = ['depth', 'separator'].find((flag) => given.has(flag));
+  if (by === 'prefix' || prefixOnly === undefined) return by;
+  throw badArguments(`--${prefixOnly} cannot be used with --by ${by}`);
 }
 
-function summary(usage: DiskUsage): string {
-  const { fileBytes, usedBytes, compactedBytes, revision, compactRevision } = usage;
-  const compacted = compactRevision < 0 ? 'never compacted' : `compacted to ${compactRevision}`;
-  return [
-    `revision ${revision}, ${compacted}`,
-    `file: ${humanizeBytes(fileBytes)}, in use: ${humanizeBytes(usedBytes)}`,
-    `defrag would free about ${humanizeBytes(Math.max(0, fileBytes - usedBytes))}, compaction to ${revision} and defrag about ${humanizeBytes(Math.max(0, fileBytes - compactedBytes))}`,
-    '',
-  ].join('\n');
-}
-
-/** @param name the name of the JSON field that holds the prefix, kind or namespace */
-function prefixJson({ prefix, ...usage }: PrefixUsage, name: string): string {
-  const json = new JsonObject().requiredString(name, utf8(prefix));
-  return amounts(json, usage).toString();
-}
-
-function summaryJson(usage: DiskUsage): string {
-  const json = new JsonObject()
-    .requiredNumber('depth', usage.depth)
-    .requiredNumber('revision', usage.revision)
-    .requiredNumber('compactRevision', usage.compactRevision)
-    .requiredNumber('fileBytes', usage.fileBytes)
-    .requiredNumber('usedBytes', usage.usedBytes)
-    .requiredNumber('compactedBytes', usage.compactedBytes);
-  return new JsonObject().raw('total', amounts(json, usage.total).toString()).toString();
-}
-
-function amounts(json: JsonObject, usage: Omit<PrefixUsage, 'prefix'>): JsonObject {
-  return json
-    .requiredNumber('keys', usage.live.rows)
-    .requiredNumber('liveBytes', usage.live.bytes)
-    .requiredNumber('supersededRows', usage.superseded.rows)
-    .requiredNumber('supersededBytes', usage.superseded.bytes)
-    .requiredNumber('deletedRows', usage.deleted.rows)
-    .requiredNumber('deletedBytes', usage.deleted.bytes);
-}
-
+/** Returns the UTF-8 bytes of a text as one character each, the form in which keys are compared. */
 function latin1(text: string): string {
   return Buffer.from(text).toString('latin1');
-}
-
-function utf8(text: string): string {
-  return Buffer.from(text, 'latin1').toString();
 }

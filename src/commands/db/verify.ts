@@ -42,6 +42,7 @@ export default class DbVerify extends DatabaseCommand<typeof SOURCE_FLAGS> {
       this.reading('verifying', async (onProgress) => {
         const path = await opened.path();
         const found = await examineDatabaseAt(nodeFs, path, onProgress);
+        // A backup is unpacked into a temporary file, but the report names what the user typed.
         return path === name ? found : { ...found, file: name };
       }),
     );

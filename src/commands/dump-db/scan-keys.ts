@@ -64,6 +64,7 @@ export default class ScanKeys extends DumpCommand {
       if (!asJson) return `pageID=${page}, index=${index}/${last}, ${decodedText(decoded)}`;
       const json = decodedJson(decoded).toString();
       const site = new JsonObject().requiredNumber('page', page).requiredNumber('index', index);
+      // Joins the two JSON objects into one, with the place of the row first.
       return `${site.toString().slice(0, -1)},${json.slice(1)}`;
     } catch (error) {
       if (!(error instanceof DatabaseRowError)) throw error;
@@ -71,6 +72,7 @@ export default class ScanKeys extends DumpCommand {
     }
   }
 
+  /** Reports a row that cannot be decoded. The scan continues without it. */
   #complain(key: Buffer, { page, index }: Place, reason: string): undefined {
     this.terminal.error(
       `Decoding revision failed, pageID: ${page}, index: ${index}, key: ${key.toString('hex')}, error: ${reason}\n`,

@@ -56,6 +56,7 @@ export default class SnapshotDiff extends SourceCommand<typeof FLAGS> {
     }
   }
 
+  /** Prints a line for each key that differs, and a summary. Returns the numbers of such keys. */
   async #compare(before: Source, after: Source, asJson: boolean, comparesRevisions: boolean) {
     const { liveEntries } = await import('../../tools/files/keys/live-entries.js');
     const equality = comparesRevisions ? 'revisions' : 'lease';

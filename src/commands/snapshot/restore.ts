@@ -45,6 +45,8 @@ export default class SnapshotRestore extends RestoreCommand {
       const { isDisposable, backup } = opened;
       if (backup !== undefined) await this.prepareBackup(backup);
       const { directory } = await this.restore(path, flags, isDisposable);
+      // A disposable file is a temporary copy, such as an unpacked backup. The restore may have
+      // moved it into the new directory, so the alarms are read from there.
       await this.tellAlarms(isDisposable ? directory : path);
       if (!isDisposable) await this.tellLaterChanges(path);
     });

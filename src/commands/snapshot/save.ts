@@ -14,19 +14,15 @@ import { isJson } from '../../cli/reading.js';
 import type { Client } from '../../client/client.js';
 import type { SnapshotResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
 import {
-  SnapshotChecksum,
-  SnapshotFile,
-  SnapshotSaveError,
-} from '../../tools/files/snapshots/snapshot-save.js';
+  type DownloadedSnapshot,
+  downloadSnapshot,
+  type SnapshotDestination,
+  streamDestination,
+} from '../../tools/files/snapshots/snapshot-download.js';
+import { SnapshotFile, SnapshotSaveError } from '../../tools/files/snapshots/snapshot-save.js';
 
 /** The file name that stands for standard output. etcdctl would create a file of that name. */
 const STDOUT = '-';
-
-/** A file or standard output, to which the parts of a snapshot are written. */
-interface Destination {
-  write(blob: Uint8Array): Promise<void>;
-  finish(): Promise<void>;
-}
 
 /** `snapshot save` (etcd: etcdctl/ctlv3/command/snapshot_command.go). */
 export default class SnapshotSave extends ClientCommand {
@@ -70,7 +66,8 @@ export default class SnapshotSave extends ClientCommand {
     // The download has no deadline, so check first that the server can be reached.
     await client.ready(session.deadline());
     if (path === STDOUT || (await isStandardOutput(path))) {
-      const version = await this.#fetch(session, client, this.#stdout());
+      const stdout = streamDestination((chunk) => this.write(chunk));
+      const version = await this.#fetch(session, client, stdout);
       this.terminal.error(savedText('standard output', version));
       return;
     }
@@ -91,10 +88,14 @@ export default class SnapshotSave extends ClientCommand {
   }
 
   /**
-   * Fetches the snapshot. Returns the server's storage version, or an empty string if the server
-   * does not report it.
+   * Fetches the snapshot, and logs each step as etcdctl does. Returns the server's storage version,
+   * or an empty string if the server does not report it.
    */
-  async #fetch(session: Session, client: Client, destination: Destination): Promise<string> {
+  async #fetch(
+    session: Session,
+    client: Client,
+    destination: SnapshotDestination,
+  ): Promise<string> {
     const logger = this.#logger();
     const clientLogger = logger.named('client').at('client/maintenance-client.ts');
     const [endpoint] = session.endpoints;
@@ -117,46 +118,29 @@ export default class SnapshotSave extends ClientCommand {
     return version;
   }
 
+  /** Downloads the snapshot while showing a progress bar. */
   async #copy(
     responses: AsyncIterable<SnapshotResponse>,
-    destination: Destination,
+    destination: SnapshotDestination,
     onBegin: () => void,
-  ): Promise<{ size: number; version: string }> {
+  ): Promise<DownloadedSnapshot> {
     const progress = new ProgressLine(this.terminal, nodeClock, 'fetching snapshot');
-    const showsProgress = !isJson(this.format);
-    let size = 0;
-    let version: string | undefined;
+    let hasBegun = false;
     try {
-      for await (const response of responses) {
-        if (version === undefined) onBegin();
-        version ??= response.version;
-        size += response.blob.length;
-        await destination.write(response.blob);
-        if (showsProgress) progress.update(size, size + response.remainingBytes);
-      }
+      return await downloadSnapshot(responses, destination, {
+        onBegin: () => {
+          onBegin();
+          hasBegun = true;
+        },
+        onProgress: isJson(this.format) ? undefined : (done, total) => progress.update(done, total),
+      });
     } catch (error) {
-      const hasBegun = version !== undefined && !(error instanceof SnapshotSaveError);
-      if (!hasBegun) throw error;
+      if (!hasBegun || error instanceof SnapshotSaveError) throw error;
+      // etcdctl reports a call that fails in the middle of the download as a failed write.
       throw callFailure(error, ExitCode.Interrupted, (text) => `could not write snapshot: ${text}`);
     } finally {
       progress.end();
     }
-    return { size, version: version ?? '' };
-  }
-
-  /** Output that was already written cannot be undone, but a wrong checksum is still reported. */
-  #stdout(): Destination {
-    const checksum = new SnapshotChecksum();
-    return {
-      write: async (blob) => {
-        checksum.update(blob);
-        await this.write(blob);
-      },
-      finish: async () => {
-        const problem = checksum.problem();
-        if (problem !== undefined) throw new SnapshotSaveError(problem);
-      },
-    };
   }
 
   /** The download has a deadline only if the user sets one. */

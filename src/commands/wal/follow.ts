@@ -45,7 +45,10 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     const keys = keysAfterSource(input, '');
     const path = singleArgument(keys.rest, 'wal follow requires exactly one argument');
     this.requireFormat();
-    /** False as long as the printed entries may have been written before the command started. */
+    /**
+     * Whether the entries that arrive now were written just now, so that they get the present time.
+     * With `--start-index` that holds only once the end of the log has been reached.
+     */
     let isNew = !given.has('start-index');
     let isDamaged = false;
     const dump = new EntryDump({

@@ -2,9 +2,10 @@ import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import { DECODE_FLAGS, decodeOptions, requireDecrypted } from '../../cli/decoding/decode-flags.js';
 import { badArguments, CommandFailure, ExitCode, toolFailure } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
-import { keysAfterSource } from '../../cli/frame/args/grammar.js';
+import { type ChosenKeys, keysAfterSource } from '../../cli/frame/args/grammar.js';
 import {
   momentOf,
+  type Period,
   periodOf,
   requireAtMostOne,
   sinceFlag,
@@ -13,29 +14,25 @@ import {
 import { DatabaseCommand } from '../../cli/frame/bases/database-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { SELECTION_FLAGS, selectionOf } from '../../cli/kubernetes/selection-flags.js';
-import { EntryDump, type EntryText } from '../../cli/logs/entry-dump.js';
+import type { EntryText } from '../../cli/logs/entry-dump.js';
 import { entryJson, marksText } from '../../cli/logs/entry-rows.js';
+import { LineBatch } from '../../cli/logs/line-batch.js';
 import { LOG_FLAGS } from '../../cli/logs/log-flags.js';
 import { type LogDisplay, logPaths, withLog } from '../../cli/logs/log-reading.js';
-import {
-  chosenRevisions,
-  madeRevision,
-  REVISION_FLAGS,
-  type RevisionRange,
-  requireInLog,
-} from '../../cli/logs/revision-range.js';
-import { entryKindsOf, SEARCH_FLAGS, searchOf } from '../../cli/logs/search-flags.js';
+import { chosenRevisions, REVISION_FLAGS } from '../../cli/logs/revision-range.js';
+import { entryKindsOf, SEARCH_FLAGS, searchOf, unknownKind } from '../../cli/logs/search-flags.js';
 import type { OutputFormat } from '../../cli/output/output-format.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
-import { SeveralRegistriesError } from '../../tools/decoding/object-selector.js';
+import {
+  type ObjectSelector,
+  type Selection,
+  SeveralRegistriesError,
+} from '../../tools/decoding/object-selector.js';
 import { nothingSelected } from '../../tools/decoding/selection-matches.js';
-import { decodeEntryContent } from '../../tools/logs/decode-entry.js';
-import { type EntrySearch, searchFilter, writeFilter } from '../../tools/logs/entry-search.js';
-import type { LogEntry } from '../../tools/logs/log-reader.js';
+import { type EntrySearch, writeFilter } from '../../tools/logs/entry-search.js';
 import { withWrites } from '../../tools/logs/written-keys.js';
-import { LeaseTrail } from '../../tools/replay/outcomes/lease-trail.js';
-import type { LogOutcomes } from '../../tools/replay/outcomes/log-outcomes.js';
-import { MatchSpan, mayMatch } from '../../tools/replay/outcomes/may-match.js';
+import { type LogQuery, searchLog } from '../../tools/replay/log-search.js';
+import { MatchSpan } from '../../tools/replay/outcomes/may-match.js';
 import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
 import { OUTCOME_KINDS, type OutcomeKind } from '../../tools/replay/outcomes/outcome.js';
 
@@ -66,16 +63,12 @@ const EXIT_NOTHING = 1;
 /** Exit code after an error, as for grep. */
 const EXIT_TROUBLE = 2;
 
-/** What to find. */
-interface Wanted {
-  /** Indexes; both ends are included. */
-  readonly range: { readonly from: number; readonly to: number };
-  readonly search: EntrySearch;
-  readonly span: MatchSpan;
-  readonly revisions: RevisionRange | undefined;
-  /** Empty for all outcomes. */
-  readonly kinds: readonly OutcomeKind[];
-  readonly entryText: EntryText;
+/** What the command line asks for. The objects and the period are resolved once the log is open. */
+interface GrepRequest extends Omit<LogQuery, 'span'> {
+  readonly selection: Selection | undefined;
+  readonly period: Period;
+  readonly format: OutputFormat;
+  readonly printsOnlyMatching: boolean;
 }
 
 /** `wal grep`, which only etcdkit has: finds entries of a write-ahead log. */
@@ -100,127 +93,124 @@ export default class WalGrep extends DatabaseCommand<typeof FLAGS> {
   static override flags = FLAGS;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { flags, given } = input;
+    const { flags } = input;
     const keys = keysAfterSource(input, flags.from);
     const paths = logPaths(keys.rest, 'wal grep');
-    const format = this.requireFormat();
-    // A word that names kinds of entries, such as `lease`, does not name Kubernetes objects.
-    const isOfEntries = (word: string) => entryKindsOf(word).length > 0;
-    const search = searchOf({ ...flags, kind: flags.kind.filter(isOfEntries).join() }, keys);
-    const kind = flags.kind.filter((word) => !isOfEntries(word));
-    const selection = selectionOf({ ...flags, kind });
-    const revisions = chosenRevisions(flags);
-    requireAtMostOne(given, ['until', 'time']);
-    const { since, until = momentOf(flags.time, '--time') } = periodOf(flags);
-    const period = { since, until };
-    const kinds = flags.outcome.map(outcomeKindOf);
+    const request = requestOf(input, keys, this.requireFormat());
     const write = (content: string | Uint8Array) => this.write(content);
     try {
       const decoding = await decodeOptions(flags);
-      const span = new MatchSpan(search);
+      const span = new MatchSpan(request.search);
       const reading = { ...flags, onRecord: span.onRecord };
-      await withLog(this.terminal, write, paths, reading, async (log, display) => {
-        const selecting = selection && (await import('../../cli/logs/log-selector.js'));
-        const objects = selection && (await selecting?.selectorOfLog(log, selection, decoding));
-        const text = await entryTextOf(format, decoding, revisions !== undefined);
-        const whole = { ...search, objects };
-        const entryText = flags['only-matching'] ? onlyMatching(text, whole) : text;
-        const indexes = { from: Number(flags['start-index']), to: Number(flags['end-index']) - 1 };
-        const timing =
-          (period.since ?? period.until) && (await import('../../cli/logs/log-period.js'));
-        const range =
-          (await timing?.entriesOfPeriod(log, display, { ...period, ...indexes, decoding })) ??
-          indexes;
-        const wanted = { search: whole, span, revisions, kinds, entryText, range };
-        const count = await this.#print(log, display, wanted);
-        requireDecrypted(decoding);
-        if (count > 0) return;
-        const where = 'in the entries that were searched';
-        throw new NothingFound(EXIT_NOTHING, objects && nothingSelected(objects, where).message);
-      });
-    } catch (error) {
-      if (error instanceof SeveralRegistriesError) throw badArguments(error.message);
-      const failure = toolFailure(error);
-      if (!(failure instanceof CommandFailure) || failure instanceof NothingFound) throw failure;
-      const { message, hint, exitCode } = failure;
-      if (exitCode === ExitCode.BadArguments || exitCode === ExitCode.Incomplete) throw failure;
-      throw new CommandFailure(EXIT_TROUBLE, message, { cause: error, ...(hint && { hint }) });
-    }
-  }
-
-  /**
-   * Returns the number of entries that were printed.
-   * @throws CommandFailure if entries may be missing
-   */
-  async #print(
-    log: MemberLog,
-    display: LogDisplay,
-    { search, span, revisions, kinds, entryText, range }: Wanted,
-  ): Promise<number> {
-    const trail = new LeaseTrail(search);
-    const isMatch = searchFilter(search);
-    const isWantedEnd = searchFilter({ kinds: search.kinds, user: search.user });
-    /** Whether the current entry ends the lease of a wanted key. */
-    let endsLease = false;
-    const passes: typeof isMatch = (content) => (endsLease ? isWantedEnd : isMatch)(content);
-    const dump = new EntryDump({
-      terminal: this.terminal,
-      write: display.write,
-      asJson: this.format === 'json',
-      entryText,
-      passes,
-      endIndex: Number.POSITIVE_INFINITY,
-      decoder: '',
-    });
-    let outcomes = revisions && (await display.outcomesOf(log));
-    if (revisions && outcomes) requireInLog(revisions, outcomes);
-    let undecided = 0;
-    const take = (entry: LogEntry, known: LogOutcomes): Promise<void> | undefined => {
-      const outcome = known.of(entry);
-      endsLease = trail.isAffectedBy(entry) && trail.take(entry, outcome);
-      if (entry.index < range.from) return undefined;
-      if (kinds.length > 0 && !kinds.includes(outcome.kind)) return undefined;
-      const isMade = revisions === undefined || madeRevision(entry, revisions, known);
-      if (isMade === undefined && passes(decodeEntryContent(entry))) undecided += 1;
-      return isMade === true ? dump.take({ ...entry, outcome }) : undefined;
-    };
-    const withReplaced = kinds.includes('not-committed');
-    try {
-      await log.reader.entries(
-        (entry) => {
-          if (!mayMatch(search, entry)) return undefined;
-          if (outcomes !== undefined) return take(entry, outcomes);
-          // Outcomes take further passes over the log, which a search without a match is spared.
-          const isFound = entry.index >= range.from && isMatch(decodeEntryContent(entry));
-          if (!isFound && !trail.isAffectedBy(entry)) return undefined;
-          return display.outcomesOf(log).then((found) => {
-            outcomes = found;
-            return take(entry, found);
-          });
-        },
-        // A key may have got its lease before the range.
-        {
-          from: Math.max(trail.isActive ? 0 : range.from, span.from),
-          to: Math.min(range.to, span.to),
-          withReplaced,
-        },
+      await withLog(this.terminal, write, paths, reading, (log, display) =>
+        grep(log, display, { ...request, span }, decoding),
       );
-    } finally {
-      await dump.close();
+    } catch (error) {
+      throw grepFailure(error);
     }
-    const { faults, notes } = log.limits(range);
-    const unsure = `${undecided} more entries may have made these revisions; leave out --rev to see them`;
-    const { firstIndex } = log.reader.outline;
-    const isPurged = dump.count === 0 && firstIndex > Math.max(1, range.from);
-    display.requireComplete({
-      faults: undecided > 0 ? [...faults, unsure] : faults,
-      notes: isPurged ? [`the log begins with entry ${firstIndex}`, ...notes] : notes,
-    });
-    return dump.count;
   }
 }
 
+/** @throws CommandFailure if the flags are wrong */
+function requestOf(
+  { flags, given }: ParsedArguments<typeof FLAGS>,
+  keys: ChosenKeys,
+  format: OutputFormat,
+): GrepRequest {
+  // `--kind` takes kinds of entries, such as `put`, and kinds of Kubernetes objects, such as `pod`.
+  // A word that can be both, such as `lease`, means entries.
+  const isOfEntries = (word: string) => entryKindsOf(word).length > 0;
+  const search = searchOf({ ...flags, kind: flags.kind.filter(isOfEntries).join() }, keys);
+  const objectKinds = flags.kind.filter((word) => !isOfEntries(word));
+  const selection = selectionOf({ ...flags, kind: objectKinds });
+  const revisions = chosenRevisions(flags);
+  requireAtMostOne(given, ['until', 'time']);
+  const { since, until = momentOf(flags.time, '--time') } = periodOf(flags);
+  return {
+    search,
+    selection,
+    revisions,
+    period: { since, until },
+    outcomeKinds: flags.outcome.map(outcomeKindOf),
+    range: { from: Number(flags['start-index']), to: Number(flags['end-index']) - 1 },
+    format,
+    printsOnlyMatching: flags['only-matching'],
+  };
+}
+
+/**
+ * Searches an open log, and prints the entries that are found.
+ * @throws CommandFailure if there are none, or if some may be missing
+ */
+async function grep(
+  log: MemberLog,
+  display: LogDisplay,
+  request: GrepRequest & Pick<LogQuery, 'span'>,
+  decoding: DecodeOptions,
+): Promise<void> {
+  const { selection, revisions, outcomeKinds, span } = request;
+  const objects = selection && (await selectedObjects(log, selection, decoding));
+  const search = { ...request.search, objects };
+  const wholeText = await entryTextOf(request.format, decoding, revisions !== undefined);
+  const entryText = request.printsOnlyMatching ? onlyMatching(wholeText, search) : wholeText;
+  const range = await rangeInPeriod(log, display, request, decoding);
+  const query = { search, range, span, revisions, outcomeKinds };
+  const lines = new LineBatch(display.write);
+  const { count, limits } = await searchLog(log, query, {
+    findOutcomes: () => display.outcomesOf(log),
+    onMatch: (entry, content) => {
+      const text = entryText(entry, content);
+      return text === undefined ? undefined : lines.add(text);
+    },
+  }).finally(() => lines.flush());
+  display.requireComplete(limits);
+  requireDecrypted(decoding);
+  if (count > 0) return;
+  const where = 'in the entries that were searched';
+  throw new NothingFound(EXIT_NOTHING, objects && nothingSelected(objects, where).message);
+}
+
+/** @throws CommandFailure if a kind is unknown, SeveralRegistriesError */
+async function selectedObjects(
+  log: MemberLog,
+  selection: Selection,
+  decoding: DecodeOptions,
+): Promise<ObjectSelector> {
+  const { selectorOfLog } = await import('../../tools/read/log-selection.js');
+  const { selector, unknownKinds } = await selectorOfLog(log, selection, decoding);
+  if (unknownKinds.length === 0) return selector;
+  throw unknownKind(unknownKinds.join(), {
+    hint: 'it is no kind of Kubernetes objects in this log either',
+  });
+}
+
+/** Narrows the indexes to search to those of `--since` and `--until`, if these are given. */
+async function rangeInPeriod(
+  log: MemberLog,
+  display: LogDisplay,
+  { range, period }: GrepRequest,
+  decoding: DecodeOptions,
+): Promise<LogQuery['range']> {
+  if (period.since === undefined && period.until === undefined) return range;
+  const { entriesOfPeriod } = await import('../../tools/read/log-period.js');
+  const onNotice = (line: string) => display.tell(`${line}\n`);
+  return entriesOfPeriod(log.reader, range, { ...period, decoding, onNotice });
+}
+
 class NothingFound extends CommandFailure {}
+
+/**
+ * Gives an error its exit code. As with grep, 1 means that nothing was found, so ordinary failures
+ * exit with 2. Wrong arguments and an incomplete result keep their own codes.
+ */
+function grepFailure(error: unknown): unknown {
+  if (error instanceof SeveralRegistriesError) return badArguments(error.message);
+  const failure = toolFailure(error);
+  if (!(failure instanceof CommandFailure) || failure instanceof NothingFound) return failure;
+  const { message, hint, exitCode } = failure;
+  if (exitCode === ExitCode.BadArguments || exitCode === ExitCode.Incomplete) return failure;
+  return new CommandFailure(EXIT_TROUBLE, message, { cause: error, ...(hint && { hint }) });
+}
 
 /** @throws CommandFailure */
 function outcomeKindOf(name: string): OutcomeKind {
@@ -229,7 +219,10 @@ function outcomeKindOf(name: string): OutcomeKind {
   throw badArguments(`unknown --outcome ${name}; known are ${OUTCOME_KINDS.join(', ')}`);
 }
 
-/** @throws CommandFailure if the search does not ask for writes */
+/**
+ * Returns a format that leaves out the operations of a transaction that do not match.
+ * @throws CommandFailure if the search does not ask for writes
+ */
 function onlyMatching(text: EntryText, search: EntrySearch): EntryText {
   const isWanted = writeFilter(search);
   if (isWanted === undefined) {
@@ -241,7 +234,10 @@ function onlyMatching(text: EntryText, search: EntrySearch): EntryText {
   };
 }
 
-/** @param isByRevision whether entries are selected by the revisions that they made */
+/**
+ * Returns the function that formats an entry for `-w`.
+ * @param isByRevision whether entries are selected by the revisions that they made
+ */
 async function entryTextOf(
   format: OutputFormat,
   decoding: DecodeOptions,

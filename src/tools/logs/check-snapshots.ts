@@ -7,7 +7,7 @@ import { snapshotFileName } from '../../storage/snap/snapshot-file.js';
 import { readSnapshotFile, snapshotNames } from './log-directory.js';
 import type { LogOutline } from './log-outline.js';
 
-/** A `.snap` file. */
+/** What `wal verify` reports about one `.snap` file. */
 export interface SnapshotFacts {
   readonly name: string;
   /** Whether the log has a record of the snapshot and the snapshot's last entry is committed. */
@@ -16,6 +16,7 @@ export interface SnapshotFacts {
   readonly fault: string | undefined;
 }
 
+/** Adds the index of the snapshot's last entry, which is 0 if the log does not record the file. */
 interface Checked extends SnapshotFacts {
   readonly index: number;
 }
@@ -24,7 +25,8 @@ interface Checked extends SnapshotFacts {
  * Checks that the `.snap` files of a member are valid, and that one of them covers the entries
  * that precede the log. A file without a record in the log is not a fault, because a crash can
  * occur between writing the file and writing the record.
- * @param isWhole whether the whole log was read
+ * @param isWhole whether the log was read without damage. Otherwise it is not known which entries a
+ *   snapshot has to cover.
  * @throws ErrnoException
  */
 export async function checkSnapshots(
@@ -47,6 +49,7 @@ export async function checkSnapshots(
   const problems = files
     .filter(({ isRecorded, fault }) => isRecorded && fault !== undefined)
     .map(({ name, fault }) => `${name}: ${fault}`);
+  // A member that starts can only replay the entries after the last gap.
   const firstIndex = log.gaps.length > 0 ? (log.gaps.at(-1)?.to ?? 0) + 1 : log.firstIndex;
   const good = files.filter(({ isRecorded, fault }) => isRecorded && fault === undefined);
   if (isWhole && firstIndex > 1 && !good.some(({ index }) => index >= firstIndex - 1)) {

@@ -19,14 +19,21 @@ import {
 } from '../../protocol/proto/text/request-schemas.js';
 import { isRevisionKey, isTombstoneKey, mainRevisionOf } from '../../storage/mvcc/revision-key.js';
 
-const FIELDS: readonly FieldSchema[] = [
+/*
+ * Decodes what a log entry asks for (a put, a transaction, a change of members) for the commands
+ * that print or search entries: `dump-logs`, `wal grep` and `wal follow`. It also has the filter
+ * behind `dump-logs --entry-type`.
+ */
+
+const COPIED_CHANGE_FIELDS: readonly FieldSchema[] = [
   { name: 'revision', number: 1, type: 'int64', rule: 'single' },
   { name: 'put', number: 2, type: () => PUT, rule: 'oneof' },
   { name: 'delete_range', number: 3, type: () => DELETE_RANGE, rule: 'oneof' },
 ];
-const CHANGE: MessageSchema = {
-  fields: FIELDS,
-  byNumber: new Map(FIELDS.map((field) => [field.number, field])),
+/** The form in which {@link withCopiedChanges} shows a row. No such message is ever stored. */
+const COPIED_CHANGE: MessageSchema = {
+  fields: COPIED_CHANGE_FIELDS,
+  byNumber: new Map(COPIED_CHANGE_FIELDS.map((field) => [field.number, field])),
 };
 
 /** The decoded content of a log entry. */
@@ -110,8 +117,9 @@ function isOfType(content: EntryContent, type: string): boolean {
 }
 
 /**
- * Shows the rows that a following cluster has copied as puts and deletions, so that the tools find
- * their keys and hide their Secrets. Any other request is returned unchanged.
+ * A standby (`serve --follow`) logs the changes of its source as encoded database rows, in a
+ * request named `follow`. This function turns those rows into puts and deletions, so that a search
+ * finds their keys and the output hides their Secrets. Any other request is returned unchanged.
  * @throws DecodeError
  */
 function withCopiedChanges(request: DecodedMessage): DecodedMessage {
@@ -119,7 +127,8 @@ function withCopiedChanges(request: DecodedMessage): DecodedMessage {
   if (follow === undefined) return request;
   const changed = (name: string, value: DecodedMessage): DecodedMessage =>
     withField(request, 'follow', [withField(follow, name, [value])]);
-  // A piece of a large request cannot be decoded by itself, and may hold any value.
+  // A large request is split over several entries. One chunk of it cannot be decoded by itself and
+  // may contain a Secret, so its bytes (the field `piece`) are left out.
   const part = messageOf(follow, 'part');
   if (part !== undefined) return changed('part', withField(part, 'piece', []));
   const copied = messageOf(follow, 'rows');
@@ -134,8 +143,8 @@ function changeOf(row: DecodedMessage): DecodedMessage {
   const { key, value, lease } = KeyValue.decode(bytesOf(row, 'value'));
   const revision = BigInt(mainRevisionOf(rowKey));
   return isTombstoneKey(rowKey)
-    ? message(CHANGE, { revision, delete_range: message(DELETE_RANGE, { key }) })
-    : message(CHANGE, { revision, put: message(PUT, { key, value, lease }) });
+    ? message(COPIED_CHANGE, { revision, delete_range: message(DELETE_RANGE, { key }) })
+    : message(COPIED_CHANGE, { revision, put: message(PUT, { key, value, lease }) });
 }
 
 function message(schema: MessageSchema, fields: Record<string, FieldValue>): DecodedMessage {
@@ -143,6 +152,7 @@ function message(schema: MessageSchema, fields: Record<string, FieldValue>): Dec
   return { schema, values, unknown: [] };
 }
 
+/** Returns a copy of a message with other values in one field. An empty list removes the field. */
 function withField(
   { schema, values, unknown }: DecodedMessage,
   name: string,

@@ -17,7 +17,10 @@ export const SEARCH_KINDS: readonly string[] = [
   MEMBER_CHANGE,
 ];
 
-/** What to look for in a log. An entry must match all criteria, those for writes in one write. */
+/**
+ * What `wal grep` or `wal follow` looks for in a log. An entry must match all criteria. In a
+ * transaction, one and the same write must match `keys`, `objects` and `value`.
+ */
 export interface EntrySearch {
   /** Matches entries that write a key in this range. An undefined `end` means no upper bound. */
   readonly keys?: { readonly key: Buffer; readonly end: Buffer | undefined } | undefined;
@@ -31,6 +34,7 @@ export interface EntrySearch {
   readonly kinds: readonly string[];
 }
 
+/** Returns a function that tells whether a decoded entry matches a search. */
 export function searchFilter(search: EntrySearch): EntryFilter {
   const { user, kinds } = search;
   const isWantedWrite = writeFilter(search);
@@ -49,7 +53,10 @@ export function searchFilter(search: EntrySearch): EntryFilter {
   };
 }
 
-/** Returns undefined if a search does not ask for writes. */
+/**
+ * Returns a function that tells whether one put or deletion matches a search, or undefined if the
+ * search names no keys, objects or value.
+ */
 export function writeFilter(search: EntrySearch): ((write: WrittenKeys) => boolean) | undefined {
   const { keys, objects, value } = search;
   if (keys === undefined && objects === undefined && value === undefined) return undefined;
@@ -69,6 +76,6 @@ function userOf(request: DecodedMessage): string {
 }
 
 function overlaps({ key, end }: WrittenKeys, wanted: NonNullable<EntrySearch['keys']>): boolean {
-  const beginsInTime = wanted.end === undefined || key.compare(wanted.end) < 0;
-  return beginsInTime && (end === undefined || wanted.key.compare(end) < 0);
+  const beginsBeforeEnd = wanted.end === undefined || key.compare(wanted.end) < 0;
+  return beginsBeforeEnd && (end === undefined || wanted.key.compare(end) < 0);
 }

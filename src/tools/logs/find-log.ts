@@ -5,7 +5,13 @@ import { parseSegmentName } from '../../storage/wal/segment-name.js';
 import { SegmentWindow } from '../../storage/wal/segment-window.js';
 import { snapDirectoryOf, walDirectoryOf } from './log-directory.js';
 
-/** The ending of the copy that a member keeps before it repairs a segment. */
+/*
+ * Users name a write-ahead log in several ways: by the data directory, by the WAL directory, or by
+ * single files of the log (its segments). This file turns each of these into an ordered list of
+ * files, and finds the data directory that they belong to.
+ */
+
+/** Before a member repairs a segment, it keeps a copy of it with this ending. */
 const BROKEN = /\.broken$/;
 
 export interface LogFile {
@@ -23,7 +29,7 @@ export interface LogFiles {
   readonly files: readonly LogFile[];
   /** The member's data directory, if the files are in it. */
   readonly dataDirectory: string | undefined;
-  /** False if single files were named, so that the log may go on in other files. */
+  /** Whether these are all files of the directory. False if the user named single files. */
   readonly isWhole: boolean;
   /** Paths of the `.broken` files in the directory. They are read only if they are named. */
   readonly brokenCopies: readonly string[];
@@ -104,14 +110,15 @@ async function inDirectory(fs: Fs, path: string): Promise<LogFiles> {
     }
     brokenCopies = [...brokenCopies, ...copies];
   }
-  const [copy] = brokenCopies;
-  const other =
-    copy !== undefined
-      ? `, but "${copy}" can be named`
-      : (await fs.stat(snapDirectoryOf(path))) === undefined
-        ? ''
-        : '; if the member runs with --wal-dir, name that directory';
-  throw new NoLogError(`there is no write-ahead log in "${path}"${other}`);
+  const advice = await adviceWithoutLog(fs, path, brokenCopies);
+  throw new NoLogError(`there is no write-ahead log in "${path}"${advice}`);
+}
+
+/** Returns the end of the message for a directory without a log: what the user can name instead. */
+async function adviceWithoutLog(fs: Fs, path: string, [copy]: readonly string[]): Promise<string> {
+  if (copy !== undefined) return `, but "${copy}" can be named`;
+  const isDataDirectory = (await fs.stat(snapDirectoryOf(path))) !== undefined;
+  return isDataDirectory ? '; if the member runs with --wal-dir, name that directory' : '';
 }
 
 export function fileAt(path: string): LogFile {
@@ -120,6 +127,7 @@ export function fileAt(path: string): LogFile {
   return { name, path, sequence: segment?.sequence, index: segment?.index };
 }
 
+/** Returns the data directory if the log is in its usual place there, `member/wal`. */
 async function dataDirectoryOf(fs: Fs, walDirectory: string): Promise<string | undefined> {
   const dataDirectory = join(walDirectory, '..', '..');
   if (resolve(walDirectoryOf(dataDirectory)) !== resolve(walDirectory)) return undefined;

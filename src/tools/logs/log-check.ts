@@ -12,12 +12,18 @@ import {
   type WalIdentity,
 } from '../../storage/wal/record-types.js';
 
+/*
+ * The rules by which `wal verify` (`verify-log.ts`) judges the order of a log's records. Checksums
+ * show that each record is intact, but not that the records fit together: for example, no index may
+ * be skipped, no committed entry may be replaced, and terms may not fall.
+ */
+
 /** Thrown for a record that is valid in itself but contradicts the records before it. */
 export class Contradiction extends Error {
   override readonly name = 'Contradiction';
 }
 
-/** Entries from `index` on have this term. */
+/** Consecutive entries of one term, which begin at `index` and end where the next run begins. */
 interface TermRun {
   readonly index: number;
   readonly term: number;

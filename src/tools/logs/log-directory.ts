@@ -6,8 +6,13 @@ import { decodeSnapshotFile, type RaftSnapshot } from '../../storage/snap/snapsh
 import type { SegmentFiles } from '../../storage/wal/record-reader.js';
 import { WalError } from '../../storage/wal/wal-error.js';
 
+/*
+ * Finds and reads the log files and the `.snap` files of a data directory. The member may be
+ * running meanwhile, so a file can be removed, or be half written, while a tool reads it.
+ */
+
 /**
- * Number of segments that stay open between passes. Further segments are reopened for each pass.
+ * How many files of a log stay open between passes over it. Further ones are opened for each pass.
  */
 const MAX_KEPT_OPEN = 64;
 const MAX_SNAPSHOT_BYTES = 2 ** 31 - 1;

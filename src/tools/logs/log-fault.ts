@@ -1,8 +1,8 @@
 import { WalError } from '../../storage/wal/wal-error.js';
 
-/** The description of an error in a log. */
+/** An error in a log, in the parts of etcd-dump-logs' message: `Failed <doing> WAL: <text>`. */
 export interface LogFault {
-  /** `opening` if the files do not form a log. */
+  /** `opening` if a file of the log is missing, and `reading` if the content of a file is wrong. */
   readonly doing: 'opening' | 'reading';
   /** etcd's message, with the file and offset if they are known. */
   readonly text: string;

@@ -1,34 +1,35 @@
-import type { LogGap } from './log-outline.js';
+import type { EntryRun, LogGap } from './log-outline.js';
 import type { EntryRange, LogReader } from './log-reader.js';
 import type { LogDamage } from './scan-records.js';
+
+/*
+ * The commands that read a log continue past damage, so their output can lack entries. This file
+ * describes, for the user, what was damaged or missing within the entries that were asked for.
+ * Damage elsewhere in the log does not make the result incomplete.
+ */
 
 /** Of each kind of fault, at most this many are listed. */
 const MAX_LINES = 10;
 
-/** What a reader of a log must be told, one sentence each. */
+/** What the user must be told about the entries that were read, one sentence each. */
 export interface LogLimits {
-  /** If there are any, the result is incomplete. */
+  /** Damage and lost entries. If there are any, the result is incomplete. */
   readonly faults: readonly string[];
   /** Things that are normal for a log, but may explain why an entry is not there. */
   readonly notes: readonly string[];
 }
 
-/** Describes what is wrong with a range of a log's entries, or missing from it. */
+/**
+ * Describes what is wrong with a range of a log's entries, or missing from it.
+ * @param allGaps replaces the log's own gaps, if the caller knows of more
+ */
 export function limitsOf(
   { outline, files }: Pick<LogReader, 'outline' | 'files'>,
   { from = 0, to = Number.POSITIVE_INFINITY }: EntryRange = {},
   allGaps: readonly LogGap[] = outline.gaps,
 ): LogLimits {
   const { runs, torn, lastIndex } = outline;
-  const order = new Map(files.files.map(({ name }, at) => [name, at]));
-  const isBefore = (damage: LogDamage, { file, offset }: (typeof runs)[number]): boolean =>
-    ((order.get(damage.file) ?? 0) - (order.get(file.name) ?? 0) || damage.end - offset) <= 0;
-  const earlier = from > outline.firstIndex ? runs : [];
-  const first = earlier.findLast(({ firstIndex, isVerified }) => firstIndex <= from && isVerified);
-  const last = runs.find((run) => run.lastIndex >= to && run.certainIndex >= to && run.isVerified);
-  const damage = outline.damage.filter(
-    (each) => !(first && isBefore(each, first)) && (last === undefined || isBefore(each, last)),
-  );
+  const damage = damageWithin({ outline, files }, from, to);
   const gaps = allGaps.filter((gap) => gap.to >= from && gap.from <= to);
   const unverified = runs.filter(
     ({ firstIndex, isVerified }) => !isVerified && firstIndex >= from && firstIndex <= to,
@@ -37,18 +38,60 @@ export function limitsOf(
   const received = gaps.filter(({ cause }) => cause === 'snapshot');
   return {
     faults: [
-      ...some(damage, damageText),
-      ...some(lost, (gap) => `${entriesText(gap)} missing`),
-      ...some(unverified, ({ firstIndex }) => `entry ${firstIndex} is not verified`),
+      ...firstLines(damage, damageText),
+      ...firstLines(lost, (gap) => `${entriesText(gap)} missing`),
+      ...firstLines(unverified, ({ firstIndex }) => `entry ${firstIndex} is not verified`),
     ],
     notes: [
-      ...some(received, (gap) => `${entriesText(gap)} not in the log: the leader sent a snapshot`),
+      ...firstLines(
+        received,
+        (gap) => `${entriesText(gap)} not in the log: the leader sent a snapshot`,
+      ),
       ...(torn === undefined || to <= lastIndex
         ? []
         : [`${torn.file} ends within a record at offset ${torn.offset}, as after a crash`]),
-      ...some(files.brokenCopies, (path) => `${path} is read only if it is named`),
+      ...firstLines(files.brokenCopies, (path) => `${path} is read only if it is named`),
     ],
   };
+}
+
+/**
+ * Like {@link limitsOf}, for `dump-logs`. Also says if the first of the wanted entries were in
+ * files that the member has purged.
+ */
+export function limitsOfDump(
+  reader: Pick<LogReader, 'outline' | 'files'>,
+  range: { readonly from: number; readonly to: number },
+): LogLimits {
+  const { faults, notes } = limitsOf(reader, range);
+  const { firstIndex } = reader.outline;
+  if (firstIndex <= Math.max(1, range.from)) return { faults, notes };
+  const purged = `the log begins with entry ${firstIndex}`;
+  // A start at index 0 or 1 is how users ask for all that is left, so nothing is missing then.
+  if (range.from <= 1) return { faults, notes: [purged, ...notes] };
+  return { faults: [purged, ...faults], notes };
+}
+
+/**
+ * Returns the damage that may have hit the entries `from` to `to`. Damage has a position in a file
+ * but no index. It is therefore ruled out only if it lies before a sound entry at or below `from`,
+ * or after a sound entry at or above `to`.
+ */
+function damageWithin(
+  { outline, files }: Pick<LogReader, 'outline' | 'files'>,
+  from: number,
+  to: number,
+): LogDamage[] {
+  const { runs } = outline;
+  const order = new Map(files.files.map(({ name }, at) => [name, at]));
+  const isBefore = (damage: LogDamage, { file, offset }: EntryRun): boolean =>
+    ((order.get(damage.file) ?? 0) - (order.get(file.name) ?? 0) || damage.end - offset) <= 0;
+  const earlier = from > outline.firstIndex ? runs : [];
+  const first = earlier.findLast(({ firstIndex, isVerified }) => firstIndex <= from && isVerified);
+  const last = runs.find((run) => run.lastIndex >= to && run.certainIndex >= to && run.isVerified);
+  return outline.damage.filter(
+    (each) => !(first && isBefore(each, first)) && (last === undefined || isBefore(each, last)),
+  );
 }
 
 export function damageText({ file, offset, end, reason }: LogDamage): string {
@@ -60,7 +103,7 @@ function entriesText({ from, to }: LogGap): string {
   return from === to ? `entry ${from} is` : `entries ${from} to ${to} are`;
 }
 
-function some<T>(items: readonly T[], text: (item: T) => string): string[] {
+function firstLines<T>(items: readonly T[], text: (item: T) => string): string[] {
   const more = items.length - MAX_LINES;
   return [...items.slice(0, MAX_LINES).map(text), ...(more > 0 ? [`and ${more} more`] : [])];
 }

@@ -14,12 +14,22 @@ import {
 import type { LogFile } from './find-log.js';
 import type { LogDamage, ScanEnd, ScannedRecord } from './scan-records.js';
 
+/*
+ * The outline of a write-ahead log is a table of contents: which entries the log has, where they
+ * are in its files, and what is damaged or missing. `log-reader.ts` builds it in a first pass over
+ * the records, and uses it to go straight to entries afterwards.
+ *
+ * The files are only ever appended to, so one index can occur several times. If a member has
+ * written the entries 10 to 14 in term 2, and a new leader then sends it entry 12 of term 3, the
+ * old entries 12 to 14 stay in the file, but are *replaced*.
+ */
+
 /** Maximum number of runs and of snapshot records. A log with more is read only up to there. */
 const MAX_PARTS = 200_000;
 /** Maximum number of damaged places that are listed. The last one then stands for all others. */
 const MAX_DAMAGE = 1_000;
 
-/** Entries of one term that follow each other in one file. */
+/** Consecutive entries of one term in one file. */
 export interface EntryRun {
   readonly file: LogFile;
   /** Offset of the record of the first entry, and that record's checksum. */
@@ -28,14 +38,21 @@ export interface EntryRun {
   readonly term: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** Index of the last entry in the file. Later entries have replaced those above `lastIndex`. */
+  /** The last index that was written in this run. The entries above `lastIndex` were replaced. */
   readonly writtenIndex: number;
-  /** Entries above this index were not committed yet when a part of the log went missing. */
+  /**
+   * The entries above this index may have been replaced in a part of the log that is missing,
+   * because they were not committed yet. Infinite if there is no such risk.
+   */
   readonly certainIndex: number;
+  /** False for an entry whose checksum is wrong or cannot be compared. It is a run by itself. */
   readonly isVerified: boolean;
 }
 
-/** Entries that the log lacks. The member never had those that a snapshot from the leader covers. */
+/**
+ * Entries that the log lacks. Either they were lost through damage, or the member never had them,
+ * because it was far behind and the leader sent it a snapshot instead.
+ */
 export interface LogGap {
   readonly from: number;
   readonly to: number;
@@ -54,7 +71,7 @@ export interface LogOutline extends ScanEnd {
   readonly lastTerm: number;
   /** The entries that were not replaced, in ascending order. */
   readonly runs: readonly EntryRun[];
-  /** The same, with the runs that were replaced as a whole, in the order of the files. */
+  /** All runs in the order in which they were written, including those that were replaced. */
   readonly writtenRuns: readonly EntryRun[];
   readonly gaps: readonly LogGap[];
   readonly damage: readonly LogDamage[];
@@ -62,7 +79,10 @@ export interface LogOutline extends ScanEnd {
   readonly beginsEmpty: boolean;
 }
 
-/** Whether nothing is damaged or lost. Purged files and a torn end do not count. */
+/**
+ * Whether nothing is damaged or lost. It is no loss that the member has purged old files, or that a
+ * crash has left half a record at the end.
+ */
 export function isComplete({ damage, gaps }: Pick<LogOutline, 'damage' | 'gaps'>): boolean {
   return damage.length === 0 && gaps.every(({ cause }) => cause === 'snapshot');
 }
@@ -70,8 +90,8 @@ export function isComplete({ damage, gaps }: Pick<LogOutline, 'damage' | 'gaps'>
 type Run = { -readonly [Field in keyof EntryRun]: EntryRun[Field] };
 
 /**
- * Collects the outline while the records of a log are read. As at a member's start, an entry
- * replaces all earlier entries with the same or a higher index.
+ * Collects the outline while the records of a log are read. An entry replaces all entries that were
+ * written before it and have the same or a higher index, as it does when a member starts.
  */
 export class OutlineBuilder {
   #metadata: Buffer | undefined;
@@ -83,16 +103,22 @@ export class OutlineBuilder {
   readonly #damage: LogDamage[] = [];
   /** Indexes of the snapshots that came from the leader. */
   readonly #received = new Set<number>();
-  /** The newest snapshot record, until the log shows that the member went on from it. */
-  #announced: SnapshotRecord | undefined;
+  /**
+   * The newest snapshot record that is ahead of the commit index. It counts only once a later
+   * record shows that the member has continued from it, because the member may have crashed first.
+   */
+  #pendingSnapshot: SnapshotRecord | undefined;
   /** The run that the next entry may continue. */
-  #open: Run | undefined;
-  /** The commit index before the latest damage, until a verified entry follows. */
+  #openRun: Run | undefined;
+  /**
+   * Set from damage until the next verified entry: the commit index that was known before the
+   * damage.
+   */
   #commitAtDamage: number | undefined;
   #isFull = false;
 
   damage(damage: LogDamage): void {
-    this.#open = undefined;
+    this.#openRun = undefined;
     this.#commitAtDamage ??= this.#hardState.commit;
     const last = this.#damage.at(-1);
     const continues =
@@ -106,7 +132,7 @@ export class OutlineBuilder {
     if (this.#isFull) return;
     if (this.#writtenRuns.length + this.#snapshots.length >= MAX_PARTS) {
       this.#isFull = true;
-      this.#refuse(record, 'unreadable', `not read: the log has over ${MAX_PARTS} parts`);
+      this.#reportAsDamage(record, 'unreadable', `not read: the log has over ${MAX_PARTS} parts`);
       return;
     }
     try {
@@ -115,22 +141,14 @@ export class OutlineBuilder {
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       if (!record.isVerified) return;
-      this.#refuse(record, 'garbage', `wal: cannot decode record: ${error.reason}`);
+      this.#reportAsDamage(record, 'garbage', `wal: cannot decode record: ${error.reason}`);
     }
   }
 
   finish({ segments, torn }: ScanEnd): LogOutline {
-    this.#doubtAcross(undefined);
+    this.#endDamage(undefined);
     const runs = this.#runs;
     const firstIndex = runs[0]?.firstIndex ?? 0;
-    // A restored member has a log from entry 1 too. Only such a log has a snapshot of term 1.
-    const elected = runs.find(({ term }) => term > 1);
-    const mayBeRestored =
-      this.#snapshots.some(({ index, term }) => index > 0 && term === 1) ||
-      this.#damage.some(
-        ({ file, offset }) =>
-          file === runs[0]?.file.name && offset < (elected?.offset ?? offset + 1),
-      );
     return {
       segments,
       torn,
@@ -144,91 +162,116 @@ export class OutlineBuilder {
       writtenRuns: this.#writtenRuns,
       gaps: this.#gaps(),
       damage: this.#damage,
-      beginsEmpty: firstIndex === 1 && !mayBeRestored,
+      beginsEmpty: firstIndex === 1 && !this.#mayBeRestored(),
     };
+  }
+
+  /**
+   * The log of a member that was restored from a snapshot also begins with entry 1, although its
+   * database had keys by then. Only such a log has a snapshot record of term 1. That record comes
+   * before the first election, so damage in that part of the log may have destroyed it.
+   */
+  #mayBeRestored(): boolean {
+    if (this.#snapshots.some(({ index, term }) => index > 0 && term === 1)) return true;
+    const firstFile = this.#runs[0]?.file.name;
+    const elected = this.#runs.find(({ term }) => term > 1);
+    return this.#damage.some(
+      ({ file, offset }) => file === firstFile && offset < (elected?.offset ?? offset + 1),
+    );
   }
 
   #takeOther(record: ScannedRecord): void {
     const { type, data } = record;
     if (type === RecordType.State) {
       const state = decodeHardState(data);
-      if (state.commit >= (this.#announced?.index ?? Number.POSITIVE_INFINITY)) this.#goOn();
+      if (state.commit >= (this.#pendingSnapshot?.index ?? Number.POSITIVE_INFINITY))
+        this.#confirmSnapshot();
+      // A commit index never falls. After damage, a lower one is taken for old data.
       const isStale = this.#commitAtDamage !== undefined && state.commit < this.#hardState.commit;
       if (!isStale) this.#hardState = state;
     } else if (type === RecordType.Snapshot) {
       const snapshot = decodeSnapshotRecord(data);
       this.#snapshots.push(snapshot);
-      if (snapshot.index > this.#hardState.commit) this.#announced = snapshot;
+      if (snapshot.index > this.#hardState.commit) this.#pendingSnapshot = snapshot;
     } else if (type === RecordType.Metadata) {
       if (this.#metadata?.equals(data) === false) {
-        this.#refuse(record, 'garbage', 'wal: conflicting metadata found');
+        this.#reportAsDamage(record, 'garbage', 'wal: conflicting metadata found');
         return;
       }
       this.#identity = decodeWalIdentity(data);
       this.#metadata = Buffer.from(data);
     } else if (type !== RecordType.Crc || data.length > 0) {
-      this.#refuse(record, 'garbage', `unexpected block type ${type}`);
+      this.#reportAsDamage(record, 'garbage', `unexpected block type ${type}`);
     }
   }
 
   #takeEntry({ index, term }: EntryFields, record: ScannedRecord): void {
     const { file, offset, crc, isVerified } = record;
-    if (index - 1 === this.#announced?.index && isVerified) this.#goOn();
+    if (index - 1 === this.#pendingSnapshot?.index && isVerified) this.#confirmSnapshot();
     const last = this.#runs.at(-1)?.lastIndex;
     if (!isVerified) {
-      // Its index may be wrong too, so it replaces nothing. If the index is too high, the next
-      // entry replaces this one.
+      // The index of an unverified entry may be wrong too, so the entry must not replace others. If
+      // its checksum is wrong, it is accepted only as the very next entry. If its checksum could
+      // not be compared and its index is too high, the next entry will replace it.
       const isInPlace = record.computedCrc === undefined || index === (last ?? index - 1) + 1;
       if (index <= (last ?? 0) || !isInPlace) return;
     } else if (this.#commitAtDamage !== undefined) {
       if (index <= Math.min(this.#commitAtDamage, last ?? 0)) {
-        this.#refuse(record, 'foreign', 'entries that would replace committed ones');
+        this.#reportAsDamage(record, 'foreign', 'entries that would replace committed ones');
         return;
       }
-      this.#cut(index);
-      this.#doubtAcross(term);
+      this.#dropEntriesFrom(index);
+      this.#endDamage(term);
     }
-    const open = this.#open;
+    const open = this.#openRun;
     if (open?.lastIndex === index - 1 && open.term === term && open.file === file && isVerified) {
       open.lastIndex = index;
       open.writtenIndex = index;
       return;
     }
-    this.#cut(index);
+    this.#dropEntriesFrom(index);
     const indexes = { firstIndex: index, lastIndex: index, writtenIndex: index };
     const certainIndex = Number.POSITIVE_INFINITY;
     const run = { file, offset, crc, term, ...indexes, certainIndex, isVerified };
     this.#runs.push(run);
     this.#writtenRuns.push(run);
-    this.#open = isVerified && record.computedCrc === undefined ? run : undefined;
-  }
-
-  /** Takes the announced snapshot into account. If the log lacks its entry, the leader sent it. */
-  #goOn(): void {
-    const { index, term } = this.#announced as SnapshotRecord;
-    this.#announced = undefined;
-    const run = this.#runs.findLast(({ firstIndex }) => firstIndex <= index);
-    const isInLog = run !== undefined && index <= run.lastIndex && run.term === term;
-    const isBeforeLog = run === undefined && this.#runs.length > 0;
-    // Behind damage, the entry may be among the lost ones.
-    if (isInLog || isBeforeLog || this.#commitAtDamage !== undefined) return;
-    this.#cut(index);
-    this.#doubt(this.#hardState.commit, term);
-    this.#received.add(index);
-  }
-
-  /** @param term the term of the first entry behind the damage, if there is one */
-  #doubtAcross(term: number | undefined): void {
-    const commit = this.#commitAtDamage;
-    this.#commitAtDamage = undefined;
-    if (commit !== undefined) this.#doubt(commit, term ?? this.#hardState.term);
+    this.#openRun = isVerified && record.computedCrc === undefined ? run : undefined;
   }
 
   /**
-   * Marks the entries that a missing part of the log may have replaced: those that were not
-   * committed, unless the leader that made them also made what follows the missing part.
+   * Takes the pending snapshot into account. A member that makes a snapshot itself has the
+   * snapshot's last entry in its log. If the log lacks that entry, the snapshot came from the
+   * leader, and the entries that it covers are missing for a harmless reason.
    */
-  #doubt(commit: number, nextTerm: number): void {
+  #confirmSnapshot(): void {
+    const { index, term } = this.#pendingSnapshot as SnapshotRecord;
+    this.#pendingSnapshot = undefined;
+    const run = this.#runs.findLast(({ firstIndex }) => firstIndex <= index);
+    const isInLog = run !== undefined && index <= run.lastIndex && run.term === term;
+    const isBeforeLog = run === undefined && this.#runs.length > 0;
+    // After damage, the snapshot's entry may simply be among the lost ones.
+    if (isInLog || isBeforeLog || this.#commitAtDamage !== undefined) return;
+    this.#dropEntriesFrom(index);
+    this.#markUncertain(this.#hardState.commit, term);
+    this.#received.add(index);
+  }
+
+  /**
+   * Called at the first verified entry after damage, and at the end of the log.
+   * @param term the term of that entry, if there is one
+   */
+  #endDamage(term: number | undefined): void {
+    const commit = this.#commitAtDamage;
+    this.#commitAtDamage = undefined;
+    if (commit !== undefined) this.#markUncertain(commit, term ?? this.#hardState.term);
+  }
+
+  /**
+   * Marks the entries that may have been replaced in a missing part of the log. Only a new leader
+   * replaces entries, and only uncommitted ones. So these are the entries above `commit` whose term
+   * is lower than `nextTerm`, the term of what follows the missing part.
+   */
+  #markUncertain(commit: number, nextTerm: number): void {
     for (let at = this.#runs.length - 1; at >= 0; at--) {
       const run = this.#runs[at] as Run;
       if (run.lastIndex <= commit || run.certainIndex <= commit) return;
@@ -238,15 +281,16 @@ export class OutlineBuilder {
   }
 
   /** Drops the entries from `index` on. */
-  #cut(index: number): void {
+  #dropEntriesFrom(index: number): void {
     for (let run = this.#runs.at(-1); run !== undefined; run = this.#runs.at(-1)) {
       if (run.lastIndex < index) return;
-      this.#open = undefined;
+      this.#openRun = undefined;
       run.lastIndex = Math.max(run.firstIndex, index) - 1;
       if (run.lastIndex < run.firstIndex) this.#runs.pop();
     }
   }
 
+  /** Returns the indexes up to the commit index, or the last entry, that no run has. */
   #gaps(): LogGap[] {
     const gaps: LogGap[] = [];
     const received = [...this.#received].sort((a, b) => b - a);
@@ -274,7 +318,11 @@ export class OutlineBuilder {
     return gaps;
   }
 
-  #refuse({ file, offset, end }: ScannedRecord, kind: LogDamage['kind'], reason: string): void {
+  #reportAsDamage(
+    { file, offset, end }: ScannedRecord,
+    kind: LogDamage['kind'],
+    reason: string,
+  ): void {
     this.damage({ kind, file: file.name, offset, end, reason });
   }
 }

@@ -17,13 +17,19 @@ export interface LogEntry extends EntryFields {
   /** False if the checksum is wrong, or cannot be compared because the record follows damage. */
   readonly isVerified: boolean;
   /**
-   * `pending`: above the last commit index in the log, which may lag. `replaced`: a later leader
-   * has overwritten it. `doubtful`: it may have been overwritten in a part that is missing.
+   * - `committed`: the entry is final.
+   * - `pending`: it is above the last commit index in the log. That index may lag, so the entry may
+   *   be committed all the same.
+   * - `replaced`: a later leader has overwritten it.
+   * - `doubtful`: it may have been overwritten in a part of the log that is missing.
    */
   readonly status: 'committed' | 'pending' | 'replaced' | 'doubtful';
 }
 
-/** Called for each entry. Its data is valid only during the call. Reading waits for a promise. */
+/**
+ * Called for each entry. The entry's data is valid only during the call. If the visitor returns a
+ * promise, reading waits for it.
+ */
 export type EntryVisitor = (entry: LogEntry) => void | Promise<void>;
 
 export interface EntryRange {
@@ -39,14 +45,15 @@ export interface LogReaderOptions {
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   /** Called for each record of the first pass. */
   readonly onRecord?: ((record: ScannedRecord) => void) | undefined;
-  /** Called between the records, for each part that is no sound record. */
+  /** Called during the first pass for each damaged part, in order with the calls of `onRecord`. */
   readonly onDamage?: ((damage: LogDamage) => void) | undefined;
 }
 
 /**
- * Reads any write-ahead log: purged, damaged, or still being written. Opening it reads all records
- * once for the {@link outline}; entries that are written later are left out. Takes no locks,
- * changes nothing, and keeps one chunk of a file in memory.
+ * Reads the entries of a write-ahead log, even one that lacks its beginning, is damaged, or is
+ * still being written. Opening the log reads all records once, to build the {@link outline};
+ * entries that are written after that are left out. The reader takes no locks, changes nothing, and
+ * keeps only one chunk of a file in memory.
  */
 export class LogReader {
   readonly files: LogFiles;
@@ -67,7 +74,7 @@ export class LogReader {
   }
 
   /**
-   * Damage is no error: the outline lists it.
+   * Opens a log. Damage does not make this fail; the outline lists it.
    * @param log what {@link findLog} takes or returns
    * @throws NoLogError, ErrnoException
    */
@@ -141,6 +148,8 @@ export class LogReader {
       for (let index = run.firstIndex; index <= last; ) {
         const frame: Frame = window.peek(offset) ?? (await window.read(offset));
         if (frame.kind !== 'record') throw changed(file.name, offset);
+        // The checksum of each record continues that of the record before. The outline has the
+        // first one of the run, so a file that has changed since the first pass is noticed.
         if (offset > run.offset) crc = crc32c(frame.data, crc);
         if (frame.crc !== crc) throw changed(file.name, offset);
         offset = frame.end;

@@ -1,9 +1,16 @@
 import type { EntryRun, LogGap } from './log-outline.js';
 import type { LogEntry, LogReader } from './log-reader.js';
 
+/*
+ * Joins the logs of several members of one cluster into one, for `salvage` and for comparing the
+ * files of members. One member may have entries that another has lost. But the logs can also
+ * disagree, because a member may still have entries that a later leader has replaced. Raft's rules
+ * decide which entries are kept.
+ */
+
 /** The entries of one member's log, or of several together. */
 export interface EntryLog extends Pick<LogReader, 'files' | 'outline' | 'entries'> {
-  /** The log from which all entries come, if there is one. */
+  /** Set in a merged log if all of its entries come from this one log. */
   readonly only?: EntryLog | undefined;
 }
 
@@ -15,8 +22,9 @@ export interface MergedLog extends EntryLog {
 }
 
 /**
- * Joins logs of one cluster into the one that an election among their members would keep.
- * @param applied the last entry that a database has, and which is therefore committed
+ * Joins logs of one cluster into the log that would result if their members elected a leader now.
+ * Returns undefined if there are no logs.
+ * @param applied the last entry that was applied to a database, and is therefore committed
  */
 export function mergeLogs(logs: readonly EntryLog[], applied = 0): MergedLog | undefined {
   const [first] = logs;
@@ -39,8 +47,10 @@ export function mergeLogs(logs: readonly EntryLog[], applied = 0): MergedLog | u
   };
   const entries: EntryLog['entries'] = async (take, { from = 0, to = lastIndex } = {}) => {
     for (const part of parts) {
-      const statusOf = (index: number): LogEntry['status'] =>
-        index > part.certainIndex ? 'doubtful' : index > commit ? 'pending' : 'committed';
+      const statusOf = (index: number): LogEntry['status'] => {
+        if (index > part.certainIndex) return 'doubtful';
+        return index > commit ? 'pending' : 'committed';
+      };
       const range = { from: Math.max(from, part.firstIndex), to: Math.min(to, part.lastIndex) };
       await part.log.entries((entry) => take({ ...entry, status: statusOf(entry.index) }), range);
     }
@@ -50,47 +60,91 @@ export function mergeLogs(logs: readonly EntryLog[], applied = 0): MergedLog | u
 }
 
 /**
- * Goes back from the most up-to-date entry. An entry belongs before the chosen ones if its member
- * knows that it is committed, if their leader made it, or if a log has it right before them (Raft's
- * log matching). Any other entry may have been replaced.
+ * Chooses for each index the log whose entry is kept. It starts with the most up-to-date entry and
+ * goes backwards. An entry is *linked* to the entries that were already chosen, and so certainly
+ * precedes them, in three cases:
+ * - Its member knows that it is committed.
+ * - It has their term, so the same leader made it.
+ * - Its log also has the entry that was chosen last (Raft's log matching property).
+ *
+ * If no log has a linked entry, one of an earlier term fills the place. It is marked as uncertain,
+ * because it may have been replaced.
  */
 function chosenRuns(logs: readonly EntryLog[], committed: number): MemberRun[] {
-  const stacks = logs.map((log) =>
+  const runsByLog = logs.map((log) =>
     log.outline.runs.filter(({ isVerified }) => isVerified).map((run) => ({ ...run, log })),
   );
-  const commitOf = (run: MemberRun) => Math.min(run.certainIndex, run.log.outline.hardState.commit);
-  const edges = stacks.flat().flatMap((run) => [run.firstIndex - 1, run.lastIndex, commitOf(run)]);
-  const ends = [...new Set(edges)].sort((a, b) => b - a);
+  const ends = rangeEnds(runsByLog.flat());
   const chosen: MemberRun[] = [];
-  let term = Math.max(...stacks.map((runs) => runs.at(-1)?.term ?? 0));
-  // The leader of a later term may have committed other entries in place of the last ones.
+  /** The term of the last linked entry. */
+  let term = Math.max(...runsByLog.map((runs) => runs.at(-1)?.term ?? 0));
+  // If a member has seen a later term than that of any entry, the leader of that term may have
+  // committed other entries in place of the last ones that we have.
   let isCertain = logs.every(({ outline }) => outline.hardState.term <= term);
+  /** The logs that have the linked entry which follows the current range. */
   let holders: readonly EntryLog[] = [];
   for (const [at, lastIndex] of ends.entries()) {
     const next = chosen.at(-1);
-    const found = stacks.flatMap((runs) => {
-      while ((runs.at(-1)?.firstIndex ?? 0) > lastIndex) runs.pop();
-      return runs.slice(-1).filter((run) => run.lastIndex >= lastIndex);
-    });
-    found.sort((a, b) => b.term - a.term || +(b.log === next?.log) - +(a.log === next?.log));
-    const known = found.find((run) => lastIndex <= commitOf(run));
+    const candidates = takeRunsAt(runsByLog, lastIndex, next?.log);
+    const knownCommitted = candidates.find((run) => lastIndex <= commitIndexOf(run));
     const linked =
-      known ??
-      found.find(
+      knownCommitted ??
+      candidates.find(
         (run) => run.term === term || (holders.includes(run.log) && lastIndex <= run.certainIndex),
       );
-    const run = linked ?? (next && found.find((each) => each.term < term));
-    holders = found.filter((each) => each.term === linked?.term).map(({ log }) => log);
+    const run = linked ?? (next && candidates.find((each) => each.term < term));
+    holders = candidates.filter((each) => each.term === linked?.term).map(({ log }) => log);
     if (run === undefined) continue;
-    isCertain ||= known !== undefined || lastIndex > committed;
+    // That risk ends at an entry which its own member knows to be committed. It also does not apply
+    // if our entries reach beyond the last one that is known to be committed.
+    isCertain ||= knownCommitted !== undefined || lastIndex > committed;
     const certainIndex = linked && isCertain ? Number.POSITIVE_INFINITY : 0;
     chosen.push({ ...run, firstIndex: (ends[at + 1] ?? 0) + 1, lastIndex, certainIndex });
     term = linked?.term ?? term;
   }
-  // Terms never fall, so a later leader has replaced such entries.
-  term = 0;
-  return chosen.reverse().filter((run) => {
-    if (run.certainIndex > 0) term = Math.max(term, run.term);
-    return run.term >= term;
+  return withoutReplacedRuns(chosen.reverse());
+}
+
+/** Returns the index up to which the member of a run knows its entries to be committed. */
+function commitIndexOf(run: MemberRun): number {
+  return Math.min(run.certainIndex, run.log.outline.hardState.commit);
+}
+
+/**
+ * Divides the indexes into ranges within which no run begins, ends or stops being committed, so
+ * that one choice holds for a whole range. Returns the last index of each range, highest first.
+ */
+function rangeEnds(runs: readonly MemberRun[]): number[] {
+  const edges = runs.flatMap((run) => [run.firstIndex - 1, run.lastIndex, commitIndexOf(run)]);
+  return [...new Set(edges)].sort((a, b) => b - a);
+}
+
+/**
+ * Returns the runs that have an entry with this index: the highest term first, and within a term
+ * the run of the preferred log. The caller goes backwards, so later runs are removed from the
+ * lists.
+ */
+function takeRunsAt(
+  runsByLog: readonly MemberRun[][],
+  index: number,
+  preferred: EntryLog | undefined,
+): MemberRun[] {
+  const found = runsByLog.flatMap((runs) => {
+    while ((runs.at(-1)?.firstIndex ?? 0) > index) runs.pop();
+    return runs.slice(-1).filter((run) => run.lastIndex >= index);
+  });
+  const preference = (run: MemberRun): number => Number(run.log === preferred);
+  return found.sort((a, b) => b.term - a.term || preference(b) - preference(a));
+}
+
+/**
+ * Terms never fall within a log. A run whose term is lower than that of a certain run before it has
+ * therefore been replaced by a later leader, and is left out.
+ */
+function withoutReplacedRuns(runs: readonly MemberRun[]): MemberRun[] {
+  let certainTerm = 0;
+  return runs.filter((run) => {
+    if (run.certainIndex > 0) certainTerm = Math.max(certainTerm, run.term);
+    return run.term >= certainTerm;
   });
 }

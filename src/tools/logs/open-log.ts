@@ -14,6 +14,11 @@ import {
 import { isComplete } from './log-outline.js';
 import { LogReader, type LogReaderOptions } from './log-reader.js';
 
+/*
+ * Opens a log for `dump-logs`, which starts where etcd-dump-logs does: after the newest snapshot,
+ * unless the user names another snapshot or an index.
+ */
+
 /** The location of a log and the place to start reading, as `etcd-dump-logs` takes them. */
 export interface LogChoice {
   /** A data directory, a WAL directory or a file of a log. */
@@ -34,7 +39,7 @@ export interface OpenedLog {
   readonly snapshot: LogSnapshot | undefined;
   /** Index of the first entry to show. */
   readonly from: number;
-  /** Reads only the files with entries from there on. The caller closes it. */
+  /** Reads only the files that have entries from that index on. The caller must close it. */
   readonly reader: LogReader;
 }
 
@@ -50,7 +55,10 @@ export class SnapshotLoadError extends Error {
   }
 }
 
-/** Returns the directory or file of the log. A path that does not exist is taken as a data directory. */
+/**
+ * Returns the directory or file of the log. A path that does not exist is taken as a data
+ * directory.
+ */
 export async function logPathOf(fs: Fs, { path, walDirectory }: LogChoice): Promise<string> {
   return walDirectory ?? ((await fs.stat(path)) === undefined ? walDirectoryOf(path) : path);
 }
@@ -76,6 +84,8 @@ export function openLog(fs: Fs, choice: LogChoice, options?: LogReaderOptions): 
     const reader = await LogReader.open(fs, filesFrom(log, from - 1), options);
     const { outline } = reader;
     const record = outline.snapshots.findLast(({ index }) => index === snapshot?.index);
+    // The log must record the snapshot. In a damaged log that record may be lost, which is no
+    // reason to refuse the entries that are left.
     if (record?.term === snapshot?.term || !isComplete(outline)) return { snapshot, from, reader };
     await reader.close();
     const file = log.directory;

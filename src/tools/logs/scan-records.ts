@@ -9,6 +9,16 @@ import { RecordType } from '../../storage/wal/record-types.js';
 import { type Frame, type RecordFrame, SegmentWindow } from '../../storage/wal/segment-window.js';
 import type { LogFile } from './find-log.js';
 
+/*
+ * The lowest layer of reading a write-ahead log in the tools: it yields every record of the files
+ * that can be found. The server's own reader stops at the first damage. This one reports the
+ * damage, searches for the next record, and continues.
+ *
+ * The checksum of each record continues that of the record before it, also from one file to the
+ * next. After damage this chain is broken, and is taken up again from the next record that is
+ * found.
+ */
+
 /** Progress is reported after this many bytes. */
 export const PROGRESS_BYTES = 4 * 1024 * 1024;
 
@@ -29,8 +39,8 @@ export interface ScannedRecord extends RecordFields {
   readonly offset: number;
   readonly end: number;
   /**
-   * False if the checksum is wrong or cannot be compared. It continues the checksum of the record
-   * before, so the first record behind damage is never verified.
+   * False if the checksum is wrong or cannot be compared. A comparison needs the checksum of the
+   * previous record, so the first record after lost bytes is not verified.
    */
   readonly isVerified: boolean;
   /** Set if the stored checksum is wrong. */
@@ -50,7 +60,7 @@ export interface LogDamage {
     | 'foreign'
     | 'unreadable';
   readonly file: string;
-  /** The damaged bytes; `end` is where reading went on. */
+  /** The damaged bytes are those from `offset` up to `end`, where reading continued. */
   readonly offset: number;
   readonly end: number;
   readonly reason: string;
@@ -66,7 +76,7 @@ interface SegmentFacts {
 }
 
 export interface ScanVisitor {
-  /** The data is valid only during the call. Reading waits for a promise. */
+  /** The record's data is valid only during the call. If a promise is returned, reading waits. */
   record(record: ScannedRecord): void | Promise<void>;
   damage(damage: LogDamage): void;
   /** Called with the bytes that were read and the size of all files. */
@@ -85,6 +95,7 @@ const REASONS = {
   garbage: 'bytes that are no record',
 } as const;
 
+/** What the first records of a file say about it, or why the file cannot be opened. */
 interface Head {
   readonly size: number;
   /** Names the member and its cluster; undefined if it cannot be read. */
@@ -93,8 +104,9 @@ interface Head {
 }
 
 /**
- * Reads the records of a log's files in order, and goes on behind damage. A member may be writing
- * the files meanwhile. Files of another member than most are left out.
+ * Reads the records of a log's files in order, and continues after damage. A member may be writing
+ * the files meanwhile. The log is taken to belong to the member that most files name, and files of
+ * any other member are reported and left out.
  * @throws ErrnoException if no file can be opened, and any error of the visitor
  */
 export async function scanRecords(
@@ -161,7 +173,7 @@ async function headOf(fs: SegmentFiles, { path }: LogFile): Promise<Head> {
     const first = await window.read(0);
     if (first.kind !== 'record') return { size, metadata: undefined };
     const second = await window.read(first.end);
-    const isSound = follows(second, first.crc) && second.type === RecordType.Metadata;
+    const isSound = continuesChecksum(second, first.crc) && second.type === RecordType.Metadata;
     return { size, metadata: isSound ? second.data.toString('hex') : undefined };
   } catch (error) {
     if (!isSystemError(error)) throw error;
@@ -185,7 +197,10 @@ function commonest(values: readonly (string | undefined)[]): string | undefined 
   return found;
 }
 
-function follows(frame: Frame, crc: number): frame is RecordFrame {
+/**
+ * Whether a frame is a record whose checksum is right, given the checksum of the previous record.
+ */
+function continuesChecksum(frame: Frame, crc: number): frame is RecordFrame {
   return frame.kind === 'record' && frame.crc === crc32c(frame.data, crc);
 }
 
@@ -197,7 +212,7 @@ class SegmentScan {
   readonly #visitor: ScanVisitor;
   #records = 0;
   #usedBytes = 0;
-  /** The checksum of all records so far; undefined behind damage. */
+  /** The checksum of all records so far; undefined if it is unknown, as it is after damage. */
   crc: number | undefined;
   torn: LogDamage | undefined;
 
@@ -221,7 +236,7 @@ class SegmentScan {
     for (let offset: number | undefined = 0; offset !== undefined; ) {
       const frame: Frame = window.peek(offset) ?? (await window.read(offset));
       if (!this.#isExpected(frame, offset)) {
-        offset = await this.#passDamage(frame, offset);
+        offset = await this.#skipDamage(frame, offset);
         continue;
       }
       const isFirst = offset === 0 && frame.type === RecordType.Crc;
@@ -264,8 +279,11 @@ class SegmentScan {
     return this.#visitor.record({ type, crc, data, file, offset, end, isVerified, computedCrc });
   }
 
-  /** Reports what is at `offset`. Returns where to go on, or undefined at the end of the file. */
-  async #passDamage(seen: Frame, offset: number): Promise<number | undefined> {
+  /**
+   * Handles bytes that are not the expected record: the unused end of the file, a record that is
+   * just being written, or damage. Returns where to continue, or undefined at the end of the file.
+   */
+  async #skipDamage(seen: Frame, offset: number): Promise<number | undefined> {
     const window = this.#window;
     const behind = await window.search(
       seen.kind === 'record' ? seen.end : offset + LENGTH_FIELD_BYTES,
@@ -276,48 +294,62 @@ class SegmentScan {
       this.crc = undefined;
       return undefined;
     }
-    // A running member may have been writing the record. It is complete if later ones were found.
+    // A running member may have been writing this record when it was read. If the search has found
+    // later records, the write is complete by now, so read the record again.
     window.forget();
     const frame = await window.read(offset);
     if (this.#isExpected(frame, offset)) return offset;
-    return this.#passLasting(frame, offset, behind.offset);
+    return this.#skipConfirmedDamage(frame, offset, behind.offset);
   }
 
-  async #passLasting(
+  /**
+   * Reports a record that is still wrong at the second reading. Returns where to continue.
+   * @param next the offset of the next record that was found, if there is one
+   */
+  async #skipConfirmedDamage(
     frame: Frame,
     offset: number,
     next: number | undefined,
   ): Promise<number | undefined> {
     const window = this.#window;
     if (frame.kind === 'record' && !window.hasZeroSector(offset, frame)) {
-      return this.#passWrongChecksum(frame, offset);
+      return this.#takeWithWrongChecksum(frame, offset);
     }
     const kind = frame.kind === 'cut' || frame.kind === 'garbage' ? frame.kind : 'zeros';
     const end = next ?? window.size;
+    // Half a record at the very end of the log is what a crash leaves, and does not count as
+    // damage.
     if (this.#isLast && next === undefined && kind !== 'garbage' && offset > 0) {
       this.torn = { kind, file: this.#file.name, offset, end, reason: REASONS[kind] };
       return undefined;
     }
     this.#report(kind, offset, end, REASONS[kind]);
-    // The checksum is at the start of a record, and may have survived.
+    // The checksum is at the start of a record, and may have survived. If so, the next record can
+    // still be verified.
     const survives =
-      frame.kind === 'record' && next === frame.end && follows(await window.read(next), frame.crc);
+      frame.kind === 'record' &&
+      next === frame.end &&
+      continuesChecksum(await window.read(next), frame.crc);
     this.crc = survives ? frame.crc : undefined;
     return next;
   }
 
-  /** Either the data or the stored checksum is wrong. The next record tells which. */
-  async #passWrongChecksum(frame: RecordFrame, offset: number): Promise<number> {
+  /**
+   * Handles a record whose checksum does not match. Either its data or its stored checksum is
+   * damaged. The next record tells which, because its checksum continues the right one.
+   */
+  async #takeWithWrongChecksum(frame: RecordFrame, offset: number): Promise<number> {
     const window = this.#window;
     const computed = crc32c(frame.data, this.crc);
     const record = { ...frame, data: Buffer.from(frame.data) };
     const next = await window.read(frame.end);
-    const isDataSound = follows(next, computed);
-    const goesOn = next.kind !== 'record' || follows(next, frame.crc);
+    const isDataSound = continuesChecksum(next, computed);
+    const mayBeStoredCrcSound = next.kind !== 'record' || continuesChecksum(next, frame.crc);
     const values = `expected: ${frame.crc.toString(16)} computed: ${computed.toString(16)}`;
     this.#report('checksum', offset, frame.end, `walpb: crc mismatch: ${values}`);
     await this.#take(record, offset, isDataSound, computed);
-    this.crc = isDataSound ? computed : goesOn ? frame.crc : undefined;
+    if (isDataSound) this.crc = computed;
+    else this.crc = mayBeStoredCrcSound ? frame.crc : undefined;
     return frame.end;
   }
 

@@ -20,8 +20,8 @@ import { type LogDamage, scanRecords } from './scan-records.js';
 const POLL_MILLIS = 100;
 /** A write in progress can look like damage, so damage is reported only if it lasts this long. */
 const DAMAGE_MILLIS = 2_000;
-/** Number of bytes before the known end by which the log is recognized. */
-const TAIL_BYTES = 4096;
+/** This many bytes before the known end are remembered, to notice if the log is replaced. */
+const REMEMBERED_BYTES = 4096;
 
 export interface TailOptions {
   /** Index of the first entry to read. If undefined, only entries written from now on are read. */
@@ -34,7 +34,7 @@ export interface TailOptions {
    * a promise, reading waits for it.
    */
   readonly take: (entry: Omit<LogEntry, 'status'>) => void | Promise<void>;
-  /** Called for damage that lasts and that reading goes on behind. */
+  /** Called for damage that has lasted, and after which reading continues. */
   readonly onDamage: (damage: LogDamage) => void;
   /**
    * Called after each poll of the log, even if the poll found nothing new.
@@ -44,6 +44,7 @@ export interface TailOptions {
   readonly onPause: (isAtEnd: boolean) => void | Promise<void>;
 }
 
+/** The position up to which the log has been read, with the checksum of the records up to there. */
 type End = Pick<WalEnd, 'segment' | 'offset' | 'crc'>;
 type Visitor = (
   record: RecordFields,
@@ -52,77 +53,131 @@ type Visitor = (
 ) => void | Promise<void>;
 
 /**
- * Reads a log while a member is writing it, and continues into new segments until the signal is
- * aborted. Entries that are never committed are passed on too, followed later by the entries that
- * replace them.
+ * Tails a log, for `wal follow`: reads it while a member is writing it, and continues into new
+ * segments until the signal is aborted. Entries that are never committed are passed on too,
+ * followed later by the entries that replace them.
  * @throws WalError if the log ends with damage, or was removed or replaced; ErrnoException
  */
 export async function tailLog(fs: Fs, directory: string, options: TailOptions): Promise<void> {
-  const { from, clock, signal, take, onDamage, onPause } = options;
+  const { from, clock, signal, onPause } = options;
   const all = await listSegments(fs, directory, silentLogger);
   const wanted = from ?? Number.POSITIVE_INFINITY;
   const start = all.findLast(({ index }) => index <= wanted) ?? all[0];
   if (start === undefined) throw new WalError('file-not-found', 'wal: file not found');
-  /** Position of the last entry that was read. */
-  let done = { segment: start, offset: -1 };
-  let isOld = from === undefined;
-  const visit: Visitor = ({ type, data }, { segment, offset }, isVerified = true) => {
-    if (type !== RecordType.Entry || isOld) return;
-    // After a damaged record, reading restarts where the last complete pass ended. Skip the entries
-    // that were already read.
-    const { sequence } = done.segment;
-    if (segment.sequence < sequence) return;
-    if (segment.sequence === sequence && offset <= done.offset) return;
-    const entry = decodeLogEntry(data);
-    done = { segment, offset };
-    if (entry.index >= (from ?? 0) || !isVerified) return take({ ...entry, isVerified });
-  };
-  let end: End = { segment: start, offset: 0, crc: 0 };
-  let tail: Buffer | undefined;
-  let damagedSince: number | undefined;
+  const tailer = new LogTailer(fs, directory, start, options);
   while (!signal.aborted) {
-    const segments = await segmentsFrom(fs, directory, end.segment);
-    // A restored member starts a new log whose first file has the same name.
-    if (tail !== undefined && !tail.equals(await tailOf(fs, directory, end))) {
-      const message = `wal: ${end.segment.name} was replaced by another log, as after a restore`;
-      throw new WalError('file-not-found', message);
-    }
-    if (tail === undefined || segments.length > 1 || (await hasMore(fs, directory, end))) {
-      try {
-        const next = await readRecords(fs, directory, segments, visit, end);
-        const isFirstLook = tail === undefined;
-        end = next;
-        tail = await tailOf(fs, directory, end);
-        // Zeros look like the end of the log, and a broken length like a write in progress.
-        if (isFirstLook && (await hidesRecords(fs, directory, end))) {
-          end = await readBehind(fs, directory, end, visit, onDamage);
-          tail = await tailOf(fs, directory, end);
-        }
-        // Only the last segment may end within a record.
-        if (next.torn !== undefined && next.segment !== segments.at(-1)) throw next.torn;
-        damagedSince = undefined;
-      } catch (error) {
-        damagedSince ??= clock.monotonicMillis();
-        const isLasting = clock.monotonicMillis() - damagedSince > DAMAGE_MILLIS;
-        if (!(error instanceof WalError)) throw error;
-        if (isLasting) {
-          const behind = await readBehind(fs, directory, end, visit, onDamage);
-          if (behind === end) throw error;
-          end = behind;
-          tail = await tailOf(fs, directory, end);
-          damagedSince = undefined;
-        }
-      }
-    }
-    const isAtEnd = damagedSince === undefined;
-    if (isAtEnd) isOld = false;
-    await onPause(isAtEnd);
+    await onPause(await tailer.poll());
     await pause(POLL_MILLIS, { clock, signal });
   }
 }
 
-/** Reads on from `end` behind any damage. Returns `end` itself if no record follows. */
-async function readBehind(
+/** Remembers how far a growing log has been read. */
+class LogTailer {
+  readonly #fs: Fs;
+  readonly #directory: string;
+  readonly #options: TailOptions;
+  #end: End;
+  /** The last bytes before `#end`; undefined until the log has been read once. */
+  #lastBytes: Buffer | undefined;
+  /** The position of the last entry that was read. */
+  #lastEntry: { readonly segment: SegmentName; readonly offset: number };
+  /** Set until the end of the log is first reached, if only new entries are wanted. */
+  #skipsEntries: boolean;
+  /** When the log began to look damaged; undefined while it looks sound. */
+  #damagedSince: number | undefined;
+
+  constructor(fs: Fs, directory: string, start: SegmentName, options: TailOptions) {
+    this.#fs = fs;
+    this.#directory = directory;
+    this.#options = options;
+    this.#end = { segment: start, offset: 0, crc: 0 };
+    this.#lastEntry = { segment: start, offset: -1 };
+    this.#skipsEntries = options.from === undefined;
+  }
+
+  /** Passes on the entries that are new. Returns whether the end of the log was reached. */
+  async poll(): Promise<boolean> {
+    const segments = await segmentsFrom(this.#fs, this.#directory, this.#end.segment);
+    await this.#requireSameLog();
+    if (await this.#mayHaveGrown(segments)) {
+      try {
+        await this.#readNewRecords(segments);
+      } catch (error) {
+        if (!(error instanceof WalError)) throw error;
+        await this.#skipDamageIfItLasts(error);
+      }
+    }
+    const isAtEnd = this.#damagedSince === undefined;
+    if (isAtEnd) this.#skipsEntries = false;
+    return isAtEnd;
+  }
+
+  /** A restored member starts a new log whose first file has the same name as the old one's. */
+  async #requireSameLog(): Promise<void> {
+    if (this.#lastBytes === undefined) return;
+    if (this.#lastBytes.equals(await lastBytesBefore(this.#fs, this.#directory, this.#end))) return;
+    const message = `wal: ${this.#end.segment.name} was replaced by another log, as after a restore`;
+    throw new WalError('file-not-found', message);
+  }
+
+  async #mayHaveGrown(segments: readonly SegmentName[]): Promise<boolean> {
+    if (this.#lastBytes === undefined || segments.length > 1) return true;
+    return hasMore(this.#fs, this.#directory, this.#end);
+  }
+
+  /** @throws WalError if a record looks damaged */
+  async #readNewRecords(segments: readonly SegmentName[]): Promise<void> {
+    const isFirstRead = this.#lastBytes === undefined;
+    const next = await readRecords(this.#fs, this.#directory, segments, this.#visit, this.#end);
+    await this.#moveTo(next);
+    // Some damage throws no error: zeros look like the end of the log, and a broken length looks
+    // like a write in progress. So the first read checks whether more records follow.
+    if (isFirstRead && (await hidesRecords(this.#fs, this.#directory, this.#end))) {
+      await this.#moveTo(await this.#readPastDamage());
+    }
+    // Only the last segment may end within a record.
+    if (next.torn !== undefined && next.segment !== segments.at(-1)) throw next.torn;
+    this.#damagedSince = undefined;
+  }
+
+  /** @throws the error if the damage has lasted, and no record follows it */
+  async #skipDamageIfItLasts(error: WalError): Promise<void> {
+    const { clock } = this.#options;
+    this.#damagedSince ??= clock.monotonicMillis();
+    if (clock.monotonicMillis() - this.#damagedSince <= DAMAGE_MILLIS) return;
+    const end = await this.#readPastDamage();
+    if (end === this.#end) throw error;
+    await this.#moveTo(end);
+    this.#damagedSince = undefined;
+  }
+
+  #readPastDamage(): Promise<End> {
+    const { onDamage } = this.#options;
+    return readPastDamage(this.#fs, this.#directory, this.#end, this.#visit, onDamage);
+  }
+
+  async #moveTo(end: End): Promise<void> {
+    this.#end = end;
+    this.#lastBytes = await lastBytesBefore(this.#fs, this.#directory, end);
+  }
+
+  readonly #visit: Visitor = ({ type, data }, { segment, offset }, isVerified = true) => {
+    if (type !== RecordType.Entry || this.#skipsEntries) return;
+    // After a damaged record, reading restarts where the last complete pass ended. Skip the entries
+    // that were already read.
+    const { sequence } = this.#lastEntry.segment;
+    if (segment.sequence < sequence) return;
+    if (segment.sequence === sequence && offset <= this.#lastEntry.offset) return;
+    const entry = decodeLogEntry(data);
+    this.#lastEntry = { segment, offset };
+    const { from = 0, take } = this.#options;
+    // The index of an unverified entry may be wrong, so it does not rule the entry out.
+    if (entry.index >= from || !isVerified) return take({ ...entry, isVerified });
+  };
+}
+
+/** Reads the records after `end`, skipping any damage. Returns `end` itself if there are none. */
+async function readPastDamage(
   fs: Fs,
   directory: string,
   end: End,
@@ -160,7 +215,7 @@ async function readBehind(
   return last;
 }
 
-/** Whether there are records in the space that seems unused. */
+/** Whether there are records after the known end, in the part of the file that seems unused. */
 async function hidesRecords(fs: Fs, directory: string, { segment, offset }: End): Promise<boolean> {
   const file = await fs.open(join(directory, segment.name), { read: true });
   try {
@@ -184,14 +239,14 @@ async function segmentsFrom(
 }
 
 /** Returns the last bytes before the known end. */
-async function tailOf(
+async function lastBytesBefore(
   fs: Fs,
   directory: string,
   { segment, offset }: Pick<WalEnd, 'segment' | 'offset'>,
 ): Promise<Buffer> {
   const file = await fs.open(join(directory, segment.name), { read: true });
   try {
-    const length = Math.min(offset, TAIL_BYTES);
+    const length = Math.min(offset, REMEMBERED_BYTES);
     return Buffer.from(await file.read(offset - length, length));
   } finally {
     await file.close();

@@ -92,7 +92,7 @@ export async function inspectLog(fs: Fs, path: string, onProgress?: Progress): P
   return verdict;
 }
 
-/** Like {@link inspectLog}, and keeps the log open. */
+/** Like {@link inspectLog}, but leaves the log open, so that the caller can read its entries. */
 export async function openCheckedLog(
   fs: Fs,
   path: string,
@@ -158,13 +158,16 @@ async function verdictOf(
   };
 }
 
-/** Checks the records up to the first damage, and counts those that follow it in its file. */
+/**
+ * Checks the records up to the first damage. Of the records after the damage, it counts those that
+ * are in the same file, to tell the user how much is still readable.
+ */
 class RecordCheck {
   readonly check = new LogCheck();
   damage: LogDamage | undefined;
   behind: RecordsBehind | undefined;
   #file = '';
-  /** Number of sound records in that file. */
+  /** The number of sound records so far in the file that is being read, `#file`. */
   #records = 0;
 
   take(record: ScannedRecord): void {
@@ -189,7 +192,9 @@ class RecordCheck {
     this.damage ??= this.siteOf(part);
   }
 
-  /** Adds the number of the record to a place that follows the sound records. */
+  /**
+   * Adds the record's number to the location of a fault that directly follows the sound records.
+   */
   siteOf({ file, offset, reason }: Omit<LogDamage, 'record'>): LogDamage {
     return { file, offset, record: (file === this.#file ? this.#records : 0) + 1, reason };
   }

@@ -4,9 +4,16 @@ import {
   messageOf,
 } from '../../protocol/proto/text/message-schema.js';
 
+/*
+ * Finds the puts and deletions in a decoded request, at any depth of a transaction. Searches in a
+ * log use this to match keys and values, and to print only a part of a transaction.
+ */
+
 const PUTS = new Set(['put', 'request_put']);
 const DELETES = new Set(['delete_range', 'request_delete_range']);
-/** The fields that list the operations of a transaction, or the changes that a follower copied. */
+/**
+ * The fields that list the operations of a transaction, or the changes that a standby has copied.
+ */
 const OPERATIONS = new Set(['success', 'failure', 'rows']);
 const FIRST_BYTE = Buffer.of(0);
 
@@ -34,7 +41,10 @@ export function* writtenKeys(request: DecodedMessage): Generator<WrittenKeys> {
   }
 }
 
-/** Returns a request without the branch of its transaction that was not taken, if that is known. */
+/**
+ * Returns a transaction with only the branch that was executed.
+ * @param succeeded whether its comparisons held. If that is unknown, both branches stay.
+ */
 export function withBranch(
   request: DecodedMessage,
   succeeded: boolean | undefined,
@@ -46,7 +56,7 @@ export function withBranch(
   return { ...request, values: new Map(request.values).set('txn', [{ ...txn, values }]) };
 }
 
-/** Returns a request with only those operations that make a wanted write. Comparisons stay. */
+/** Returns a request without the operations that make no wanted write. Comparisons are kept. */
 export function withWrites(
   message: DecodedMessage,
   isWanted: (write: WrittenKeys) => boolean,
@@ -55,6 +65,8 @@ export function withWrites(
     const kept = values.flatMap((value): typeof values => {
       if (typeof value !== 'object' || Buffer.isBuffer(value)) return [value];
       const isLeftOut = OPERATIONS.has(name) && ![...writtenKeys(value)].some(isWanted);
+      // A standby's request has a field `rows` whose message has the list `rows`. Only the items of
+      // the inner list are operations.
       const isList = name === 'rows' && value.values.has('rows');
       return isLeftOut && !isList ? [] : [withWrites(value, isWanted)];
     });

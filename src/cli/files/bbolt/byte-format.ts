@@ -6,7 +6,10 @@ import { CommandFailure, ExitCode } from '../../exit.js';
 
 const MODES = ['auto', 'ascii-encoded', 'hex', 'bytes', 'redacted'];
 
-/** Declares the flag that selects how keys or values are printed. */
+/**
+ * Declares the flag by which a `bbolt` command selects how keys or values are printed.
+ * @param description its help text, in which `MODES` stands for the list of formats
+ */
 export function formatFlag(description: string, short?: string) {
   return valueFlag('string', 'auto', description.replace('MODES', MODES.join('|')), {
     ...(short === undefined ? {} : { short }),

@@ -22,7 +22,8 @@ type OutputFlags = Flags & { readonly output: Flag<'string'> };
  * (bbolt: cmd/bbolt/command/command_surgery.go).
  */
 export abstract class SurgeryCommand<Declared extends OutputFlags> extends BboltCommand<Declared> {
-  // Declared again for oclif's manifest; see `OfflineCommand`.
+  // This repeats the value of the base class. oclif collects inherited static properties for its
+  // manifest, but stops at the first class that declares none.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
 
   /**

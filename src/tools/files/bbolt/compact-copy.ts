@@ -5,8 +5,8 @@ import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/str
 import { DatabaseChangedError } from '../database/database.js';
 
 /**
- * Writes a copy of a file without its free pages. Returns the size of the copy. If an error occurs,
- * no copy is left behind.
+ * Writes a copy of a file without its free pages, for `bbolt compact`. Returns the size of the
+ * copy. If an error occurs, no copy is left behind.
  * @throws DatabaseChangedError if a server changed the file meanwhile
  */
 export async function copyCompacted(fs: Fs, file: BboltFile, path: string): Promise<number> {

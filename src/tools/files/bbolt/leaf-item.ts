@@ -4,7 +4,7 @@ import { PageKind } from '../../../storage/bbolt/page.js';
 import { kindName } from './page-text.js';
 
 /**
- * Returns an element of a leaf page.
+ * Returns one key and its value from a leaf page, for `bbolt page-item`.
  * @throws Error with bbolt's message if the element does not exist; BboltError if the page is
  *   damaged
  */

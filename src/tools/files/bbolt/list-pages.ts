@@ -11,7 +11,10 @@ export interface ListedPage {
   readonly overflow: number;
 }
 
-/** Yields all pages of a file. @throws BboltError */
+/**
+ * Yields all pages of a file in order, for `bbolt pages`.
+ * @throws BboltError
+ */
 export async function* listPages(file: BboltFile): AsyncGenerator<ListedPage> {
   const isFree = await freePages(file);
   yield { id: 0, kind: 'meta', items: 0, overflow: 0 };

@@ -21,8 +21,9 @@ interface Subtree {
 }
 
 /**
- * Yields every fault in a file, or only the faults in the tree below one page. The pages below a
- * damaged page cannot be reached, so a check of the whole file reports them as unreachable.
+ * Yields every fault in a file, or only the faults in the tree below one page, for `bbolt check`.
+ * The pages below a damaged page cannot be reached, so a check of the whole file reports them as
+ * unreachable.
  * @param fromPage root of the tree; 0 for the whole file
  */
 export async function* pageFaults(

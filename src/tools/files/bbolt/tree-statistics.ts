@@ -13,7 +13,7 @@ interface PageTotals {
 
 const noPages = (): PageTotals => ({ pages: 0, overflowPages: 0, usedBytes: 0 });
 
-/** Counts the pages and keys of buckets (bbolt: bucket.go, `Stats`). */
+/** Counts the pages and keys of buckets, for `bbolt stats` (bbolt: bucket.go, `Stats`). */
 export class TreeStatistics {
   readonly branches: PageTotals = noPages();
   readonly leaves: PageTotals = noPages();

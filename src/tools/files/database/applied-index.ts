@@ -3,7 +3,10 @@ import { findBucket, openDatabase } from './database.js';
 
 const CONSISTENT_INDEX = Buffer.from('consistent_index');
 
-/** Returns the applied index of a database. */
+/**
+ * Returns the index of the last log entry that was applied to a database, which etcd stores as
+ * `consistent_index`, or 0 if none is stored.
+ */
 export async function appliedIndexOf(fs: Fs, path: string): Promise<bigint> {
   const database = await openDatabase(fs, path);
   try {

@@ -90,8 +90,9 @@ function checkRow({ path, pageBytes }: Database, bucket: string, row: Row, page:
 }
 
 /**
- * Describes the mismatch between a row's value and its key; returns undefined if they match. In the
- * buckets `key`, `lease`, `authRoles` and `authUsers`, the value repeats the key.
+ * In the buckets `key`, `lease`, `authRoles` and `authUsers`, the value of a row repeats what its
+ * key says: the revision, the lease id or the name. A difference therefore reveals damage. Returns
+ * a description of the difference, or undefined if there is none.
  */
 function contradiction(row: DecodedRow, [key, value]: Row): string | undefined {
   switch (row.kind) {

@@ -19,6 +19,13 @@ import type { PageUse } from '../../../storage/bbolt/page-use.js';
 import { SnapshotChecksumError, startHashCheck } from '../../../storage/snap/snapshot-checksum.js';
 import { DatabaseRowError } from './row-error.js';
 
+/*
+ * One way to read both kinds of database files: etcd's (bbolt, also used for snapshots) and
+ * etcdkit's (LMDB). Both consist of named buckets, each with rows that are sorted by key. The
+ * offline tools read through this interface, so they work on either kind, even while a server uses
+ * the file.
+ */
+
 export type { Row };
 
 /** The errors for a damaged database file. Both have `file`, `offset` and `reason`. */
@@ -59,7 +66,10 @@ interface DatabaseWalkOptions {
    * the rows is then reused, which makes scans of large databases much faster. Default: false.
    */
   readonly reuses?: boolean | undefined;
-  /** With `reuses`: whether the thread waits for the disk, which costs less in a long scan. */
+  /**
+   * Whether to read the file synchronously, which blocks the thread but takes less CPU time in a
+   * long scan. Only used together with `reuses`.
+   */
   readonly blocks?: boolean | undefined;
   /** If set, a damaged part is reported here and left out, after the rows before it. */
   readonly onDamage?: ((error: DatabaseDamage) => void) | undefined;
@@ -205,6 +215,10 @@ export async function isLmdbFile(fs: Fs, path: string): Promise<boolean> {
   return looksLikeLmdb(await readBytes(fs, path, HEAD_BYTES));
 }
 
+/**
+ * Whether a server has written to the file since it was opened, which would explain what looked
+ * like damage. Returns false if the file is too damaged to tell.
+ */
 export async function isStillReadableAndChanged(database: Database): Promise<boolean> {
   try {
     return await database.isChanged();
@@ -310,7 +324,8 @@ class LmdbDatabase implements Database {
   }
 
   static async open(fs: Fs, path: string): Promise<LmdbDatabase> {
-    // A pin covers no commit that is older than the pin.
+    // The pin asks a running server to keep the pages that are being read. It does not protect
+    // commits that are older than itself, so it must be taken before the file is opened.
     const pin = await pinLmdbFile(fs, path);
     try {
       return new LmdbDatabase(await LmdbFile.open(fs, path), pin);
@@ -352,8 +367,8 @@ class LmdbDatabase implements Database {
     tree: LmdbTree,
     options: DatabaseWalkOptions,
   ): AsyncGenerator<readonly Row[]> {
-    const isAffected = bucket === 'key' || bucket === 'meta';
-    const aheadFrom = isAffected ? await this.#aheadFrom() : undefined;
+    const mayHaveUncommittedRows = bucket === 'key' || bucket === 'meta';
+    const aheadFrom = mayHaveUncommittedRows ? await this.#aheadFrom() : undefined;
     for await (const rows of this.#file.rows(tree, options)) {
       this.#pin?.touch();
       yield committedRows(bucket, rows, aheadFrom);

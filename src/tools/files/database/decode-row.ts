@@ -12,7 +12,10 @@ import {
 } from '../../../storage/mvcc/revision-key.js';
 import { DatabaseRowError } from './row-error.js';
 
-/** A decoded row of any bucket. */
+/**
+ * A row of one of etcd's buckets, decoded by what that bucket stores. `dump-db` prints these, and
+ * `db verify` takes a row that cannot be decoded for damage.
+ */
 export type DecodedRow =
   | {
       readonly kind: 'key';

@@ -4,8 +4,8 @@ import { isHashedRow } from '../../../storage/mvcc/hashing.js';
 import { type Database, readDatabase } from './database.js';
 
 /**
- * Computes the hash of a whole database: all buckets and their names, except for the rows that
- * differ between members.
+ * Computes the hash that `dump-db hash` prints. It covers the names and rows of all buckets, except
+ * for the rows that differ between the members of a cluster.
  * @throws any error from `readDatabase`
  */
 export function fileHash(

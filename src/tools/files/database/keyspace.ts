@@ -5,6 +5,12 @@ import { isRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-ke
 import { type Database, type DatabaseBucket, findBucket } from './database.js';
 import { DatabaseRowError } from './row-error.js';
 
+/*
+ * The starting point for tools that read the users' keys from a database file. etcd stores each
+ * change of a key as a row of the bucket `key`. The key of that row is the revision, and the user's
+ * key is inside its value.
+ */
+
 const FINISHED = Buffer.from('finishedCompactRev');
 const SCHEDULED = Buffer.from('scheduledCompactRev');
 const NEVER_COMPACTED = -1;
@@ -31,8 +37,8 @@ export async function openKeyspace(database: Database): Promise<Keyspace> {
   const meta = await findBucket(database, 'meta');
   const bucket = await findBucket(database, 'key');
   // The last row may be older than the current revision, because a compaction can delete rows.
-  const finished = mark(await meta?.get(FINISHED), database, FINISHED);
-  const scheduled = mark(await meta?.get(SCHEDULED), database, SCHEDULED);
+  const finished = compactionRevision(await meta?.get(FINISHED), database, FINISHED);
+  const scheduled = compactionRevision(await meta?.get(SCHEDULED), database, SCHEDULED);
   const last = bucket === undefined ? 0 : await lastRevision(database, bucket);
   return {
     bucket,
@@ -65,7 +71,7 @@ async function lastRevision(database: Database, bucket: DatabaseBucket): Promise
   return 0;
 }
 
-function mark(value: Buffer | undefined, database: Database, key: Buffer): number {
+function compactionRevision(value: Buffer | undefined, database: Database, key: Buffer): number {
   if (value === undefined) return NEVER_COMPACTED;
   if (isRevisionKey(value)) return mainRevisionOf(value);
   throw new DatabaseRowError(database.path, 'meta', key, 'its value is not a revision');

@@ -29,7 +29,10 @@ const WINDOW_BYTES = 256 * 1024;
 /** Maximum size in bytes of a run of pages that is read at once. */
 const MAX_GROUP_BYTES = 1024 * 1024 * 1024;
 
-/** An LMDB file has format 1 if none of its first rows, this many, has a checksum. */
+/**
+ * Rows in older LMDB files of etcdkit (format 1) have no checksums. A file is taken for one of
+ * those if none of this many rows at its start has a valid checksum.
+ */
 const FORMAT_SAMPLE_ROWS = 256;
 
 const BUCKET_NAMES: ReadonlySet<string> = new Set([...BUCKETS, 'test']);
@@ -133,7 +136,10 @@ async function* scanLmdb(file: FileHandle): AsyncGenerator<ScannedPage> {
   }
 }
 
-/** Finds out the format without the list of tables, which may be the damaged part. */
+/**
+ * Whether the rows of an LMDB file end with checksums. This looks at the rows themselves, because
+ * the list of tables, which leads to the stored format number, may be the damaged part.
+ */
 async function hasChecksums(file: FileHandle): Promise<boolean> {
   let unchecked = 0;
   for await (const leaf of storedLeaves(file)) {
@@ -145,6 +151,9 @@ async function hasChecksums(file: FileHandle): Promise<boolean> {
   return false;
 }
 
+/**
+ * Yields the leaves of an LMDB file, with the values as they are stored, including any checksum.
+ */
 async function* storedLeaves(file: FileHandle): AsyncGenerator<ScannedPage> {
   const pageCount = Math.floor((await file.size()) / LMDB_PAGE_BYTES);
   const windows = new FileWindows(file, WINDOW_BYTES);
@@ -165,8 +174,9 @@ async function* storedLeaves(file: FileHandle): AsyncGenerator<ScannedPage> {
 }
 
 /**
- * Returns the rows whose keys are revisions, that is, the rows of the bucket `key`, and the record
- * of the format. Omits rows whose value is outside the file.
+ * Returns the rows of a leaf that belong to the bucket `key`, which are recognized by having a
+ * revision as their key, and the row that states the file's format. Leaves out a row if its value
+ * lies beyond the end of the file.
  */
 async function leafRows(
   file: FileHandle,

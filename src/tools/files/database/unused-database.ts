@@ -8,8 +8,10 @@ import {
 } from './database.js';
 
 /**
- * Refuses an etcdkit database without any row, which a failed start leaves in place of a lost one.
- * The database of a cluster without keys still has rows, such as its members.
+ * Refuses an etcdkit database that has no rows at all. If a member's database is lost, its next
+ * start creates such a file before it fails, and the tools must not present that as a cluster
+ * without keys. The database of a real cluster without keys still has rows, such as those of its
+ * members.
  * @param name the user's name for the file
  * @throws DatabaseNotFoundError, ErrnoException
  */

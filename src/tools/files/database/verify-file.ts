@@ -14,6 +14,11 @@ import { decodeRow } from './decode-row.js';
 import { DatabaseRowError } from './row-error.js';
 import { scanLeaves } from './scan-keys.js';
 
+/*
+ * The check behind `db verify`. It finds the first damage in a database file or a snapshot, and can
+ * then work out how much of the file is still readable.
+ */
+
 /** The location of the first damage. */
 export interface DamageSite {
   /** Offset in the file; undefined if the damage has no single location. */
@@ -59,7 +64,9 @@ export type Verdict = FileCheck<{ readonly salvage: Salvage }>;
 
 export type VerifyProgress = (read: number, total: number) => void;
 
-/** Like {@link checkFile}. If the file is damaged, reads it again for what is still readable. */
+/**
+ * Like {@link checkFile}. If the file is damaged, also finds out which parts are still readable.
+ */
 export async function verifyFile(
   fs: Fs,
   path: string,
@@ -92,8 +99,8 @@ export async function checkFile(
 }
 
 /**
- * Checks a database like {@link checkFile}. Returns a phrase such as `is damaged: ...`, or undefined
- * if the database is sound.
+ * Checks a database like {@link checkFile}. Returns a phrase such as `is damaged: ...`, or
+ * undefined if the database is sound.
  */
 export async function damagePhrase(
   fs: Fs,
@@ -103,7 +110,7 @@ export async function damagePhrase(
   return damageText(await checkFile(fs, path, onProgress));
 }
 
-/** Like {@link damagePhrase}, for a verdict. */
+/** Like {@link damagePhrase}, for a file that has already been checked. */
 export function damageText(verdict: FileCheck): string | undefined {
   if (verdict.isSound) return undefined;
   const { offset, reason } = verdict.damage;

@@ -36,7 +36,10 @@ export interface ExportOptions {
   readonly walDirectory: string;
   /** The new data directory. It must be absent or empty. */
   readonly outputDirectory: string;
-  /** Default: the target of a running downgrade, else what the other members need, else 3.5. */
+  /**
+   * The oldest etcd release that must be able to use the result. The default is the target of a
+   * running downgrade, else the cluster version if there are other members, else 3.5.
+   */
   readonly target?: ExportTarget | undefined;
   readonly decodeMember: MemberSource['decodeMember'];
   /** Locks a directory for this process. Rejects if an etcdkit server is using the directory. */

@@ -7,6 +7,11 @@ import { PageUse } from '../../../storage/bbolt/page-use.js';
 import { readBboltFile } from '../bbolt/read-bbolt.js';
 import { ExportError } from './export-error.js';
 
+/*
+ * The database part of `export`: chooses the rows of an etcdkit database that go into the file for
+ * etcd, and checks the written file against them.
+ */
+
 /**
  * Returns the content of the database file. The snapshot must stay open as long as the result is in
  * use.

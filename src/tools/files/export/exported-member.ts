@@ -16,6 +16,11 @@ import { readWal, validSnapshots, WAL_BEGINNING } from '../../../storage/wal/rea
 import type { HardState } from '../../../storage/wal/record-types.js';
 import { ExportError } from './export-error.js';
 
+/*
+ * The log part of `export`: reads from an etcdkit member what the new log and `.snap` file for etcd
+ * must contain, and refuses a member that etcd could not continue.
+ */
+
 /** The content of an exported member's log, which begins with a snapshot of the database. */
 export interface ExportedMember {
   /** Content of the metadata records, which identify the member and its cluster. */
@@ -49,7 +54,7 @@ export interface MemberSource {
  */
 export async function readExportedMember(source: MemberSource): Promise<ExportedMember> {
   const { fs, logger, walDirectory, snapshot } = source;
-  requireIndependent(snapshot);
+  refuseStandby(snapshot);
   const start = (await validSnapshots(fs, walDirectory, { logger })).at(-1) ?? WAL_BEGINNING;
   const index = readNumber(snapshot.get('meta', Buffer.from('consistent_index')));
   // The log can be as large as the database, so load only the data of the entries after `index`.
@@ -95,8 +100,11 @@ const NOT_PORTABLE: ReadonlySet<InternalRequestKind> = new Set([
   'follow',
 ]);
 
-/** etcd would accept writes for keys that the source still owns. */
-function requireIndependent(snapshot: BackendSnapshot): void {
+/**
+ * A standby (`serve --follow`) refuses writes until it is promoted, because its keys are a copy of
+ * another cluster's. etcd knows nothing of that and would accept writes, so the export is refused.
+ */
+function refuseStandby(snapshot: BackendSnapshot): void {
   const row = snapshot.get('meta', FOLLOW_STATE_KEY);
   if (row === undefined || FollowState.decode(row).phase === FollowState_Phase.PROMOTED) return;
   throw new ExportError(

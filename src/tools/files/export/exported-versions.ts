@@ -21,10 +21,11 @@ export interface ExportedVersions {
 }
 
 /**
- * Decides which rows the target can read. It keeps all of those, because a leader announces the
- * cluster version and a downgrade only when they change. A member that returns to its cluster
- * without them would never get them again.
- * @param wanted undefined: the release that the cluster needs
+ * Decides which of the rows that record versions go into an export. etcd refuses to start on data
+ * that names a newer version than its own, so such rows are left out. All others are kept, because
+ * a leader announces the cluster version and a downgrade only when they change. A member that
+ * returned to its cluster without these rows would never get them again.
+ * @param wanted the user's target; if undefined, the oldest release that the cluster allows
  */
 export function exportedVersions(
   snapshot: BackendSnapshot,
@@ -46,9 +47,9 @@ export function exportedVersions(
   // Some patch releases of 3.4 conclude from these rows that a later release wrote the data.
   if (isTooNew('3.5')) leftOut.add('meta/term').add('meta/confState');
 
-  // The releases that write a storage version read the cluster version from the database. Without a
-  // copy in the `.snap` file, a cluster whose members all move together can also start on an older
-  // release.
+  // etcd 3.6 and later, which write a storage version, read the cluster version from the database.
+  // The copy in the `.snap` file is then left out. Older releases read only that copy, so a cluster
+  // whose members are all exported together can also start on one of those.
   const isInDatabaseOnly =
     minorOf(cluster) > minorOf('3.5') && storage !== undefined && !isTooNew(storage);
   return {
@@ -61,8 +62,8 @@ export function exportedVersions(
 }
 
 /**
- * Returns the target for a member that must run at least `needed`. A single member needs no version,
- * because it decides the cluster version again when it starts.
+ * Returns the target for a member that must run at least `needed`. A single member needs no
+ * version, because it decides the cluster version again when it starts.
  */
 function defaultTarget(needed: string | undefined): ExportTarget {
   const minor = Math.max(minorOf(needed), minorOf('3.5'));

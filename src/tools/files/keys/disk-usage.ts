@@ -5,7 +5,7 @@ import { RegistryKeys } from '../../decoding/registry-keys.js';
 import type { SelectionScan } from '../../decoding/selection-scan.js';
 import { type Database, type Row, readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
-import { openKeyspace } from '../database/keyspace.js';
+import { type Keyspace, openKeyspace } from '../database/keyspace.js';
 import { classifyRows, RowClass } from './row-classes.js';
 
 /** Pages 0 and 1 hold metadata. */
@@ -60,71 +60,96 @@ export interface DiskUsageOptions {
   readonly separator: string;
   /** Group the keys by Kubernetes resource or namespace instead of by prefix. */
   readonly by?: 'kind' | 'namespace' | undefined;
-  /** Count only the Kubernetes objects that this scan selects. It is shown all rows first. */
+  /**
+   * Count only the Kubernetes objects that this scan selects. The scan is given every row in a
+   * first pass, from which it learns which keys these objects have.
+   */
   readonly scan?: SelectionScan | undefined;
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
 }
 
 /**
- * Computes the disk usage of a database's keys by prefix. Memory use is limited to
- * {@link MAX_PREFIXES} prefixes plus the memory of `classifyRows`.
+ * Computes the disk usage of a database's keys by prefix, for `data du`. It reads the rows twice:
+ * first to find out which are current, superseded or deleted, and then to add up their sizes.
+ * Memory use is limited to {@link MAX_PREFIXES} prefixes plus the memory of `classifyRows`.
  * @throws DatabaseRowError, and any error from `readDatabase`
  */
 export function diskUsage(fs: Fs, path: string, options: DiskUsageOptions): Promise<DiskUsage> {
   return readDatabase(fs, path, async (database) => {
-    const { bucket, userKeyOf, currentRevision, compactRevision } = await openKeyspace(database);
-    const { by, scan } = options;
-    const registry = by !== undefined && scan === undefined ? new RegistryKeys() : undefined;
-    let groups = new PrefixGroups(options, registry);
-    let keyPages = 0;
-    let compactable = 0;
-    let all = 0;
-    if (bucket !== undefined) {
-      const visit = pageProgress(database, options.onProgress);
-      const readRows = async function* () {
-        for await (const rows of bucket.rows({ visit, reuses: true })) {
-          if (registry !== undefined) {
-            for (const row of rows) registry.learn(userKeyOf(row).toString('latin1'));
-          }
-          if (scan !== undefined) {
-            for (const row of rows) scan.see(userKeyOf(row), () => KeyValue.decode(row[1]).value);
-          }
-          yield rows;
-        }
-      };
-      const classes = await classifyRows(readRows, userKeyOf, currentRevision);
-      const selector = scan?.result().selector;
-      if (by !== undefined && selector !== undefined) {
-        const prefix = Buffer.from(selector.prefix).toString('latin1');
-        groups = new PrefixGroups(options, new RegistryKeys(prefix));
-      }
-      let ordinal = 0;
-      const count = (_page: number, pages: number) => {
-        keyPages += pages;
-      };
-      for await (const rows of bucket.rows({ visit: count, reuses: true })) {
-        for (const row of rows) {
-          const rowClass = classes.of(ordinal++);
-          const bytes = row[0].length + row[1].length;
-          all += bytes;
-          if (!staysAfterCompaction(row, rowClass, currentRevision)) compactable += bytes;
-          const key = userKeyOf(row);
-          if (selector?.matches(key) !== false) groups.add(key.toString('latin1'), rowClass, bytes);
-        }
-      }
-    }
+    const keyspace = await openKeyspace(database);
+    const { groups, keyPages, rowBytes, compactableBytes } = await measureKeys(
+      database,
+      keyspace,
+      options,
+    );
     const usedBytes = (await usedPages(database, keyPages)) * database.pageBytes;
     const keyBytes = keyPages * database.pageBytes;
+    // This estimate assumes that the rows are spread evenly over the pages.
+    const freedBytes = rowBytes === 0 ? 0 : (keyBytes * compactableBytes) / rowBytes;
     return {
       ...groups.result(),
-      revision: currentRevision,
-      compactRevision,
+      revision: keyspace.currentRevision,
+      compactRevision: keyspace.compactRevision,
       fileBytes: database.bytes,
       usedBytes,
-      // Assumes that rows are spread evenly over the pages.
-      compactedBytes: Math.round(usedBytes - (all === 0 ? 0 : (keyBytes * compactable) / all)),
+      compactedBytes: Math.round(usedBytes - freedBytes),
     };
   });
+}
+
+/** The sizes in the bucket `key`. Only `groups` is limited to the keys that the user has chosen. */
+interface MeasuredKeys {
+  readonly groups: PrefixGroups;
+  readonly keyPages: number;
+  readonly rowBytes: number;
+  /** The part of `rowBytes` that a compaction to the current revision would remove. */
+  readonly compactableBytes: number;
+}
+
+async function measureKeys(
+  database: Database,
+  { bucket, userKeyOf, currentRevision }: Keyspace,
+  options: DiskUsageOptions,
+): Promise<MeasuredKeys> {
+  if (bucket === undefined)
+    return { groups: new PrefixGroups(options), keyPages: 0, rowBytes: 0, compactableBytes: 0 };
+  const { by, scan } = options;
+  // Grouping by kind or namespace needs the prefix under which Kubernetes keeps its objects. A scan
+  // finds that prefix by itself. Without one, it is learned from the keys during the first pass.
+  let registry = by !== undefined && scan === undefined ? new RegistryKeys() : undefined;
+  const learnFrom = (row: Row): void => {
+    registry?.learn(userKeyOf(row).toString('latin1'));
+    scan?.see(userKeyOf(row), () => KeyValue.decode(row[1]).value);
+  };
+  const visit = pageProgress(database, options.onProgress);
+  const readRows = async function* () {
+    for await (const rows of bucket.rows({ visit, reuses: true })) {
+      for (const row of rows) learnFrom(row);
+      yield rows;
+    }
+  };
+  const classes = await classifyRows(readRows, userKeyOf, currentRevision);
+  const selector = scan?.result().selector;
+  if (by !== undefined && selector !== undefined)
+    registry = new RegistryKeys(Buffer.from(selector.prefix).toString('latin1'));
+
+  const groups = new PrefixGroups(options, registry);
+  const sizes = { keyPages: 0, rowBytes: 0, compactableBytes: 0 };
+  const countPages = (_page: number, pages: number) => {
+    sizes.keyPages += pages;
+  };
+  let ordinal = 0;
+  for await (const rows of bucket.rows({ visit: countPages, reuses: true })) {
+    for (const row of rows) {
+      const rowClass = classes.of(ordinal++);
+      const bytes = row[0].length + row[1].length;
+      sizes.rowBytes += bytes;
+      if (!staysAfterCompaction(row, rowClass, currentRevision)) sizes.compactableBytes += bytes;
+      const key = userKeyOf(row);
+      if (selector?.matches(key) !== false) groups.add(key.toString('latin1'), rowClass, bytes);
+    }
+  }
+  return { groups, ...sizes };
 }
 
 /**
@@ -162,6 +187,7 @@ interface MutableUsage {
 
 const KINDS = ['live', 'superseded', 'deleted'] as const;
 
+/** Adds up the sizes of rows by the prefix, resource or namespace of their keys. */
 class PrefixGroups {
   readonly #prefix: string;
   readonly #separator: string;
@@ -170,7 +196,7 @@ class PrefixGroups {
   readonly #isByNamespace: boolean;
   #groups = new Map<string, MutableUsage>();
 
-  /** @param registry is given to group the keys by resource or namespace */
+  /** @param registry if given, the keys are grouped by Kubernetes resource or namespace */
   constructor({ prefix = '', separator, depth, by }: DiskUsageOptions, registry?: RegistryKeys) {
     this.#isByNamespace = by === 'namespace';
     this.#registry = registry;
@@ -215,6 +241,7 @@ class PrefixGroups {
     return group;
   }
 
+  /** Merges the groups into those of one level less, such as `/a/b/` and `/a/c/` into `/a/`. */
   #shorten(): void {
     const before = this.#groups;
     this.#depth--;

@@ -33,13 +33,7 @@ export function fileHashKv(
 ): Promise<KeyValueHash> {
   return readDatabase(fs, path, async (database) => {
     const { bucket, userKeyOf, currentRevision, compactRevision } = await openKeyspace(database);
-    if (revision < 0 || (revision > 0 && revision < compactRevision)) {
-      throw new HashRevisionError('mvcc: required revision has been compacted');
-    }
-    if (revision > currentRevision) {
-      throw new HashRevisionError('mvcc: required revision is a future revision');
-    }
-    const hashed = revision === 0 ? currentRevision : revision;
+    const hashed = revisionToHash(revision, currentRevision, compactRevision);
     if (bucket === undefined) return new KeyValueHasher(compactRevision, hashed, undefined).result;
     const readRows = () => bucket.rows({ visit: pageProgress(database, onProgress), reuses: true });
     // Rows up to the compacted revision are hashed only if they are visible at the requested
@@ -53,6 +47,7 @@ export function fileHashKv(
     const hasher = new KeyValueHasher(compactRevision, hashed, keep);
     reading: for await (const rows of readRows()) {
       for (const row of rows) {
+        // This only checks the row: it throws if the row is damaged.
         userKeyOf(row);
         if (mainRevisionOf(row[0]) > hashed) break reading;
         hasher.add(row[0], row[1]);
@@ -61,4 +56,14 @@ export function fileHashKv(
     }
     return hasher.result;
   });
+}
+
+/** @throws HashRevisionError if the database does not have the wanted revision */
+function revisionToHash(wanted: number, current: number, compacted: number): number {
+  if (wanted === 0) return current;
+  if (wanted < 0 || wanted < compacted) {
+    throw new HashRevisionError('mvcc: required revision has been compacted');
+  }
+  if (wanted > current) throw new HashRevisionError('mvcc: required revision is a future revision');
+  return wanted;
 }

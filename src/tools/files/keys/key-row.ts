@@ -13,6 +13,13 @@ import {
   subRevisionOf,
 } from '../../../storage/mvcc/revision-key.js';
 
+/*
+ * A database is sorted by revision, so listing or comparing its keys means sorting its rows by key,
+ * in a temporary file (`key-runs.ts`). Values would make that file as large as the database. This
+ * file defines the short form of a row that is sorted instead, and its record in the temporary
+ * file.
+ */
+
 /**
  * Size of a record header. Its fields, with their sizes in bytes, are: hash (32), revisions and
  * version (4 × 8), lease (8), value length (4), deleted flag (1), key length (4). The key follows
@@ -37,7 +44,10 @@ export interface KeyRow {
   readonly isDeleted: boolean;
 }
 
-/** @param key the user's key, which the caller has checked */
+/**
+ * Returns the short form of a row of the bucket `key`.
+ * @param key the user's key, which the caller has checked
+ */
 export function keyRowOf(key: KeyText, [rowKey, value]: Row): KeyRow {
   const bytes = valueBytesOf(value);
   return {

@@ -5,6 +5,13 @@ import type { LeafPlaces, StoredElement } from '../../../storage/bbolt/leaf.js';
 import { isTombstoneKey, REVISION_KEY_BYTES } from '../../../storage/mvcc/revision-key.js';
 import type { LiveKeyCount } from './live-key-count.js';
 
+/*
+ * Checks the rows of the bucket `key` in a snapshot, and counts the users' keys in them, for
+ * `snapshot status` and `snapshot restore`. A snapshot can have millions of rows, so the usual row
+ * is read in place in its page, without creating an object for it.
+ */
+
+/** A row's key is an 8-byte revision, `_`, an 8-byte sub-revision, and `t` if it is a deletion. */
 const SEPARATOR = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 
@@ -26,7 +33,7 @@ export function userKeyOf({ key, value, offset }: StoredElement, path: string): 
   }
 }
 
-/** Gets the user key `bytes[start, end)` of each row. */
+/** Is called with the user's key of each row, as the range `bytes[start, end)`. */
 type KeyCounter = Pick<LiveKeyCount, 'put' | 'delete'>;
 
 const NO_COUNT: KeyCounter = { put() {}, delete() {} };
@@ -55,6 +62,8 @@ export function countUserKeys(leaf: LeafPlaces, keys: KeyCounter, path: string):
     const isRevision =
       keyBytes === REVISION_KEY_BYTES + (isDeletion ? 1 : 0) && bytes[keyAt + 8] === SEPARATOR;
     const length = isRevision ? plainKeyLength(bytes, valueAt, end) : -1;
+    // In the usual row, the value begins with one byte of tag, one of length, and the user's key.
+    // Any other row is decoded in full below, which also finds what is wrong with it.
     if (length >= 0) {
       if (isDeletion) keys.delete(bytes, valueAt + 2, valueAt + 2 + length);
       else keys.put(bytes, valueAt + 2, valueAt + 2 + length);

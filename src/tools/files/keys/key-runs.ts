@@ -5,9 +5,18 @@ import { firstIndex } from '../../../base/sorted-keys.js';
 import { type KeyRow, readRecord, recordLengthAt } from './key-row.js';
 import type { PackedRows } from './packed-rows.js';
 
+/*
+ * An external merge sort of a database's rows by key. Each batch of rows that fits into memory is
+ * sorted and appended to a temporary file, where it forms a run. Reading merges all runs. This lets
+ * the tools list the keys of a database of any size in order.
+ */
+
 const WRITE_BYTES = 256 * 1024;
 const READ_BYTES = 64 * 1024;
-/** Distance in bytes between marks. A mark keeps a row's key and file position in memory. */
+/**
+ * Once in this many bytes of a run, a row's key and position are kept in memory as a mark. Reading
+ * from some key on can then begin at a mark instead of at the start of the run.
+ */
 const MARK_BYTES = 64 * 1024;
 
 /**
@@ -65,7 +74,7 @@ interface Mark {
   readonly position: number;
 }
 
-/** A part of the file with sorted rows. */
+/** The part of the file that holds one run. */
 interface Section {
   readonly marks: readonly Mark[];
   readonly end: number;

@@ -4,11 +4,17 @@ const FIRST_CAPACITY = 2048;
 /** The table grows when its load factor exceeds this value. */
 const MAX_LOAD = 0.7;
 const FIRST_BYTES = 1024 * 1024;
-/** The table grows in few steps, because the memory of the earlier ones is freed only much later. */
+/**
+ * The factor by which the slots grow. It is large, so that they grow in few steps, because the
+ * garbage collector frees the replaced arrays only much later.
+ */
 const GROWTH = 4;
-/** An entry has the length of its key, its state, and the key, padded to a multiple of 4 bytes. */
+/**
+ * An entry of the table consists of the length of its key (4 bytes), the key's state (4 bytes), and
+ * the key itself, padded to a multiple of 4 bytes.
+ */
 const HEADER_BYTES = 8;
-/** The state of a deleted key. That of any other key is the number of its latest row plus 1. */
+/** The state of a deleted key. The state of any other key is the number of its last put plus 1. */
 const DELETED = 0;
 const SHORT_BYTES = 64;
 
@@ -31,9 +37,9 @@ interface Share {
 }
 
 /**
- * Counts the keys that exist after any sequence of puts and deletions. The count is exact, because
- * the keys themselves are compared. Memory is limited: keys that do not fit are counted in further
- * passes over the same rows.
+ * Counts the keys that exist after a sequence of puts and deletions, such as the rows of a snapshot
+ * for `snapshot status`. The count is exact, because the keys themselves are compared. Memory is
+ * limited: keys that do not fit are counted in further passes over the same rows.
  */
 export class LiveKeyCount {
   readonly #limits: LiveKeyLimits;
@@ -140,11 +146,16 @@ class KeyTable {
   entries: Buffer = Buffer.allocUnsafeSlow(FIRST_BYTES);
   /** A view of `entries`. */
   #words = new Uint32Array(this.entries.buffer);
-  /** For each slot, the hash of a key and the offset of the key. That is 0 in an empty slot. */
+  /**
+   * Two numbers for each slot: the hash of a key, and its offset in `entries` (0 if it is empty).
+   */
   #slots = new Uint32Array(2 * FIRST_CAPACITY);
   readonly #expectedBytes: number;
 
-  /** @param expectedBytes the length of entries that is only exceeded by one of them */
+  /**
+   * @param expectedBytes the limit for the length of all entries. The caller removes keys as soon
+   *   as one entry exceeds it.
+   */
   constructor(expectedBytes: number) {
     this.#expectedBytes = expectedBytes;
   }
@@ -164,7 +175,7 @@ class KeyTable {
     if (++this.used > (mask + 1) * MAX_LOAD) this.#growSlots();
   }
 
-  /** Removes all keys but those that `isKept` accepts. It gets a key's place in `entries`. */
+  /** Keeps only the keys that `isKept` accepts. It is called with each key's range in `entries`. */
   retain(isKept: (start: number, end: number, state: number) => boolean): void {
     const { entries, bytes } = this;
     this.#slots.fill(0);
@@ -192,7 +203,7 @@ class KeyTable {
     const at = this.bytes;
     this.bytes += entryBytes(end - start);
     if (this.bytes > this.entries.length) {
-      // What is not used takes no physical memory.
+      // Allocate the full size at once. The part that is never written takes no physical memory.
       const entries = Buffer.allocUnsafeSlow(
         entryBytes(Math.max(this.bytes, this.#expectedBytes) + FIRST_BYTES),
       );

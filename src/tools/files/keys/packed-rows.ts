@@ -6,9 +6,9 @@ const FIRST_BYTES = 256 * 1024;
 const ROW_BYTES = 50;
 
 /**
- * Rows in the form in which they are written to a temporary file. Only the keys are stored as
- * objects, because the garbage collector would otherwise have to scan one object per row
- * repeatedly.
+ * A batch of rows that waits to be sorted (see `key-runs.ts`). The rows are already encoded in one
+ * buffer, as they will be written to the temporary file. Only their keys are separate strings. With
+ * one object per row, the garbage collector would have to scan all of them again and again.
  */
 export class PackedRows {
   readonly #keys: KeyText[] = [];

@@ -2,6 +2,13 @@ import type { Row } from '../../../storage/backend/backend.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { UserKeyOf } from '../database/keyspace.js';
 
+/*
+ * A row of the bucket `key` does not say whether it still is the current value of its key: that
+ * depends on the rows after it. This file works that out for every row of a database, in limited
+ * memory. `data du` needs it to tell live data from history, and `hashkv` to skip what a compaction
+ * removes.
+ */
+
 /** The state of a row in the bucket `key` at a given revision. */
 export const RowClass = {
   /** Written after the revision. */

@@ -6,7 +6,11 @@ import { NoLogError } from '../../logs/find-log.js';
 import { DatabaseNotFoundError, isDatabaseDamage } from '../database/database.js';
 import { DatabaseRowError } from '../database/row-error.js';
 
-/** Whether an error says that the files of a member are missing, damaged or cannot be read. */
+/**
+ * Whether an error says that the files of a member are missing, damaged or cannot be read. Tools
+ * that examine broken members report such an error as a finding and continue. Any other error is a
+ * fault of the program, and must not be hidden.
+ */
 export function isMemberFileError(error: unknown): boolean {
   return (
     error instanceof NoLogError ||

@@ -50,9 +50,10 @@ class MigrateError extends Error {
 }
 
 /**
- * Changes the storage version of an etcd or etcdkit data directory. For a bbolt file, a modified
- * copy is written and read back, and then replaces the original. An LMDB file is changed in one
- * transaction.
+ * Changes the storage version of an etcd or etcdkit data directory, for `migrate`. etcd refuses a
+ * database whose storage version is newer than its own, so this is a step of an offline downgrade.
+ * For a bbolt file, a modified copy is written and read back, and then replaces the original. An
+ * LMDB file is changed in one transaction.
  * @throws MigrateError, FileLockError, DirectoryLockedError, DatabaseDamage, ErrnoException
  */
 export async function migrateDataDirectory(

@@ -6,19 +6,23 @@ import { inspectLog } from '../../logs/verify-log.js';
 import { appliedIndexOf } from '../database/applied-index.js';
 
 /**
- * Returns a phrase such as `is older than ...` if the database of an etcdkit member lacks entries
- * that a start would not replay. Such a file is sound in itself: it may be an earlier copy, or the
- * empty one that a start creates in place of a lost one.
+ * Checks whether the database of an etcdkit member is too old for its log. A member that starts
+ * replays its log only from the newest snapshot on. If that snapshot is at entry 5000 and the
+ * database ends at entry 3000, the entries between them are never applied. Such a file is sound in
+ * itself: it may be an earlier copy, or the empty one that a start creates in place of a lost one.
+ * @returns a phrase such as `is older than ...`, or undefined if the database is recent enough
  * @throws DatabaseDamage, ErrnoException
  */
 export async function outdatedPhrase(fs: Fs, file: string): Promise<string | undefined> {
   const snap = dirname(file);
   if (basename(file) !== 'db.lmdb' || basename(snap) !== 'snap') return undefined;
-  // A running member commits before it writes a `.snap` file, so list the files first.
+  // A running member commits its database before it writes a `.snap` file. Listing the files before
+  // reading the database ensures that a new snapshot does not make it look outdated.
   const names = await fs.readDirectory(snap);
   const applied = Number(await appliedIndexOf(fs, file));
   const later = names.filter((name) => snapshotIndexOf(name) > applied);
-  // A start imports etcd's database, or the one that came with a leader's snapshot.
+  // The file does not matter if the next start replaces it: with an import of etcd's database
+  // (`db`), or, as checked below, with the database that came with a leader's snapshot.
   if (later.length === 0 || names.includes('db')) return undefined;
   const needed = Math.max(0, ...(await recorded(fs, snap, later)).map(snapshotIndexOf));
   const received = [snapshotDatabaseName(needed), snapshotDatabaseName(needed, 'lmdb')];
@@ -26,12 +30,15 @@ export async function outdatedPhrase(fs: Fs, file: string): Promise<string | und
   return `is older than its log allows: it ends at entry ${applied}, and the log resumes after entry ${needed}`;
 }
 
-/** Returns 0 for a name that is not that of a `.snap` file. */
+/** Returns the log index in the name of a `.snap` file, or 0 for any other name. */
 export function snapshotIndexOf(name: string): number {
   return Number.parseInt(/^[0-9a-f]{16}-([0-9a-f]{16})\.snap$/.exec(name)?.[1] ?? '0', 16);
 }
 
-/** Leaves out the files of which the log has no record, as after a crash. */
+/**
+ * Returns the `.snap` files that the log records. A crash can leave a file without a record, and a
+ * member does not start from such a file.
+ */
 async function recorded(
   fs: Fs,
   snap: string,
@@ -41,7 +48,7 @@ async function recorded(
     const { snapshots = [] } = await inspectLog(fs, join(snap, '..', 'wal'));
     return names.filter((name) => snapshots.some((each) => each.name === name && each.isRecorded));
   } catch (error) {
-    // The log has a directory of its own.
+    // The log is in a directory of its own (`--wal-dir`), so every file is assumed to be recorded.
     if (error instanceof NoLogError) return names;
     throw error;
   }

@@ -20,6 +20,11 @@ import { findBucket, readDatabase } from '../database/database.js';
 import { decodeRow } from '../database/decode-row.js';
 import { storageVersionOf, UnknownStorageVersionError } from '../database/storage-version.js';
 
+/*
+ * Compares how far a member's log and its database have got, with the checks and the messages of
+ * etcd's own verification. `migrate` also reads from the log which etcd release it needs.
+ */
+
 const DOWNGRADE_TEST = fieldOf('etcdserverpb.InternalRaftRequest', 'downgrade_version_test');
 const DOWNGRADE_TEST_TAG = new BinaryWriter().uint32(DOWNGRADE_TEST.tag).finish();
 /** Maximum number of DowngradeVersionTest entries whose versions are remembered. */

@@ -16,7 +16,8 @@ export interface EditCopyOptions {
 }
 
 /**
- * Copies a file and changes the copy. If an error occurs, no copy is left behind.
+ * Copies a file and lets `edit` change the copy. All repairs of `bbolt surgery` work this way, so
+ * that a wrong repair never harms the original. If an error occurs, no copy is left behind.
  * @throws Error with bbolt's message
  */
 export async function editCopy<Result>(

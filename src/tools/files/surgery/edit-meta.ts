@@ -3,6 +3,12 @@ import { META_MAGIC, META_VERSION, metaChecksum, metaFault } from '../../../stor
 import { PAGE_HEADER_BYTES, PageKind } from '../../../storage/bbolt/page.js';
 import { META_FIELDS, readMetaRecord } from './meta-record.js';
 
+/*
+ * `bbolt surgery meta validate` and `meta update`. The first two pages of a bbolt file are its meta
+ * pages, which say where the tree and the list of free pages are. If both are damaged, etcd cannot
+ * open the file, even if all its data is intact.
+ */
+
 /** The fields of a meta page that can be changed, keyed by their names in bbolt. */
 export const CHANGEABLE_FIELDS = {
   pageSize: META_FIELDS.pageSize,

@@ -10,6 +10,12 @@ import { kindName } from '../bbolt/page-text.js';
 import { META_FIELDS, metaRecord, newerMeta } from './meta-record.js';
 import type { RawPage, RawPages } from './raw-pages.js';
 
+/*
+ * The repairs of `bbolt surgery` that change whole pages of a bbolt file. They let an expert give
+ * up a damaged page or the last transaction, so that etcd can open the rest. Each does what bbolt's
+ * own command does, with the same messages.
+ */
+
 /** Overwrites the page `to` with a copy of the page `from` and its overflow pages. */
 export async function copyPage(pages: RawPages, from: number, to: number): Promise<void> {
   const { header, bytes } = await pages.read(from);
@@ -57,10 +63,12 @@ export async function clearElements(
   if (count === 0) return false;
   requireRange(start, end, count);
   const used = keepElements(page, start, end === -1 ? count : end);
-  const kept = Math.ceil(used / pages.pageBytes) - 1;
-  page.bytes.writeUInt32LE(kept, 12);
-  await pages.write(page.bytes.subarray(0, (kept + 1) * pages.pageBytes));
-  return kept !== overflow || flags === PageKind.branch;
+  const newOverflow = Math.ceil(used / pages.pageBytes) - 1;
+  // The number of overflow pages is at offset 12 of the page's header.
+  page.bytes.writeUInt32LE(newOverflow, 12);
+  await pages.write(page.bytes.subarray(0, (newOverflow + 1) * pages.pageBytes));
+  // The dropped overflow pages, and the children of removed elements, are no longer referred to.
+  return newOverflow !== overflow || flags === PageKind.branch;
 }
 
 function requireRange(start: number, end: number, count: number): void {
@@ -99,6 +107,7 @@ function keepElements({ header, bytes }: RawPage, start: number, end: number): n
     }
     kept.push({ element, data: source.subarray(dataAt, dataEnd) });
   }
+  // The number of elements is at offset 10 of the page's header.
   bytes.writeUInt16LE(kept.length, 10);
   const dataAt = PAGE_HEADER_BYTES + kept.length * ELEMENT_BYTES;
   const used = kept.reduce((sum, { data }) => sum + data.length, dataAt);

@@ -3,6 +3,11 @@ import { META_PAGE_BYTES, NO_FREELIST } from '../../../storage/bbolt/meta.js';
 import { PAGE_HEADER_BYTES } from '../../../storage/bbolt/page.js';
 import { readExactly } from './raw-pages.js';
 
+/*
+ * Reads the two meta pages of a bbolt file for `bbolt surgery`. The usual reader refuses an invalid
+ * meta page, but a repair must be able to look at one. The "record" is the page without its header.
+ */
+
 /** Offsets of the fields of a meta record. */
 export const META_FIELDS = {
   magic: 0,

@@ -23,9 +23,12 @@ export async function rebuildFreelist(fs: Fs, path: string, file: FileHandle): P
   await readBboltFile(fs, path, async (source) => {
     const { pageBytes, pageCount, root } = source;
     const free = await freePages(source);
+    // If the count does not fit into the page's header, it is stored as an additional first entry.
     const isHuge = free.length >= HUGE_COUNT;
     const listBytes = PAGE_HEADER_BYTES + ID_BYTES * (free.length + (isHuge ? 1 : 0));
     const pages = Math.floor(listBytes / pageBytes) + 1;
+    // The list itself goes into free pages if enough of them are adjacent, else to the end of the
+    // file.
     const at = firstRun(free, pages);
     const freelist = at === undefined ? pageCount : (free[at] as number);
     if (at !== undefined) free.splice(at, pages);

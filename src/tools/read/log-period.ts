@@ -1,0 +1,55 @@
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import type { LogReader } from '../logs/log-reader.js';
+import { loggedTimes } from '../sources/logged-times.js';
+import { RevisionChooser } from '../sources/time/choose-revision.js';
+import type { Moment } from '../sources/time/moment.js';
+import { Timeline } from '../sources/time/timeline.js';
+
+/** The indexes of log entries; both ends are included. */
+interface Indexes {
+  readonly from: number;
+  readonly to: number;
+}
+
+interface PeriodOptions {
+  readonly since: Moment | undefined;
+  readonly until: Moment | undefined;
+  readonly decoding: DecodeOptions;
+  /** Receives lines for the user: which times are estimates, and what is wrong with the clocks. */
+  readonly onNotice: (line: string) => void;
+}
+
+/**
+ * Narrows a range of log entries to those whose requests were sent in a period, for `wal grep
+ * --since` and `--until`. The times are often estimates, so every entry that may lie within the
+ * period is included. This uses the code that finds revisions by time, with indexes in their place.
+ * @throws ToolError if the log has no times
+ */
+export async function entriesOfPeriod(
+  reader: LogReader,
+  { from, to }: Indexes,
+  { since, until, decoding, onNotice }: PeriodOptions,
+): Promise<Indexes> {
+  const positionOf = ({ index }: { readonly index: number }) => index;
+  const [requests, leases] = await loggedTimes(reader, {
+    positionOf,
+    datesRequests: true,
+    decoding,
+  });
+  // The ids of etcdkit's requests have exact times. Kubernetes' Leases are therefore only used for
+  // the entries before those, which etcd wrote before the member was switched to etcdkit.
+  const firstExact = requests?.spans[0]?.first ?? Number.POSITIVE_INFINITY;
+  const earlier = leases && {
+    ...leases,
+    spans: leases.spans.filter(({ last }) => last < firstExact),
+  };
+  const evidence = [requests, earlier].filter((each) => each !== undefined);
+  const timeline = new Timeline(evidence, reader.outline.lastIndex);
+  const chooser = new RevisionChooser('the log', timeline, 0, 'log position');
+  const [start, end] = [since, until].map((moment) => moment && chooser.around(moment));
+  for (const note of chooser.notes) onNotice(`Warning: ${note}`);
+  for (const estimate of new Set([start?.estimate, end?.estimate])) {
+    if (estimate !== undefined) onNotice(`Estimate: what is in doubt is included; ${estimate}`);
+  }
+  return { from: Math.max(from, start ? start.low + 1 : 0), to: Math.min(to, end?.high ?? to) };
+}

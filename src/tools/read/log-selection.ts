@@ -1,0 +1,39 @@
+import type { DecodeOptions } from '../decoding/decode-value.js';
+import type { ObjectSelector, Selection } from '../decoding/object-selector.js';
+import { SelectionScan } from '../decoding/selection-scan.js';
+import { decodeEntryContent } from '../logs/decode-entry.js';
+import { writtenKeys } from '../logs/written-keys.js';
+import type { MemberLog } from '../replay/outcomes/member-log.js';
+import { withSource } from '../sources/open/open-source.js';
+import { selectKeys } from '../sources/selected-objects.js';
+
+/**
+ * Works out which keys of a log belong to the Kubernetes objects that `wal grep --kind`,
+ * `--namespace` and `--name` select. That needs the cluster's key prefix, and for a custom resource
+ * its definition. Both are looked for in the log first. What the log lacks, such as a definition
+ * that is older than the log, is taken from the member's database.
+ * @returns the selector, and the wanted kinds that neither the log nor the database knows
+ * @throws SeveralRegistriesError
+ */
+export async function selectorOfLog(
+  { reader, facts }: MemberLog,
+  selection: Selection,
+  decoding: DecodeOptions,
+): Promise<{ readonly selector: ObjectSelector; readonly unknownKinds: readonly string[] }> {
+  const scan = new SelectionScan(selection, decoding);
+  await reader.entries((entry) => {
+    if (scan.isComplete) return;
+    const content = decodeEntryContent(entry);
+    if (content.kind !== 'request') return;
+    for (const { key, value } of writtenKeys(content.request)) scan.see(key, () => value);
+  });
+  const logged = scan.result();
+  const knowsEnough = logged.unknownKinds.length === 0 && scan.hasRegistry;
+  if (knowsEnough || facts === undefined) return logged;
+  const { defined } = logged.selector;
+  const stored = await withSource({ location: facts.path }, async (database) =>
+    selectKeys([{ source: await database.keys() }], selection, decoding, defined),
+  );
+  const unknownKinds = logged.unknownKinds.filter((kind) => stored.unknownKinds.includes(kind));
+  return { selector: stored.selector, unknownKinds };
+}

@@ -1,0 +1,178 @@
+import { ToolError } from '../../base/tool-error.js';
+import { decodeEntryContent, type EntryContent, type EntryFilter } from '../logs/decode-entry.js';
+import { type EntrySearch, searchFilter } from '../logs/entry-search.js';
+import type { LogLimits } from '../logs/log-limits.js';
+import type { LogEntry } from '../logs/log-reader.js';
+import { LeaseTrail } from './outcomes/lease-trail.js';
+import type { LogOutcomes } from './outcomes/log-outcomes.js';
+import { type MatchSpan, mayMatch } from './outcomes/may-match.js';
+import type { MemberLog } from './outcomes/member-log.js';
+import type { Outcome, OutcomeKind } from './outcomes/outcome.js';
+
+/*
+ * The search behind `wal grep`. A log has only requests, so matching their content is not enough:
+ * the user also asks what became of a request, such as which revision it made. And the entry that
+ * ends a lease deletes the lease's keys without naming them, so a search for a key must track
+ * which lease the key has.
+ */
+
+/** Revisions that the user asks for; both ends are included. */
+export interface RevisionRange {
+  /** Undefined means the oldest revision in the log. */
+  readonly from: number | undefined;
+  readonly to: number;
+}
+
+export interface LogQuery {
+  /** The indexes of the entries to search; both ends are included. */
+  readonly range: { readonly from: number; readonly to: number };
+  readonly search: EntrySearch;
+  /** The first and the last entry that can match, which were noted while the log was opened. */
+  readonly span: MatchSpan;
+  /** If set, only the entries that made one of these revisions are wanted. */
+  readonly revisions: RevisionRange | undefined;
+  /** The outcomes that are wanted; empty for all. */
+  readonly outcomeKinds: readonly OutcomeKind[];
+}
+
+export interface LogSearchOptions {
+  /** Works out what became of the log's requests. It is called at most once, and only if needed. */
+  readonly findOutcomes: () => Promise<LogOutcomes>;
+  /** Called for each entry that is found. If it returns a promise, the search waits for it. */
+  readonly onMatch: (
+    entry: LogEntry & { readonly outcome: Outcome },
+    content: EntryContent,
+  ) => Promise<void> | undefined;
+}
+
+export interface LogSearchResult {
+  /** The number of entries that were found. */
+  readonly count: number;
+  /** Why further entries may be missing. */
+  readonly limits: LogLimits;
+}
+
+/**
+ * Finds the entries of a log that match a query, in the order of their indexes.
+ * @throws ToolError if the log cannot have the wanted revisions; WalError, ErrnoException
+ */
+export function searchLog(
+  log: MemberLog,
+  query: LogQuery,
+  options: LogSearchOptions,
+): Promise<LogSearchResult> {
+  return new LogSearch(log, query, options).run();
+}
+
+class LogSearch {
+  readonly #log: MemberLog;
+  readonly #query: LogQuery;
+  readonly #options: LogSearchOptions;
+  readonly #leases: LeaseTrail;
+  readonly #isMatch: EntryFilter;
+  /** For an entry that ends the lease of a wanted key, only its kind and its user must match. */
+  readonly #isWantedLeaseEnd: EntryFilter;
+  #outcomes: LogOutcomes | undefined;
+  #count = 0;
+  /** The number of matching entries that may or may not have made one of the wanted revisions. */
+  #undecided = 0;
+
+  constructor(log: MemberLog, query: LogQuery, options: LogSearchOptions) {
+    const { search } = query;
+    this.#log = log;
+    this.#query = query;
+    this.#options = options;
+    this.#leases = new LeaseTrail(search);
+    this.#isMatch = searchFilter(search);
+    this.#isWantedLeaseEnd = searchFilter({ kinds: search.kinds, user: search.user });
+  }
+
+  async run(): Promise<LogSearchResult> {
+    const { range, span, revisions, outcomeKinds } = this.#query;
+    if (revisions !== undefined) {
+      this.#outcomes = await this.#options.findOutcomes();
+      requireInLog(revisions, this.#outcomes);
+    }
+    // A key may have been attached to its lease before the wanted range.
+    const from = this.#leases.isActive ? 0 : range.from;
+    await this.#log.reader.entries((entry) => this.#visit(entry), {
+      from: Math.max(from, span.from),
+      to: Math.min(range.to, span.to),
+      withReplaced: outcomeKinds.includes('not-committed'),
+    });
+    return { count: this.#count, limits: this.#limits() };
+  }
+
+  #visit(entry: LogEntry): Promise<void> | undefined {
+    const { search, range } = this.#query;
+    if (!mayMatch(search, entry)) return undefined;
+    if (this.#outcomes !== undefined) return this.#take(entry, this.#outcomes);
+    // Working out the outcomes takes further passes over the log. It is put off until an entry
+    // needs one, so that a search without any match stays quick.
+    const isFound = entry.index >= range.from && this.#isMatch(decodeEntryContent(entry));
+    if (!isFound && !this.#leases.isAffectedBy(entry)) return undefined;
+    return this.#options.findOutcomes().then((outcomes) => {
+      this.#outcomes = outcomes;
+      return this.#take(entry, outcomes);
+    });
+  }
+
+  #take(entry: LogEntry, outcomes: LogOutcomes): Promise<void> | undefined {
+    const { range, revisions, outcomeKinds } = this.#query;
+    const outcome = outcomes.of(entry);
+    const endsLease = this.#leases.isAffectedBy(entry) && this.#leases.take(entry, outcome);
+    if (entry.index < range.from) return undefined;
+    if (outcomeKinds.length > 0 && !outcomeKinds.includes(outcome.kind)) return undefined;
+    const madeWanted = revisions === undefined ? 'yes' : madeRevision(entry, revisions, outcomes);
+    if (madeWanted === 'no') return undefined;
+    const content = decodeEntryContent(entry);
+    const isWanted = endsLease ? this.#isWantedLeaseEnd(content) : this.#isMatch(content);
+    if (!isWanted) return undefined;
+    if (madeWanted === 'maybe') {
+      this.#undecided += 1;
+      return undefined;
+    }
+    this.#count += 1;
+    return this.#options.onMatch({ ...entry, outcome }, content);
+  }
+
+  #limits(): LogLimits {
+    const { range } = this.#query;
+    const { faults, notes } = this.#log.limits(range);
+    const undecided = `${this.#undecided} more entries may have made these revisions; leave out --rev to see them`;
+    // If nothing was found, the reason may be that the member has purged the older files.
+    const { firstIndex } = this.#log.reader.outline;
+    const mayBePurged = this.#count === 0 && firstIndex > Math.max(1, range.from);
+    return {
+      faults: this.#undecided > 0 ? [...faults, undecided] : faults,
+      notes: mayBePurged ? [`the log begins with entry ${firstIndex}`, ...notes] : notes,
+    };
+  }
+}
+
+/** @throws ToolError if a log cannot have any revision of a range */
+function requireInLog({ from = 0, to }: RevisionRange, outcomes: LogOutcomes): void {
+  const { first, last } = outcomes.revisions;
+  if (from > last.high) {
+    const message = `revision ${from} does not exist yet; the current one is ${last.high}`;
+    throw new ToolError('failed', message);
+  }
+  if (to <= first.low) {
+    const message = `revision ${to} is older than the log, which begins after revision ${first.low}`;
+    throw new ToolError('failed', message);
+  }
+}
+
+/**
+ * Whether an entry made a revision of a range. The answer is `maybe` if the entry's revision is
+ * only known to lie within bounds, and these reach beyond the range.
+ */
+function madeRevision(
+  entry: LogEntry,
+  { from = 0, to }: RevisionRange,
+  outcomes: LogOutcomes,
+): 'yes' | 'no' | 'maybe' {
+  const revisions = outcomes.revisionsOf(entry);
+  if (revisions === undefined || revisions.high < from || revisions.low > to) return 'no';
+  return revisions.low >= from && revisions.high <= to ? 'yes' : 'maybe';
+}
