@@ -8,7 +8,12 @@ import { knownKey, revisionBefore } from '../sources/gaps.js';
 import { backupsAt } from '../sources/open/open-source.js';
 import { lastBackupRevision } from '../sources/open/stored-history.js';
 import { eachKey, type KeySource, keyAt } from '../sources/source.js';
-import { type ChangeSearch, findLastChange, type LastChange, noChangeError } from './last-change.js';
+import {
+  type ChangeSearch,
+  findLastChange,
+  type LastChange,
+  noChangeError,
+} from './last-change.js';
 
 /*
  * Decides what `undelete KEY --from SOURCE` means when the user names neither a revision nor a time.

@@ -104,5 +104,8 @@ it('fails if the source has never had the key', async () => {
   const { member, snapshot, undelete } = await lose(['/app/mode2'], 'only as a gap');
   await member.save(snapshot);
   for (const result of [await undelete('/typo'), await undelete('/app/mode2', snapshot)])
-    expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('no deletion of') });
+    expect(result).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining('no deletion of'),
+    });
 });

@@ -97,7 +97,9 @@ const patch = (object: string, changes: object): Command => ({
 function removeFinalizers(name: string, state: State): Command {
   const object = `ConfigMap/${name}`;
   const { finalizers = [], isEnding = false } = state[object] ?? {};
-  const command = patch(object, { metadata: { '$deleteFromPrimitiveList/finalizers': finalizers } });
+  const command = patch(object, {
+    metadata: { '$deleteFromPrimitiveList/finalizers': finalizers },
+  });
   return isEnding ? { ...command, finishes: object } : command;
 }
 
@@ -153,7 +155,9 @@ function userFields({ metadata, spec, data }: ApiObject): ObjectState {
     data: String(name).startsWith('sh.helm.') ? undefined : data,
   };
   const isAssigned = (field: string) => /^(clusterIPs?|(created|modified)At)$/.test(field);
-  return JSON.parse(JSON.stringify(fields, (field, value) => (isAssigned(field) ? undefined : value)));
+  return JSON.parse(
+    JSON.stringify(fields, (field, value) => (isAssigned(field) ? undefined : value)),
+  );
 }
 
 function changedObjects(before: State, after: State): string[] {
@@ -315,10 +319,13 @@ async function play(plane: Plane, seed: number): Promise<Outcome> {
   );
   const message = [`seed ${seed}`, ...story, line, stdout, stderr].join('\n');
   const expectState = (wanted: () => State | Promise<State>) =>
-    vi.waitFor(async () => expect(await plane.stateOf(namespace), message).toEqual(await wanted()), {
-      timeout: 60_000,
-      interval: 1000,
-    });
+    vi.waitFor(
+      async () => expect(await plane.stateOf(namespace), message).toEqual(await wanted()),
+      {
+        timeout: 60_000,
+        interval: 1000,
+      },
+    );
 
   if (exitCode !== 0) {
     const conflicts = conflictsIn(`${stdout}\n${stderr}`, namespace);
