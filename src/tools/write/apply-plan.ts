@@ -26,14 +26,22 @@ import {
   WriteReport,
 } from './write-report.js';
 
-/** The written keys are checked and forgotten when there are this many. */
+/*
+ * Carries out the plan of any command that changes many keys: `import`, `undelete`, `revert`, `cp`,
+ * `mv` and others. A plan only says which keys should have which content. The rules that make
+ * writing safe are all here, so that they hold for every command: a key stays with its live lease,
+ * it is written only if nobody has changed it since the plan saw it, and it is read again
+ * afterwards. The revisions that were made become the command that undoes them.
+ */
+
+/** Written keys are remembered in order to read them again. With this many, that is done early. */
 const MAX_UNCHECKED_KEYS = 250_000;
-/** Estimated size of a read without its key. */
+/** Estimated size of one read in a transaction, without its key. */
 const READ_BYTES = 40;
 
 export interface PlanBatch {
   readonly writes: readonly PlannedWrite[];
-  /** The keys that are not written. */
+  /** The keys that the plan does not write, each with the reason, for the report. */
   readonly leftOut?: readonly KeyOutcome[];
 }
 
@@ -41,7 +49,9 @@ type Batches = AsyncIterable<PlanBatch> | Iterable<PlanBatch>;
 
 /** The changes that a command wants. */
 export interface WritePlan {
-  /** Hands them over in their order, also in a dry run. */
+  /**
+   * Passes the changes to the writer, in the order in which they are made. A dry run calls it too.
+   */
   write(writer: Writer): Promise<void>;
   /** Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out. */
   readonly dropsLostLeases?: boolean | undefined;
@@ -49,7 +59,7 @@ export interface WritePlan {
   readonly leaseSeconds?: ((id: bigint) => Promise<number | undefined>) | undefined;
   /** Whether a key may be taken from a live lease. Otherwise it is `held`. */
   readonly takesLeased?: boolean | undefined;
-  /** Throws if what was read may be wrong. It is called before the first write. */
+  /** Throws if the source of the plan is damaged. It is called before the first write. */
   readonly requireSound?: (() => Promise<void>) | undefined;
 }
 
@@ -59,7 +69,7 @@ export interface ApplyOptions extends OperationOptions {
     readonly kv: Pick<Client['kv'], 'range' | 'txn'>;
     readonly lease: Pick<Client['lease'], 'timeToLive' | 'grant'>;
   };
-  /** The same cluster. Without it, Kubernetes objects among the keys are written as they are. */
+  /** The cluster of `client`, as a source. Without it, Kubernetes objects get no special checks. */
   readonly cluster?: KeySource | undefined;
   readonly decoding?: DecodeOptions | undefined;
   readonly apiServer?: ApiServer | undefined;
@@ -69,9 +79,12 @@ export interface ApplyOptions extends OperationOptions {
   readonly callOptions?: (() => CallOptions) | undefined;
   /** The time that Kubernetes gets to see each step of a restore of objects. */
   readonly settleMillis?: number | undefined;
-  /** The words with which the undo reaches the cluster. */
+  /** The connection flags that the printed undo command needs. */
   readonly connection?: readonly string[] | undefined;
-  /** Gets the outcome of every key of the plan, and a second one if the check finds a change. */
+  /**
+   * Gets the outcome of every key of the plan. A key that turns out to have changed again when it
+   * is read back gets a second outcome.
+   */
   readonly onOutcomes?: ((outcomes: readonly KeyOutcome[]) => void | Promise<void>) | undefined;
   readonly beforeObjects?: ((planned: ObjectPlan, soFar: WriteReport) => Promise<void>) | undefined;
   readonly afterObjects?: ((report: ObjectReport) => Promise<void>) | undefined;
@@ -80,8 +93,7 @@ export interface ApplyOptions extends OperationOptions {
 }
 
 /**
- * The operation behind every command that changes keys. A key that another client has changed since
- * the plan was made is left alone. An interrupted run can be repeated.
+ * Carries out a plan, or finds its outcomes in a dry run. An interrupted run can be repeated.
  * @throws RpcError, and the errors of the plan
  */
 export function applyPlan(plan: WritePlan, options: ApplyOptions): Promise<WriteReport> {
@@ -102,7 +114,7 @@ interface JudgedWrite extends PlannedWrite {
   readonly holder: bigint | undefined;
 }
 
-/** Applies the rules that hold for every plan. */
+/** What a plan writes through. It applies the rules, and keeps the report and the undo command. */
 export class Writer {
   readonly report: WriteReport;
   readonly #plan: WritePlan;
@@ -130,7 +142,10 @@ export class Writer {
     });
   }
 
-  /** Goes on in another cluster, with the same report. */
+  /**
+   * Carries out a further plan in another cluster, with the same report, as `mv` between clusters
+   * does.
+   */
   elsewhere(plan: WritePlan, cluster: ApplyOptions): Promise<void> {
     return new Writer(plan, { ...this.#options, ...cluster }, this.#progress, this.report).run();
   }
@@ -141,7 +156,7 @@ export class Writer {
 
   /**
    * Writes keys, and then checks that they are still there.
-   * @param reasons replace the usual ones
+   * @param reasons texts for the report that replace those of `REASONS`
    */
   async keys(batches: Batches, reasons?: Reasons): Promise<void> {
     const { kv, lease } = this.#options.client;
@@ -157,17 +172,24 @@ export class Writer {
       supplyLease: (id) => this.#grant(id),
     });
     for await (const outcomes of transactions) {
-      for (const { write, result, revision } of outcomes) {
-        if (isDryRun || result !== 'written') continue;
-        const { key, content, holder } = write;
-        unchecked.set(keyText(key), content ? revision : 0);
-        if (content?.lease && content.lease !== holder) this.#undo.takesLeased = true;
-      }
-      await this.tell(outcomes.map(outcomeOf), reasons);
+      if (!isDryRun) this.#noteWritten(outcomes, unchecked);
+      await this.record(outcomes.map(outcomeOf), reasons);
       this.#progress(this.report.written, 0);
-      if (unchecked.size >= MAX_UNCHECKED_KEYS) await this.#check(unchecked, reasons);
+      if (unchecked.size >= MAX_UNCHECKED_KEYS) await this.#readBack(unchecked, reasons);
     }
-    await this.#check(unchecked, reasons);
+    await this.#readBack(unchecked, reasons);
+  }
+
+  #noteWritten(
+    outcomes: readonly WriteOutcome<JudgedWrite>[],
+    unchecked: Map<KeyText, number>,
+  ): void {
+    for (const { write, result, revision } of outcomes) {
+      if (result !== 'written') continue;
+      const { key, content, holder } = write;
+      unchecked.set(keyText(key), content ? revision : 0);
+      if (content?.lease && content.lease !== holder) this.#undo.takesLeased = true;
+    }
   }
 
   /** Restores Kubernetes objects, in an order that running controllers accept. */
@@ -178,21 +200,21 @@ export class Writer {
     if (report.isDryRun) report.writtenObjects += plan.writes.size;
     const result = report.isDryRun ? undefined : await this.#restore(plan);
     for (const { object, reason } of [...plan.refused, ...(result?.failed ?? [])])
-      report.name({ key: object.keyValue.key, result: 'refused', reason });
+      report.addNotWritten({ key: object.keyValue.key, result: 'refused', reason });
     const done = { source, plan, result, isComplete: isComplete(plan, result) };
     report.objects.push(done);
     await this.#options.afterObjects?.(done);
   }
 
   /** Records outcomes, also those of keys that the plan refuses or has written by other means. */
-  async tell(outcomes: readonly KeyOutcome[], reasons?: Reasons): Promise<void> {
+  async record(outcomes: readonly KeyOutcome[], reasons?: Reasons): Promise<void> {
     const texts: Reasons = { ...REASONS, ...reasons };
-    const told = outcomes.map((each) => ({ ...each, reason: each.reason ?? texts[each.result] }));
-    for (const outcome of told) this.report.add(outcome);
-    const written = told.filter(({ result }) => result === 'written');
+    const withReasons = outcomes.map((each) => ({ ...each, reason: each.reason ?? texts[each.result] }));
+    for (const outcome of withReasons) this.report.add(outcome);
+    const written = withReasons.filter(({ result }) => result === 'written');
     await this.#undo.prepare(written);
     for (const { key, revision } of written) if (revision) this.#undo.add(key, revision);
-    if (told.length > 0) await this.#options.onOutcomes?.(told);
+    if (withReasons.length > 0) await this.#options.onOutcomes?.(withReasons);
   }
 
   async #restore(plan: ObjectPlan['plan']): Promise<ObjectReport['result']> {
@@ -219,14 +241,18 @@ export class Writer {
       const [allowed, refused] = [[] as JudgedWrite[], [...leftOut]];
       for (const each of await this.#withoutObjects(writes)) {
         const write = { ...each, holder: holders.get(keyText(each.key)) };
-        if (this.#plan.takesLeased || loserOf(write) === undefined) allowed.push(write);
+        if (this.#plan.takesLeased || detachedLease(write) === undefined) allowed.push(write);
         else refused.push({ key: write.key, result: 'held' });
       }
-      await this.tell(refused, reasons);
+      await this.record(refused, reasons);
       yield allowed;
     }
   }
 
+  /**
+   * Hands the writes that would change existing Kubernetes objects to `ObjectWrites`, and returns
+   * what is left to write to etcd directly.
+   */
   async #withoutObjects(writes: readonly PlannedWrite[]): Promise<readonly PlannedWrite[]> {
     const { cluster, decoding = {}, apiServer } = this.#options;
     if (!cluster || writes.every(({ notAfter, isChecked }) => notAfter === 0 || isChecked))
@@ -236,10 +262,14 @@ export class Writer {
     return this.#objectWrites.others(writes);
   }
 
-  /** Returns the leases of the keys that the writes may replace. A key ends with its lease. */
+  /**
+   * Returns the leases of the existing keys that the writes may replace. These leases are all live,
+   * because etcd deletes a key when its lease ends.
+   */
   async #holdersOf(writes: readonly PlannedWrite[]): Promise<Map<KeyText, bigint>> {
     const existing = writes.filter(({ notAfter }) => notAfter !== 0).map(({ key }) => key);
-    // Values are sent only if there is a lease, which `keysOnly` need not show.
+    // A read with `keysOnly` may not show the lease, so the keys are read whole. To spare that for
+    // most keys, the transaction reads them only if its comparison finds that one has a lease.
     const found = this.#readAll(existing, (keys) => ({
       compare: keys.map((key) => compare(key, 'lease', '=', 0n)),
       failure: keys.map((key) => operation.range({ key })),
@@ -252,7 +282,7 @@ export class Writer {
   }
 
   /** Finds the written keys that another client, or the end of their lease, has changed since. */
-  async #check(unchecked: Map<KeyText, number>, reasons?: Reasons): Promise<void> {
+  async #readBack(unchecked: Map<KeyText, number>, reasons?: Reasons): Promise<void> {
     const found = this.#readAll([...unchecked.keys()].map(keyBytes), (keys) => ({
       success: keys.map((key) => operation.range({ key, keysOnly: true })),
     }));
@@ -262,11 +292,12 @@ export class Writer {
         .map(
           ([key, now]): KeyOutcome => ({ key, result: now ? 'changed-again' : 'deleted-again' }),
         );
-      await this.tell(outcomes, reasons);
+      await this.record(outcomes, reasons);
     }
     unchecked.clear();
   }
 
+  /** Reads keys in as few transactions as the server's limits allow. */
   #readAll(
     keys: readonly Buffer[],
     requestFor: (keys: readonly Buffer[]) => Partial<TxnRequest>,
@@ -283,7 +314,10 @@ export class Writer {
     });
   }
 
-  /** The server checks the permissions of a branch that does not run, and so reads no key. */
+  /**
+   * Whether the user may read all keys with a prefix. The read stands in the branch of a
+   * transaction that never runs: the server checks its permissions all the same, but reads no key.
+   */
   async #mayRead(prefix: Buffer): Promise<boolean> {
     try {
       await this.#txn({ failure: [operation.range(prefixRange(prefix))] });
@@ -302,7 +336,8 @@ export class Writer {
       const options = { ...this.#callOptions(), expected: 'LeaseExist' } as const;
       if (!this.report.isDryRun) await this.#options.client.lease.grant({ ID, TTL }, options);
     } catch (error) {
-      // The client repeats a grant whose answer was lost.
+      // The client repeats a grant whose answer was lost, and the second attempt then finds the
+      // lease.
       if (!isEtcdError(error, 'LeaseExist')) throw error;
     }
     this.report.grantedLeases = (this.report.grantedLeases ?? 0) + 1;
@@ -319,15 +354,17 @@ export class Writer {
   }
 }
 
-/** Returns the live lease that would lose the key. */
-function loserOf({ holder, content }: JudgedWrite): bigint | undefined {
+/** Returns the live lease from which a write would detach its key, if there is one. */
+function detachedLease({ holder, content }: JudgedWrite): bigint | undefined {
   return holder === content?.lease ? undefined : holder;
 }
 
 function outcomeOf({ write, result, revision, exists }: WriteOutcome<JudgedWrite>): KeyOutcome {
   const { key, content, sides } = write;
   if (result !== 'written') return { key, result, revision };
-  const change = content ? (exists ? 'replaced' : 'created') : 'deleted';
+  const putChange = exists ? 'replaced' : 'created';
+  const change = content ? putChange : 'deleted';
+  // Only a dry run finds out whether the key exists.
   const preview = exists === undefined ? {} : ({ change, sides } as const);
-  return { key, result, revision, takenFrom: loserOf(write), ...preview };
+  return { key, result, revision, takenFrom: detachedLease(write), ...preview };
 }

@@ -5,8 +5,9 @@ import type { RevertPlan, RevertStep } from './revert-plan.js';
 import type { KeyOutcome } from './write-report.js';
 
 /**
- * Returns the writes of a revert: the keys, the earlier objects, and then the deletion of created
- * objects, which the earlier ones no longer name.
+ * Turns the plan of a revert into the writes that `apply-plan.ts` carries out. Plain keys come first,
+ * then the earlier Kubernetes objects. The objects that the chosen changes have created are deleted
+ * last, when the restored objects no longer refer to them.
  */
 export function revertWrites(plan: RevertPlan): WritePlan {
   const { source, lostLeases, overwrites, takesLeased } = plan.options;
@@ -33,7 +34,7 @@ export function revertWrites(plan: RevertPlan): WritePlan {
     requireSound: () => requireSound(source),
     async write(writer) {
       await writer.keys(batches());
-      await writer.tell(leftOut(steps));
+      await writer.record(leftOut(steps));
       if (restore) await writer.objects({ source: source.name, plan: restore });
       if (deletion) await deleteObjects(deletion.objects, deletion, writer);
       writer.report.mayLackKeys = mayLackKeys(source);
@@ -41,6 +42,7 @@ export function revertWrites(plan: RevertPlan): WritePlan {
   };
 }
 
+/** Returns the outcomes of the steps that write nothing, for the report. */
 function leftOut(steps: readonly RevertStep[]): KeyOutcome[] {
   return steps.flatMap(({ kind, key, reason }) =>
     kind === 'write' ? [] : [{ key, reason, result: kind === 'conflict' ? 'kept' : kind }],

@@ -16,14 +16,16 @@ import type { ApplyOptions, PlanBatch, WritePlan, Writer } from './apply-plan.js
 import type { KeyOutcome, PlannedWrite } from './write-report.js';
 
 /*
- * A rename copies all keys, and then deletes each original that still equals its copy. So at every
- * moment each value has one of its two names, and an interrupted rename can be repeated.
+ * Makes the plans of `cp` and `mv`. A rename copies all keys, and then deletes each original that
+ * still equals its copy. So at every moment each value has at least one of its two names, and an
+ * interrupted rename can be repeated.
  */
 
 const BATCH_KEYS = 500;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** Number of keys that a refusal names. */
 const NAMED_KEYS = 5;
+/** The TTL of the lease with which {@link isOneCluster} tests two connections. */
 const PROBE_LEASE_SECONDS = 600;
 const NOT_DELETED = 'was changed meanwhile, or its copy was, and is not deleted';
 const REMOVAL_REASONS = {
@@ -38,15 +40,20 @@ interface Cluster extends ApplyOptions {
 
 /** The progress counts the keys that were compared. Its total is not known, and therefore 0. */
 export interface CopyOptions extends Cluster {
-  /** Gets the copies. */
+  /** The cluster into which the keys are copied. */
   readonly cluster: KeySource;
-  /** Has the originals, if they are not the present keys of `cluster`. */
+  /** Where the originals are read, if they are not the present keys of `cluster`. */
   readonly source?: KeySource | undefined;
   /** Default: the current revision of `source`. */
   readonly revision?: number | undefined;
-  /** How the originals in `source` are deleted. */
+  /**
+   * The connection to `source`, for a rename that has to delete the originals in another cluster.
+   */
   readonly origin?: Cluster | undefined;
-  /** Whether both sides have an endpoint in common. A dry run has no other proof of one cluster. */
+  /**
+   * Whether the source and the target have an endpoint in common. A dry run may not grant a lease,
+   * so this is its only way to tell that they are one cluster.
+   */
   readonly sharesEndpoint?: boolean | undefined;
   readonly lostLeases: 'skip' | 'drop' | 'grant';
   readonly from: Buffer;
@@ -55,13 +62,18 @@ export interface CopyOptions extends Cluster {
   readonly isPrefix: boolean;
   /** Whether to replace keys that have another value or lease. */
   readonly overwrites: boolean;
-  /** Whether to copy Kubernetes objects, which then disagree with their keys. */
+  /**
+   * Whether to copy Kubernetes objects, although the name inside each will not match its new key.
+   */
   readonly allowsObjects: boolean;
   readonly deletesOriginals: boolean;
 }
 
 export interface CopyPlan extends WritePlan {
-  /** The numbers of keys, after the run. `deleted` is undefined if that step was not reached. */
+  /**
+   * How many keys were copied and deleted. `deleted` stays undefined if the run did not get that
+   * far.
+   */
   readonly done: { copied: number; deleted?: number };
 }
 
@@ -71,33 +83,10 @@ export interface CopyPlan extends WritePlan {
  * @throws ToolError, RpcError
  */
 export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
-  const { from, to, isPrefix, overwrites, allowsObjects, source, origin, lostLeases } = options;
+  const { from, to, source, origin, lostLeases } = options;
   await refuseOverlap(options);
   const pairs = await pairsNow(options);
-  const taken: Buffer[] = [];
-  let [originals, conflicts] = [0, 0];
-  await runStep('comparing', options, async (report) => {
-    for await (const { kind, key, before } of pairs()) {
-      if (before === undefined) continue;
-      if (++originals % BATCH_KEYS === 0) report(originals, 0);
-      if (!allowsObjects) refuseObject(Buffer.concat([from, key]), before.value);
-      if (kind === 'changed' && conflicts++ < NAMED_KEYS) taken.push(Buffer.concat([to, key]));
-    }
-  });
-  if (originals === 0) {
-    const hint = isPrefix ? undefined : '--prefix takes all keys that begin with it';
-    const message = isPrefix
-      ? `no key begins with ${shownKey(from)}`
-      : `${shownKey(from)} does not exist`;
-    throw new ToolError('failed', message, { hint });
-  }
-  if (conflicts > 0 && !overwrites) {
-    const more = conflicts > NAMED_KEYS ? ` and ${conflicts - NAMED_KEYS} more` : '';
-    const names = taken.map((key) => shownKey(key)).join(', ');
-    throw new ToolError('failed', `there is already another value or lease at ${names}${more}`, {
-      hint: 'nothing was changed; --overwrite replaces existing keys',
-    });
-  }
+  await requireCopyable(pairs(), options);
   const copyOf: StepFor = (before, { key, after }) => ({
     key: Buffer.concat([to, key]),
     content: { value: before.value, lease: before.lease },
@@ -124,7 +113,8 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
       await writer.keys(batchesOf(pairs(), copyOf));
       report.mayLackKeys = source !== undefined && mayLackKeys(source);
       done.copied = report.count('written', 'unchanged');
-      // In one cluster, the original of a key whose lease has ended is gone too.
+      // Originals are deleted only if every key was copied. A key whose lease has ended is no
+      // obstacle within one cluster, because its original has ended with the lease too.
       const isCopied = report.notWritten.every(({ result }) => !source && result === 'no-lease');
       if (!options.deletesOriginals || !isCopied) return;
       await (origin
@@ -135,16 +125,54 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
   };
 }
 
-/** A key that is its own copy would be deleted by a rename. */
+/**
+ * Compares the originals with the keys that have their new names.
+ * @throws ToolError if there is no original, if one is a Kubernetes object, or if a name is taken
+ */
+async function requireCopyable(
+  pairs: AsyncIterable<KeyPair<KeyValue>>,
+  options: CopyOptions,
+): Promise<void> {
+  const { from, to, isPrefix, overwrites, allowsObjects } = options;
+  const taken: Buffer[] = [];
+  let [originals, conflicts] = [0, 0];
+  await runStep('comparing', options, async (report) => {
+    for await (const { kind, key, before } of pairs) {
+      if (before === undefined) continue;
+      if (++originals % BATCH_KEYS === 0) report(originals, 0);
+      if (!allowsObjects) refuseObject(Buffer.concat([from, key]), before.value);
+      if (kind === 'changed' && conflicts++ < NAMED_KEYS) taken.push(Buffer.concat([to, key]));
+    }
+  });
+  if (originals === 0) {
+    const hint = isPrefix ? undefined : '--prefix takes all keys that begin with it';
+    const message = isPrefix
+      ? `no key begins with ${shownKey(from)}`
+      : `${shownKey(from)} does not exist`;
+    throw new ToolError('failed', message, { hint });
+  }
+  if (conflicts > 0 && !overwrites) {
+    const more = conflicts > NAMED_KEYS ? ` and ${conflicts - NAMED_KEYS} more` : '';
+    const names = taken.map((key) => shownKey(key)).join(', ');
+    throw new ToolError('failed', `there is already another value or lease at ${names}${more}`, {
+      hint: 'nothing was changed; --overwrite replaces existing keys',
+    });
+  }
+}
+
+/**
+ * Refuses old and new names that overlap within one cluster. A key could then be its own copy, and a
+ * rename would delete it.
+ */
 async function refuseOverlap(options: CopyOptions): Promise<void> {
   const { from, to, isPrefix, source, origin } = options;
-  if (!(isPrefix ? startsWith(from, to) || startsWith(to, from) : from.equals(to))) return;
-  if (
-    source &&
-    !options.sharesEndpoint &&
-    (!origin || options.isDryRun || !(await isOneCluster(origin, options)))
-  )
-    return;
+  const overlaps = isPrefix ? startsWith(from, to) || startsWith(to, from) : from.equals(to);
+  if (!overlaps) return;
+  if (source && !options.sharesEndpoint) {
+    // Only a real rename is worth the test, because a copy deletes nothing.
+    const deletes = origin !== undefined && !options.isDryRun;
+    if (!deletes || !(await isOneCluster(origin, options))) return;
+  }
   const detour = isPrefix ? 'go by way of a prefix that lies outside both' : undefined;
   const hint = origin ? 'the source and the target are the same cluster' : detour;
   throw new ToolError('invalid-argument', `${shownKey(from)} and ${shownKey(to)} overlap`, {
@@ -152,7 +180,11 @@ async function refuseOverlap(options: CopyOptions): Promise<void> {
   });
 }
 
-/** IDs do not tell: clusters with default settings share theirs, and a proxy may leave it out. */
+/**
+ * Whether two connections reach the same cluster: a lease is granted through one, and revoked
+ * through the other. Cluster IDs would not tell, because clusters with default settings have the
+ * same ID, and a proxy may leave it out.
+ */
 async function isOneCluster(one: Cluster, other: Cluster): Promise<boolean> {
   const request = { ID: randomBytes(8).readBigUInt64BE() >> 1n, TTL: PROBE_LEASE_SECONDS };
   const { ID } = await other.client.lease.grant(request, other.callOptions?.());
@@ -187,8 +219,9 @@ async function* batchesOf(
 }
 
 /**
- * Joins originals and copies by what follows the prefix, which is the `key` of each pair. Each call
- * of the result yields the same pairs.
+ * Returns a function that pairs each original (`before`) with the key that has its new name (`after`).
+ * The `key` of a pair is the part after the prefix. The revisions of both sides are fixed here, so
+ * every call of the function yields the same pairs.
  */
 async function pairsNow(options: CopyOptions): Promise<() => AsyncIterable<KeyPair<KeyValue>>> {
   const { cluster, source, from, to, isPrefix, lostLeases } = options;
@@ -203,6 +236,7 @@ async function pairsNow(options: CopyOptions): Promise<() => AsyncIterable<KeyPa
   return async function* () {
     const sides = [below(source ?? cluster, from, past), below(cluster, to, current)] as const;
     for await (const pair of joinKeys(...sides, 'lease')) {
+      // With `--without-leases`, a copy that differs only by having no lease is as wanted.
       const lacksLease = pair.kind === 'changed' && pair.differsIn === 'lease' && !pair.after.lease;
       yield lacksLease && source && lostLeases === 'drop' ? { ...pair, kind: 'equal' } : pair;
     }
@@ -217,7 +251,7 @@ async function currentRevision(source: KeySource, key: Buffer): Promise<number> 
 function refuseObject(key: Buffer, value: Buffer): void {
   const decoded = decodeValue(key, value);
   if (decoded === undefined) return;
-  // Without a UID, it is a manifest that some other program keeps in etcd.
+  // JSON without a UID is no stored object, but a manifest that some other program keeps in etcd.
   if (decoded.storage === 'json' && valueAt(decoded.object, 'metadata', 'uid') === undefined)
     return;
   throw new ToolError(

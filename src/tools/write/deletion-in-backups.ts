@@ -41,8 +41,8 @@ type Finding =
   | { readonly kind: 'needs-older-backups' };
 
 /**
- * @throws ToolError if the source has never had the keys, or if it is doubtful whether the user
- * means the deletion that was found
+ * @throws ToolError if the source has never had the keys, or if the deletion that was found may
+ * have been made on purpose
  */
 export async function findDeletionInBackups(request: Request): Promise<Finding> {
   const { source, range, location } = request;

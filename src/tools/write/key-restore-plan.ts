@@ -12,10 +12,16 @@ import type { SourceState } from '../sources/source-diff.js';
 import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { KeyOutcome } from './write-report.js';
 
-/** Maximum number of keys, and about that of bytes, in a batch. */
+/*
+ * Plans to bring a range of keys back to an earlier state, for `undelete` and `backup restore --to
+ * CLUSTER`. It compares the range in that state with the range in the cluster, key by key. Unlike a
+ * revert it needs no history, so the state can come from any snapshot or backup.
+ */
+
+/** A batch ends when it has this many keys, or when its values reach this many bytes. */
 const BATCH_KEYS = 500;
 const BATCH_BYTES = 4 * 1024 * 1024;
-/** Maximum number of leases of which it is remembered whether the cluster has them. */
+/** Maximum number of leases for which it is cached whether the cluster has them. */
 const MAX_KNOWN_LEASES = 100_000;
 
 /** How a stored key compares with the same key of the cluster, by value and lease. */
@@ -55,13 +61,14 @@ export interface KeyRestoreOptions {
    */
   readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
   /**
-   * Kubernetes objects are left to a restore of objects if this side has namespaces. Default: the
-   * cluster, because one without namespaces has no controllers at work, and gets an exact copy.
+   * Kubernetes objects need the order and the checks of a restore of objects, and are not written
+   * like plain keys. They count as objects if the side that is named here has namespaces. The default
+   * is the cluster: one without namespaces has no controllers at work, and gets an exact copy.
    */
   readonly objectsIfIn?: 'source' | 'cluster' | undefined;
   /** Whether objects with a lease, such as events, count as plain keys. Default: false. */
   readonly keepsLeasedObjects?: boolean | undefined;
-  /** How those objects are restored. Without it they are left out. */
+  /** How Kubernetes objects are restored. Without these options they are left out. */
   readonly objects?: ObjectRestoreOptions | undefined;
   readonly decoding?: DecodeOptions | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -77,7 +84,10 @@ export async function planKeyRestore(options: KeyRestoreOptions): Promise<KeyPla
   return new KeyPlan(options, revision);
 }
 
-/** The plan holds no keys. Each iteration compares the same two states again. */
+/**
+ * The range may be larger than memory, so the plan holds no keys. It compares the same two states
+ * again whenever its keys are listed or written.
+ */
 export class KeyPlan implements WritePlan {
   /** The revision of the cluster that was compared. Keys that change after it are left alone. */
   readonly revision: number;
@@ -99,14 +109,14 @@ export class KeyPlan implements WritePlan {
 
   async write(writer: Writer): Promise<void> {
     const { from, into, range, objects, objectsIfIn, decoding = {} } = this.#options;
-    const taken = new RegistryWrites({
+    const objectWrites = new RegistryWrites({
       past: from,
       witness: objectsIfIn === 'source' ? from : { source: into, revision: this.revision },
       options: decoding,
       keepsLeased: this.#options.keepsLeasedObjects ?? false,
     });
-    await writer.keys(this.#batches(taken));
-    for await (const planned of objects ? planRange(taken, range, objects) : [])
+    await writer.keys(this.#batches(objectWrites));
+    for await (const planned of objects ? planRange(objectWrites, range, objects) : [])
       await writer.objects(planned);
     writer.report.mayLackKeys = mayLackKeys(from.source);
   }
@@ -130,7 +140,8 @@ export class KeyPlan implements WritePlan {
     yield batch;
   }
 
-  async *#batches(taken: RegistryWrites): AsyncGenerator<PlanBatch> {
+  /** Yields the writes of plain keys. Those of objects are collected in `objectWrites` for later. */
+  async *#batches(objectWrites: RegistryWrites): AsyncGenerator<PlanBatch> {
     for await (const keys of this.keys()) {
       const wanted: ConditionalWrite[] = [];
       const leftOut: KeyOutcome[] = [];
@@ -139,8 +150,9 @@ export class KeyPlan implements WritePlan {
         if (isWritten) wanted.push({ key, content, notAfter: current?.modRevision ?? 0 });
         else if (stored && kind !== 'unchanged') leftOut.push({ key, result: 'kept' });
       }
-      const writes = new Set(await taken.others(wanted));
+      const writes = new Set(await objectWrites.others(wanted));
       for (const { key } of wanted.filter((write) => !writes.has(write))) {
+        // The API server notes the addresses and ports of Services in bitmaps. An old one would be wrong.
         const isBitmap = BITMAPS.some((path) => key.toString().endsWith(`/${path}`));
         if (isBitmap) leftOut.push({ key, result: 'bitmap' });
         else if (!this.#options.objects) leftOut.push({ key, result: 'object' });
@@ -149,7 +161,10 @@ export class KeyPlan implements WritePlan {
     }
   }
 
-  /** A damaged file may still show keys that were deleted long ago, so all are read once. */
+  /**
+   * A damaged file may still show keys that were deleted long ago. Damage is noticed only by
+   * reading, so all keys are read once before the first one is written.
+   */
   async requireSound(): Promise<void> {
     const { from, range } = this.#options;
     if ((await sourceAt(from.source, from.revision)).kind === 'cluster') return;
@@ -168,13 +183,14 @@ export class KeyPlan implements WritePlan {
     if (pair.kind === 'equal') return 'unchanged';
     if (pair.kind !== 'changed') return pair.kind === 'removed' ? 'added' : 'created';
     const { before, after, differsIn } = pair;
-    // This is how an earlier run has written the key.
+    // If the lease has ended, an earlier run with `--without-leases` has written the key without
+    // it.
     const isDropped = this.dropsLostLeases && differsIn === 'lease' && after.lease === 0n;
-    if (isDropped && !(await this.#exists(before.lease))) return 'unchanged';
+    if (isDropped && !(await this.#leaseExists(before.lease))) return 'unchanged';
     return (await this.#wasStored(after)) ? 'changed' : 'conflict';
   }
 
-  async #exists(lease: bigint): Promise<boolean> {
+  async #leaseExists(lease: bigint): Promise<boolean> {
     const exists =
       this.#hasLease.get(lease) ?? (await this.#options.into.leaseSeconds(lease)) !== undefined;
     if (this.#hasLease.size < MAX_KNOWN_LEASES) this.#hasLease.set(lease, exists);

@@ -12,11 +12,17 @@ import { selectKeys } from '../sources/selected-objects.js';
 import { keyAt, type SourceChange } from '../sources/source.js';
 import type { ChosenChanges, RevisionRun } from './touched-keys.js';
 
+/*
+ * `revert KEY` and `undelete KEY` need neither a revision nor a time: they mean the last change or
+ * the last deletion. This file finds its revision, by reading the history from the newest part
+ * backwards.
+ */
+
 export interface ChangeSearch
   extends Pick<ChosenChanges, 'source' | 'range' | 'selection' | 'onlyDeletions' | 'decoding'> {
   /**
-   * Whether the user has not said if the key is a prefix. It then stands for itself or else for its
-   * directory, and never for keys that only begin alike.
+   * Whether the key was given without `--prefix`, `--exact` or a final slash. `/app/db` then stands
+   * for that key, or else for the keys below `/app/db/`, but never for `/app/db2`.
    */
   readonly isBare: boolean;
 }
@@ -31,6 +37,7 @@ export async function findLastChange(search: ChangeSearch): Promise<LastChange |
   for (const range of isBare ? [{ key, rangeEnd: EMPTY_BYTES }, directory] : [search.range]) {
     const run = await lastRun({ ...search, range });
     if (run !== undefined) return { range, runs: [run] };
+    // If a key of exactly this name exists, the user means it and not the directory.
     if (await keyAt(source, key)) break;
   }
   return undefined;
@@ -65,9 +72,11 @@ export async function noChangeError(search: ChangeSearch): Promise<ToolError> {
   );
 }
 
+/** Returns the revision of the last change, or all revisions of the gap in which it was made. */
 async function lastRun(search: ChangeSearch): Promise<RevisionRun | undefined> {
   const { source, selection, onlyDeletions, decoding } = search;
   const { selector } = selection ? await selectKeys([{ source }], selection, decoding) : {};
+  // Objects of one kind are all in one directory, so the rest of the registry need not be read.
   const [directory, other] = selector?.directories ?? [];
   const prefix = selector && `${selector.prefix}${directory && !other ? `${directory}/` : ''}`;
   const range = prefix === undefined ? search.range : prefixRange(Buffer.from(prefix));

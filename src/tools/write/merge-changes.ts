@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { differenceOf } from '../../base/key-join.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
+import type { DecodeOptions } from '../decoding/decode-value.js';
 import { mergeFile } from '../decoding/merge/merge-text.js';
 import { type Merged, mapVersions, type Versions } from '../decoding/merge/merge-values.js';
 import { mergeObjects } from '../kubernetes/objects/object-update.js';
@@ -11,47 +12,76 @@ import type { ChosenChanges, TouchedKey } from './touched-keys.js';
 /** The content of a key; undefined while it does not exist. */
 type Content = KeyValue | undefined;
 
+type Touched = Pick<TouchedKey, 'changeRanges' | 'firstByOthers' | 'isObject'>;
+
 /**
- * Returns a key as it last was, without its chosen changes. They are taken back one stretch after the
- * other, the last one first. Returns undefined if a later change depends on one of them, as the change
- * of a key depends on its creation, or if the values have neither fields nor lines.
+ * Returns the present content of a key without its chosen changes, and with all later ones. Each
+ * range of chosen changes is taken back by a three-way merge, as `git revert` does, the newest range
+ * first. The result names the fields that a chosen and a later change have both set.
+ *
+ * Returns undefined if there is nothing to merge: if a later change depends on a chosen one, as the
+ * update of a key depends on its creation, or if the values have neither fields nor lines.
  */
 export async function withoutChanges(
   key: Buffer,
   current: Content,
-  { stretches, foreign, isObject }: Pick<TouchedKey, 'stretches' | 'foreign' | 'isObject'>,
+  { changeRanges, firstByOthers, isObject }: Touched,
   { source, decoding }: Pick<ChosenChanges, 'source' | 'decoding'>,
 ): Promise<Merged<Content> | undefined> {
-  const isSame = (a: Content, b: Content): boolean => {
-    if (a === undefined || b === undefined) return a === b;
-    return isObject ? isSameObjectContent(a, b, decoding) : !differenceOf(a, b, 'lease');
-  };
   const conflicts = new Set<string>();
   let content = current;
-  for (const { base, last } of stretches.toReversed()) {
+  for (const { base, last } of changeRanges.toReversed()) {
     const [before, end] = await Promise.all([keyAt(source, key, base), keyAt(source, key, last)]);
-    // What Kubernetes has done to an object, such as binding a claim, goes when that object goes.
-    const isReplaced = isObject && uidOf(before, decoding) !== uidOf(content, decoding);
-    // An object that has been brought back since has only the changes before its deletion left.
-    const isBack = end === undefined && content !== undefined && !isReplaced;
-    const after = isBack && uidOf(content, decoding) ? await keyAt(source, key, last - 1) : end;
-    if (isSame(after, content) || (foreign === 0 && isReplaced)) {
+    const isOtherObject = isObject && uidOf(before, decoding) !== uidOf(content, decoding);
+    // If the range ends with a deletion and the same object has been restored since, then only the
+    // changes before that deletion are left to take back.
+    const isRestored = end === undefined && content !== undefined && !isOtherObject;
+    const after = isRestored && uidOf(content, decoding) ? await keyAt(source, key, last - 1) : end;
+    // If the range has created or replaced the object, and only Kubernetes has changed it since (as
+    // by binding a claim), those changes go together with the object.
+    const goesWhole = isOtherObject && firstByOthers === 0;
+    if (isSameContent(after, content, isObject, decoding) || goesWhole) {
       content = before;
       continue;
     }
     if (before === undefined || after === undefined || content === undefined) return undefined;
-    const versions = [before, after, content] as const;
-    const result = isObject ? mergeObjects(versions, decoding) : mergeBytes(versions);
-    if (result === undefined) return undefined;
-    for (const path of result.conflicts) conflicts.add(path);
-    if (new Set(versions.map(({ lease }) => lease)).size === versions.length)
-      conflicts.add('(lease)');
-    const lease: bigint = before.lease === after.lease ? content.lease : before.lease;
-    content = { ...content, value: result.value, lease };
+    const merged = mergeVersions([before, after, content], isObject, decoding);
+    if (merged === undefined) return undefined;
+    for (const path of merged.conflicts) conflicts.add(path);
+    content = merged.value;
   }
   return { value: content, conflicts: [...conflicts] };
 }
 
+/** Compares plain keys by value and lease, and objects by the fields that users set. */
+export function isSameContent(
+  a: Content,
+  b: Content,
+  isObject: boolean,
+  decoding: DecodeOptions,
+): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return isObject ? isSameObjectContent(a, b, decoding) : !differenceOf(a, b, 'lease');
+}
+
+/** Merges the value and the lease of a key, which counts as one more field. */
+function mergeVersions(
+  versions: Versions<KeyValue>,
+  isObject: boolean,
+  decoding: DecodeOptions,
+): Merged<KeyValue> | undefined {
+  const [before, after, now] = versions;
+  const merged = isObject ? mergeObjects(versions, decoding) : mergeBytes(versions);
+  if (merged === undefined) return undefined;
+  const hasThreeLeases = new Set(versions.map(({ lease }) => lease)).size === versions.length;
+  const lease = before.lease === after.lease ? now.lease : before.lease;
+  return {
+    value: { ...now, value: merged.value, lease },
+    conflicts: hasThreeLeases ? [...merged.conflicts, '(lease)'] : merged.conflicts,
+  };
+}
+
+/** Returns undefined for binary values that differ in all three versions. */
 function mergeBytes(versions: Versions<KeyValue>): Merged<Buffer> | undefined {
   const values = mapVersions(versions, ({ value }) => value);
   const [before, after, now] = values;

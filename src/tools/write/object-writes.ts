@@ -24,15 +24,24 @@ import type { KeySource } from '../sources/source.js';
 import { registryAbove } from './touched-keys.js';
 import type { KeyOutcome, PlannedWrite, WriteReport } from './write-report.js';
 
-/** Maximum number of prefixes of which it is remembered whether they are a registry. */
+/*
+ * Commands such as `import` and `edit` know only keys, but some keys are Kubernetes objects, and a
+ * plain put or deletion of an object can do harm in a running cluster. `apply-plan.ts` passes the
+ * writes of existing keys through this file, which sends a change of an object through the API
+ * server if there is one, and otherwise checks that writing it to etcd is safe.
+ */
+
+/**
+ * Maximum number of key prefixes for which it is cached whether an API server stores objects there.
+ */
 const MAX_KNOWN_PREFIXES = 10_000;
 const NOT_SERVED = 'cannot be written through the API server; --kubeconfig=none writes it to etcd';
 
-/** The part of the write operation that these rules use. */
+/** The part of the `Writer` of `apply-plan.ts` that these rules use. */
 interface KeyWriter {
   readonly report: WriteReport;
   keys(batches: { writes: PlannedWrite[] }[]): Promise<void>;
-  tell(outcomes: readonly KeyOutcome[]): Promise<void>;
+  record(outcomes: readonly KeyOutcome[]): Promise<void>;
 }
 
 interface Cluster {
@@ -41,12 +50,20 @@ interface Cluster {
   readonly apiServer: ApiServer | undefined;
 }
 
-/** Applies the rules for existing Kubernetes objects to a plan that knows only keys, such as an import. */
+type Put = PlannedWrite & { readonly content: NonNullable<PlannedWrite['content']> };
+/** A write that is left for etcd, or the outcome of one that has been dealt with. */
+type Step = PlannedWrite | KeyOutcome;
+
+function refused(key: Buffer, reason: string): KeyOutcome {
+  return { key, result: 'refused', reason };
+}
+
+/** Sorts out the writes of one plan that would change or delete existing Kubernetes objects. */
 export class ObjectWrites {
   readonly #writer: KeyWriter;
   readonly #options: Cluster;
   readonly #registries = new Map<string, Registry | undefined>();
-  readonly #doomed = new Map<Registry, ObjectSet>();
+  readonly #toDelete = new Map<Registry, ObjectSet>();
   readonly #checks = new Map<Registry, HarmCheck>();
 
   constructor(writer: KeyWriter, options: Cluster) {
@@ -54,7 +71,10 @@ export class ObjectWrites {
     this.#options = options;
   }
 
-  /** Returns what is left to write to etcd. Deletions wait for {@link finish}. */
+  /**
+   * Returns the writes that go to etcd directly. The others have been made through the API server
+   * or refused, except for deletions, which wait for {@link finish}.
+   */
   async others(writes: readonly PlannedWrite[]): Promise<PlannedWrite[]> {
     const others: PlannedWrite[] = [];
     for (const write of writes) {
@@ -62,71 +82,79 @@ export class ObjectWrites {
         write.notAfter === 0 || write.isChecked ? [] : possiblePrefixes(write.key.toString());
       const now = prefixes.length === 0 ? undefined : await this.#registryAmong(prefixes);
       const step = now === undefined ? write : await this.#stepFor(write, now);
-      if (step !== undefined && 'result' in step) await this.#writer.tell([step]);
+      if (step !== undefined && 'result' in step) await this.#writer.record([step]);
       else if (step !== undefined) others.push(step);
     }
     return others;
   }
 
-  /** Makes the deletions, now that the written objects no longer use what goes. */
+  /**
+   * Deletes objects. That comes last, because the written objects may have referred to them before.
+   */
   async finish(): Promise<void> {
-    for (const [now, objects] of this.#doomed)
+    for (const [now, objects] of this.#toDelete)
       await deleteObjects(objects.all(), { ...this.#options, now }, this.#writer);
   }
 
-  async #stepFor(
-    write: PlannedWrite,
-    now: Registry,
-  ): Promise<PlannedWrite | KeyOutcome | undefined> {
+  /** Returns undefined for a deletion, which is put off until {@link finish}. */
+  async #stepFor(write: PlannedWrite, now: Registry): Promise<Step | undefined> {
     const { key, content, notAfter = Infinity, isExact } = write;
-    const { apiServer, decoding } = this.#options;
     const current = await now.get(key.toString().slice(now.prefix.length));
+    // An unreadable value cannot be checked, and what Kubernetes makes again by itself need not be.
     if (current === undefined || current.fault !== undefined || isRemade(current)) return write;
     const { modRevision, value } = current.keyValue;
-    // The guard of the write has the last word on these.
-    if (
-      (isExact ? modRevision !== notAfter : modRevision > notAfter) ||
-      content?.value.equals(value)
-    )
-      return write;
-    if (content === undefined) {
-      const objects = this.#doomed.get(now) ?? new ObjectSet();
-      objects.add(current);
-      return void this.#doomed.set(now, objects);
-    }
+    // The conditional write will leave such a key alone, and report it as newer or as unchanged.
+    const isNewer = isExact ? modRevision !== notAfter : modRevision > notAfter;
+    if (isNewer || content?.value.equals(value)) return write;
+    if (content !== undefined) return this.#stepForUpdate({ ...write, content }, current, now);
+    const objects = this.#toDelete.get(now) ?? new ObjectSet();
+    objects.add(current);
+    this.#toDelete.set(now, objects);
+    return undefined;
+  }
+
+  async #stepForUpdate(write: Put, current: StoredObject, now: Registry): Promise<Step> {
+    const { key, content, isExact } = write;
+    const { apiServer, decoding } = this.#options;
+    const { modRevision } = current.keyValue;
     const wanted = now.objectOf({ ...current.keyValue, ...content }, modRevision);
-    const refused = (reason: string): KeyOutcome => ({ key, result: 'refused', reason });
     if (wanted === undefined || wanted.fault !== undefined)
-      return apiServer ? refused(NOT_SERVED) : write;
-    // An edit of this very revision means every field, also in the status.
+      return apiServer ? refused(key, NOT_SERVED) : write;
+    // An exact write, as from `edit`, is made for this very revision. The user then means every field,
+    // also those of the status.
     if (isExact && apiServer === undefined) return write;
     if (!isSameObject(wanted, current)) {
       if (await this.#mayReplace(wanted, current, now)) return write;
       return refused(
+        key,
         `is another object now; if that may go with all that it owns and stores, first run: ${kubectlCommand('delete', current, apiServer?.flags)}`,
       );
     }
     const isSame = isSameObjectContent(wanted.keyValue, current.keyValue, decoding);
-    if (
-      isExact &&
-      (isSame ||
-        !isSameValue(contentOf(wanted, decoding).status, contentOf(current, decoding).status))
-    )
-      return refused(NOT_SERVED);
+    // The API server would drop an edit of the status, or of the fields that it sets itself.
+    const statusOf = (object: StoredObject) => contentOf(object, decoding).status;
+    if (isExact && (isSame || !isSameValue(statusOf(wanted), statusOf(current))))
+      return refused(key, NOT_SERVED);
     if (isSame) return { key, result: 'unchanged', revision: modRevision };
-    if (apiServer === undefined) {
-      const updated =
-        refusalIfImmutable(wanted, current, decoding) ?? directUpdate(wanted, current, decoding);
-      if (typeof updated === 'string') return refused(`is not written: ${updated}`);
-      return {
-        ...write,
-        content: { ...content, value: updated },
-        notAfter: modRevision,
-        isExact: true,
-      };
-    }
-    const change = { now, current, wanted };
-    if (!isServable(change)) return refused(NOT_SERVED);
+    if (apiServer !== undefined) return this.#updateThrough(apiServer, { now, current, wanted });
+    // Both functions return a text if they refuse the change.
+    const updated =
+      refusalIfImmutable(wanted, current, decoding) ?? directUpdate(wanted, current, decoding);
+    if (typeof updated === 'string') return refused(key, `is not written: ${updated}`);
+    return {
+      ...write,
+      content: { ...content, value: updated },
+      notAfter: modRevision,
+      isExact: true,
+    };
+  }
+
+  async #updateThrough(
+    apiServer: ApiServer,
+    change: { now: Registry; current: StoredObject; wanted: StoredObject },
+  ): Promise<KeyOutcome> {
+    const { key } = change.current.keyValue;
+    if (!isServable(change)) return refused(key, NOT_SERVED);
     const { isDryRun } = this.#writer.report;
     let revision: number | undefined;
     let refusal = await apiServer.refusalOf(change);
@@ -134,11 +162,14 @@ export class ObjectWrites {
       refusal ??= await apiServer.write(change, (at) => {
         revision = at;
       });
-    if (refusal !== undefined) return refused(`is not written: ${refusal}`);
+    if (refusal !== undefined) return refused(key, `is not written: ${refusal}`);
     return { key, result: 'written', revision, ...(isDryRun && { change: 'replaced' }) };
   }
 
-  /** Whether a put is all that it takes to give the key another UID. */
+  /**
+   * Whether an object may be replaced by one with another UID in a single put. That is not so if
+   * the present object must be deleted first, or if its loss would do harm.
+   */
   async #mayReplace(wanted: StoredObject, current: StoredObject, now: Registry): Promise<boolean> {
     const check =
       this.#checks.get(now) ??
@@ -154,6 +185,7 @@ export class ObjectWrites {
     return !verdicts.some(({ refusal, deletesFirst }) => refusal !== undefined || deletesFirst);
   }
 
+  /** Returns the objects below the first of these prefixes that an API server uses, if any. */
   async #registryAmong(prefixes: readonly string[]): Promise<Registry | undefined> {
     const { cluster, decoding } = this.#options;
     for (const prefix of prefixes) {
@@ -173,45 +205,49 @@ export class ObjectWrites {
 }
 
 /**
- * Deletes the objects that nothing needs any more. Each gets a revision of its own, as Kubernetes
- * requires.
+ * Deletes objects, except those that are still needed. Each deletion gets a revision of its own,
+ * because the watches of Kubernetes expect that of every change.
  */
 export async function deleteObjects(
   objects: readonly StoredObject[],
   options: DeletionOptions,
   writer: KeyWriter,
 ): Promise<void> {
-  const { now, apiServer } = options;
   const { isDryRun, objects: restores } = writer.report;
+  // A dry run has not written the restored objects, so the check must be told about them.
   const planned = isDryRun ? restores.flatMap(({ plan }) => [...plan.writes.keys()]) : [];
-  const refused = await refusedDeletions(objects, { ...options, planned });
-  /** What the objects use that have stayed against the plan. */
+  const refusals = await refusedDeletions(objects, { ...options, planned });
+  /** The paths of what is used by objects whose deletion has failed. */
   const needed = new Set<string>();
   for (const object of deletionOrder(objects)) {
-    const { key } = object.keyValue;
-    const leftBefore = writer.report.notWritten.length;
-    const change = { now, current: object, wanted: undefined };
-    const found = await now.get(object.path);
-    const reason =
-      refused.get(object) ??
+    const failuresBefore = writer.report.notWritten.length;
+    const refusal =
+      refusals.get(object) ??
       (needed.has(object.path) ? 'an object that needs it has stayed' : undefined);
-    if (found === undefined) await writer.tell([{ key, result: 'unchanged' }]);
-    else if (reason !== undefined)
-      await writer.tell([{ key, result: 'refused', reason: `is not deleted: ${reason}` }]);
-    else if (apiServer !== undefined && isServable(change) && !isDryRun)
-      await writer.tell([await deleteThrough(apiServer, object, now)]);
-    else {
-      // The object's status may have changed since the plan was made.
-      const { keyValue } = isSameObjectContent(object.keyValue, found.keyValue, now.options)
-        ? found
-        : object;
-      await writer.keys([
-        { writes: [{ key, content: undefined, notAfter: keyValue.modRevision, isChecked: true }] },
-      ]);
-    }
-    if (writer.report.notWritten.length === leftBefore) continue;
+    await deleteObject(object, refusal, options, writer);
+    if (writer.report.notWritten.length === failuresBefore) continue;
     for (const path of [...object.uses, ...containersOf(object)]) needed.add(path);
   }
+}
+
+/** @param refusal the reason why the object must stay, if there is one */
+async function deleteObject(
+  object: StoredObject,
+  refusal: string | undefined,
+  { now, apiServer }: DeletionOptions,
+  writer: KeyWriter,
+): Promise<void> {
+  const { key } = object.keyValue;
+  const found = await now.get(object.path);
+  if (found === undefined) return writer.record([{ key, result: 'unchanged' }]);
+  if (refusal !== undefined) return writer.record([refused(key, `is not deleted: ${refusal}`)]);
+  const change = { now, current: object, wanted: undefined };
+  if (apiServer !== undefined && isServable(change) && !writer.report.isDryRun)
+    return writer.record([await deleteThrough(apiServer, object, now)]);
+  // A new status since the plan was made does not stop the deletion, whereas any other change does.
+  const isSame = isSameObjectContent(object.keyValue, found.keyValue, now.options);
+  const notAfter = (isSame ? found : object).keyValue.modRevision;
+  return writer.keys([{ writes: [{ key, content: undefined, notAfter, isChecked: true }] }]);
 }
 
 async function deleteThrough(
@@ -230,7 +266,6 @@ async function deleteThrough(
       left && 'is marked for deletion, and goes when Kubernetes has cleaned up after it';
     return { key, result: revision === undefined ? 'unchanged' : 'written', revision, reason };
   }
-  if (refusal !== undefined)
-    return { key, result: 'refused', reason: `is not deleted: ${refusal}` };
+  if (refusal !== undefined) return refused(key, `is not deleted: ${refusal}`);
   return { key, result: 'written', revision, reason: 'was deleted, and has been made again' };
 }

@@ -1,7 +1,6 @@
 import { keyBytes, keyText } from '../../base/bytes.js';
-import { differenceOf } from '../../base/key-join.js';
 import { FROM_KEY_END } from '../../base/key-range.js';
-import { shownKey, shownText } from '../../base/shown-key.js';
+import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { decodeValue } from '../decoding/decode-value.js';
@@ -24,67 +23,59 @@ import {
 } from '../kubernetes/objects/stored-object.js';
 import { extendTo, partsIn } from '../sources/abilities.js';
 import { requireStates } from '../sources/gaps.js';
-import { type KeySource, keyAt } from '../sources/source.js';
-import { withoutChanges } from './merge-changes.js';
+import { type KeySource, keyAt, type SourceRevisions } from '../sources/source.js';
+import { type JudgeOptions, KeyJudge, type KeySides } from './judge-key.js';
 import {
   type ChosenChanges,
   findTouchedKeys,
+  type RevisionRun,
   registryAbove,
   type TouchedKey,
   type TouchedKeys,
 } from './touched-keys.js';
 
+/*
+ * Makes the plan of `revert`, and of `undelete` when that takes back deletions. `touched-keys.ts`
+ * finds the keys of the chosen revisions. This file reads each of them as it was before and as it
+ * is now, and `judge-key.ts` decides what becomes of it. Kubernetes objects are then planned
+ * together, because they depend on each other. Nothing is written here: `apply-revert.ts` turns the
+ * plan into writes.
+ */
+
 /** Number of keys whose values are held at the same time. */
 const BATCH_KEYS = 64;
-/** So many keys of one revision are first tried as a range. */
+/** If this many keys are wanted at the same revision, they are first read as one range. */
 const MIN_RANGE_KEYS = 8;
-/** A conflict names at most this many fields. */
-const MAX_NAMED_FIELDS = 5;
-/** A larger value is not merged just to find out whether to advise that. */
-const MAX_TRIED_BYTES = 64 * 1024;
 const UNVALIDATED = 'no API server has validated the merged object; --kubeconfig does that';
 
-export interface RevertOptions extends ChosenChanges {
-  /** The cluster that is changed. Except with `onlyDeletions`, it is also the source. */
-  readonly into: KeySource;
-  /** Whether keys that have changed again are reset too. Default: false. */
-  readonly overwrites?: boolean | undefined;
-  /** Whether only the changed fields of such keys go back. `overwrites` then settles conflicts of fields. */
-  readonly merges?: boolean | undefined;
+export interface RevertOptions extends ChosenChanges, JudgeOptions {
   readonly apiServer?: ApiServer | undefined;
   /** Whether keys are taken from live leases, as they are with `overwrites`. Default: false. */
   readonly takesLeased?: boolean | undefined;
-  /** The `revision` of a plan that the user has agreed to. A later change is always a conflict. */
-  readonly agreedAt?: number | undefined;
-  /** What happens to a key whose lease is gone, as in a restore. Default: it is left out. */
-  readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
   /** Whether deleted objects that the restored ones need are restored too. Default: false. */
   readonly addsDependencies?: boolean | undefined;
   readonly nowMillis: number;
 }
 
 /** What becomes of one key. */
-export interface RevertStep {
-  readonly key: Buffer;
-  /** Undefined if the key did not exist before. */
-  readonly wanted: KeyValue | undefined;
-  readonly current: KeyValue | undefined;
-  /** `conflict`: it has changed again. `refused`: the object must not be deleted. */
+export interface RevertStep extends KeySides {
+  /**
+   * `conflict`: the key has changed again, and stays. `refused`: the key is an object that the chosen
+   * changes have created, but deleting it would do harm.
+   */
   readonly kind: 'write' | 'unchanged' | 'conflict' | 'refused';
-  /** For the last two kinds: the rest of a sentence that begins with the key. */
+  /** For a conflict or a refusal: the rest of a sentence that begins with the key. */
   readonly reason?: string | undefined;
-  /** Whether `wanted` has later changes in it. */
+  /** Whether `wanted` is the result of a merge, and so has later changes in it. */
   readonly isMerged?: boolean;
 }
-
-type Judgement = Pick<RevertStep, 'kind'> & Partial<RevertStep>;
 
 /** The part of a plan for Kubernetes objects. */
 interface ObjectRevert {
   readonly steps: readonly RevertStep[];
   /** Brings back the earlier objects, and what was deleted with them. */
   readonly restore: RestorePlan | undefined;
-  /** The objects that were created. */
+  /** Deletes the objects that the chosen changes have created. */
   readonly deletion?: DeletionOptions & { readonly objects: readonly StoredObject[] };
 }
 
@@ -96,29 +87,10 @@ export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
   const { source, into, runs } = options;
   if (runs[0] !== undefined) await extendTo(source, runs[0].first - 1);
   const revisions = await source.revisions();
-  const { current, compacted } = revisions;
-  const [first = current + 1, last = 0] = [runs[0]?.first, runs.at(-1)?.last];
-  if (last > current) {
-    throw new ToolError(
-      'failed',
-      `revision ${last} does not exist yet; the current one is ${current}`,
-    );
-  }
-  if (first <= Math.max(1, compacted)) {
-    const reason =
-      compacted === 0
-        ? 'is the empty store'
-        : `cannot be taken back: what was before revision ${compacted} is compacted`;
-    throw new ToolError('failed', `revision ${first} ${reason}`, {
-      hint:
-        compacted === 0
-          ? undefined
-          : '--from adds backups or a data directory that have it; "etcdkit undelete --overwrite --from" takes earlier values from any snapshot',
-    });
-  }
+  requireInHistory(runs, revisions);
   requireStates(revisions, runs);
   const touched = await findTouchedKeys(options, revisions);
-  const revision = into === source ? current : (await into.revisions()).current;
+  const revision = into === source ? revisions.current : (await into.revisions()).current;
   const comparison = new Comparison(options, touched, revision);
   return {
     options,
@@ -126,8 +98,27 @@ export async function planRevert(options: RevertOptions): Promise<RevertPlan> {
     touched: touched.keys,
     routineCount: touched.routineCount,
     objects: await comparison.planObjects(),
-    steps: () => comparison.steps(false),
+    steps: () => comparison.steps('plain keys'),
   };
+}
+
+/** @throws ToolError if a chosen revision is in the future, or if the state before it is gone */
+function requireInHistory(
+  runs: readonly RevisionRun[],
+  { current, compacted }: SourceRevisions,
+): void {
+  const first = runs[0]?.first ?? current + 1;
+  const last = runs.at(-1)?.last ?? 0;
+  if (last > current) {
+    const message = `revision ${last} does not exist yet; the current one is ${current}`;
+    throw new ToolError('failed', message);
+  }
+  if (first > Math.max(1, compacted)) return;
+  if (compacted === 0) throw new ToolError('failed', `revision ${first} is the empty store`);
+  const message = `revision ${first} cannot be taken back: what was before revision ${compacted} is compacted`;
+  throw new ToolError('failed', message, {
+    hint: '--from adds backups or a data directory that have it; "etcdkit undelete --overwrite --from" takes earlier values from any snapshot',
+  });
 }
 
 export interface RevertPlan {
@@ -135,9 +126,13 @@ export interface RevertPlan {
   /** The revision of the cluster with which the keys were compared. */
   readonly revision: number;
   readonly touched: TouchedKeys['keys'];
+  /** The number of changes in the chosen revisions that are left to Kubernetes. */
   readonly routineCount: number;
   readonly objects: ObjectRevert;
-  /** Yields the keys that are no objects, in order. The plan holds no values of them. */
+  /**
+   * Yields the steps for the plain keys, sorted by key. There may be a million of them, so the plan
+   * holds no values, and each call reads the keys again.
+   */
   steps(): AsyncGenerator<RevertStep[]>;
 }
 
@@ -146,7 +141,8 @@ class Comparison {
   readonly revision: number;
   readonly #options: RevertOptions;
   readonly #touched: TouchedKeys;
-  /** Undefined if the source has no Kubernetes objects. */
+  readonly #judge: KeyJudge;
+  /** Reads the objects of the source. Undefined if the source has no Kubernetes objects. */
   readonly #past: Registry | undefined;
   /** The last directory that was found to belong to no API server. */
   #plainDirectory: string | undefined;
@@ -155,12 +151,14 @@ class Comparison {
     this.#options = options;
     this.#touched = touched;
     this.revision = revision;
+    this.#judge = new KeyJudge(options, (keyValue) => this.#objectOf(keyValue));
     const { registry } = touched;
     if (registry !== undefined)
       this.#past = new Registry(options.source, registry, options.decoding);
   }
 
-  async *steps(ofObjects: boolean): AsyncGenerator<RevertStep[]> {
+  async *steps(part: 'plain keys' | 'objects'): AsyncGenerator<RevertStep[]> {
+    const ofObjects = part === 'objects';
     const { source, into, signal } = this.#options;
     const all = [...this.#touched.keys].filter(([, { isObject }]) => isObject === ofObjects);
     all.sort(([a], [b]) => (a < b ? -1 : 1));
@@ -170,7 +168,7 @@ class Comparison {
       const [wanted, current] = await Promise.all([
         readKeys(
           source,
-          some.map(([key, { stretches }]) => [key, stretches[0].base]),
+          some.map(([key, { changeRanges }]) => [key, changeRanges[0].base]),
         ),
         readKeys(
           into,
@@ -179,29 +177,30 @@ class Comparison {
       ]);
       const steps: RevertStep[] = [];
       for (const [key, touched] of some) {
-        const earlier = await this.#withoutDeletion(wanted.get(key), touched);
+        const earlier = await this.#beforeDeletionBegan(wanted.get(key), touched);
         const sides = { key: keyBytes(key), wanted: earlier, current: current.get(key) };
         if (!ofObjects) await this.#requirePlain(sides.wanted ?? sides.current);
-        const step = { ...sides, ...(await this.#judge(sides, touched)) };
+        const step = { ...sides, ...(await this.#judge.judge(sides, touched)) };
         steps.push(await this.#withLastStatus(step, touched));
       }
       yield steps;
     }
   }
 
+  /** Plans the restore of the earlier objects, and the deletion of those that were created. */
   async planObjects(): Promise<ObjectRevert> {
     const { into, decoding, apiServer } = this.#options;
     const past = this.#past;
     if (past === undefined) return { steps: [], restore: undefined };
     const now = new Registry(into, past.prefix, decoding);
     const steps: RevertStep[] = [];
-    for await (const batch of this.steps(true)) steps.push(...batch);
-    const doomed = new Map<RevertStep, StoredObject>();
+    for await (const batch of this.steps('objects')) steps.push(...batch);
+    const toDelete = new Map<RevertStep, StoredObject>();
     for (const step of steps.filter(({ kind, wanted }) => kind === 'write' && !wanted)) {
       const object = step.current && now.objectOf(step.current, 0);
-      if (object !== undefined) doomed.set(step, object);
+      if (object !== undefined) toDelete.set(step, object);
     }
-    const created = [...doomed.values()];
+    const created = [...toDelete.values()];
     const restore = await this.#planRestore(steps, {
       past,
       now,
@@ -216,7 +215,7 @@ class Comparison {
     });
     return {
       steps: steps.map((step) => {
-        const object = doomed.get(step);
+        const object = toDelete.get(step);
         const reason = object && refused.get(object);
         return reason ? { ...step, kind: 'refused', reason: `was created, and ${reason}` } : step;
       }),
@@ -232,6 +231,7 @@ class Comparison {
     const { nowMillis, apiServer, overwrites, merges, addsDependencies = false } = this.#options;
     const objects = new ObjectSet();
     const merged: StoredObject[] = [];
+    /** The keys that the restore must not bring along, because their own step does not write them. */
     const kept = new Set<string>();
     for (const { kind, key, wanted, isMerged } of steps) {
       const object =
@@ -244,13 +244,15 @@ class Comparison {
     const judged = objects.all();
     const chosen = new Set(judged.map(({ path }) => path));
     const found = await pastObjectsOfRange(state, objects, (key) => !kept.has(keyText(key)), true);
-    // The search for what they owned and contained has also found other versions of them.
+    // The search for dependents may have found other versions of the chosen objects too. The
+    // versions that were judged, and perhaps merged, take their place.
     for (const object of judged) if (!object.isTerminating) found.objects.add(object);
     await dropPresentDependents(found.objects, chosen, state.now);
     const settings = {
       nowMillis,
       apiServer,
       addsDependencies,
+      // Conflicts have been sorted out, so the objects that are left may replace the present ones.
       overwrites: true,
       skipsReplaced: false,
     };
@@ -272,8 +274,12 @@ class Comparison {
     return this.#touched.keys.get(keyText(key))?.state ?? 0;
   }
 
-  /** If only the end of a deletion is chosen, its beginning is taken back too. */
-  async #withoutDeletion(
+  /**
+   * The user may have chosen only the revision that removed an object. Before it, the object was
+   * already marked for deletion, and Kubernetes would remove it again. So this returns the object
+   * from before the mark, and moves the revisions in `touched` back to there.
+   */
+  async #beforeDeletionBegan(
     wanted: KeyValue | undefined,
     touched: TouchedKey,
   ): Promise<KeyValue | undefined> {
@@ -285,7 +291,10 @@ class Comparison {
     return earlier.keyValue;
   }
 
-  /** With an earlier status, the controller of a deleted object would do its work again. */
+  /**
+   * Gives an object that comes back the status that it had just before its deletion. With an older
+   * status, its controller would do finished work again.
+   */
   async #withLastStatus(step: RevertStep, { beforeDeletion }: TouchedKey): Promise<RevertStep> {
     const { kind, key, wanted } = step;
     if (kind !== 'write' || wanted === undefined || beforeDeletion === undefined) return step;
@@ -299,8 +308,9 @@ class Comparison {
   }
 
   /**
-   * A restore replaces the objects as they are now, but they were judged at an earlier revision.
-   * @throws ToolError if one of them has changed in between
+   * The objects were judged at one revision, and the restore has read them again a moment later. It
+   * would overwrite a change that was made in between, and that nobody has judged.
+   * @throws ToolError if there is such a change
    */
   async #requireAsJudged(
     steps: readonly RevertStep[],
@@ -308,65 +318,19 @@ class Comparison {
   ): Promise<void> {
     const { into, decoding } = this.#options;
     const judged = new Map(steps.map(({ key, current }) => [keyText(key), current]));
-    const isEnding = (one: KeyValue | undefined) => one && now.objectOf(one, 0)?.isTerminating;
+    const isTerminating = (one: KeyValue | undefined) => one && now.objectOf(one, 0)?.isTerminating;
     for (const [{ keyValue }, modRevision] of writes) {
       const { key } = keyValue;
       const before = judged.get(keyText(key));
       if (!judged.has(keyText(key)) || modRevision === (before?.modRevision ?? 0)) continue;
       const after = modRevision === 0 ? undefined : await keyAt(into, key, modRevision);
       if (before && after && isSameObjectContent(before, after, decoding)) continue;
-      // A deletion that has begun goes on.
-      if (isEnding(before) && (after === undefined || isEnding(after))) continue;
+      // A deletion that had begun before may have made progress, which loses nothing.
+      if (isTerminating(before) && (after === undefined || isTerminating(after))) continue;
       throw new ToolError('failed', `${shownKey(key)} has changed while the plan was made`, {
         hint: 'nothing was changed; repeat the command',
       });
     }
-  }
-
-  async #judge(
-    { key, wanted, current }: Pick<RevertStep, 'key' | 'wanted' | 'current'>,
-    touched: TouchedKey,
-  ): Promise<Judgement> {
-    const { stretches, foreign, lastForeign, lastOwn, isObject } = touched;
-    const last = stretches.at(-1)?.last ?? 0;
-    const { source, into, overwrites, merges, onlyDeletions, lostLeases, decoding } = this.#options;
-    const isSame = (a: KeyValue | undefined, b: KeyValue | undefined): boolean => {
-      if (a === undefined || b === undefined) return a === b;
-      return isObject ? isSameObjectContent(a, b, decoding) : !differenceOf(a, b, 'lease');
-    };
-    if (isSame(wanted, current)) return { kind: 'unchanged' };
-    // This is how an earlier run has written the key.
-    const isDropped = lostLeases === 'drop' && wanted && isSame({ ...wanted, lease: 0n }, current);
-    if (isDropped && (await into.leaseSeconds(wanted.lease)) === undefined)
-      return { kind: 'unchanged' };
-    if (lastForeign > (this.#options.agreedAt ?? Infinity))
-      return { kind: 'conflict', reason: `was changed again at revision ${lastForeign}` };
-    if (onlyDeletions)
-      return current && !overwrites
-        ? { kind: 'conflict', reason: 'exists again' }
-        : { kind: 'write' };
-    const hasLaterChanges = foreign > 0 || lastOwn > 0;
-    if (!hasLaterChanges || (foreign > 0 && overwrites && !merges)) return { kind: 'write' };
-    if (foreign > last && stretches.length === 1) {
-      const after = await keyAt(source, key, last);
-      // The later changes have cancelled each other out.
-      if (isSame(after, current)) return { kind: 'write' };
-      // The object that has replaced the wanted one is gone, which is the first half of this revert.
-      const [earlier, successor] = [wanted, after].map((one) => this.#objectOf(one));
-      if (!current && earlier && successor && !isSameObject(earlier, successor))
-        return { kind: 'write' };
-    }
-    // What Kubernetes has set meanwhile, such as the node of a pod, stays in any case.
-    const mayMerge = merges || foreign === 0;
-    const isTried = mayMerge || (current?.value.length ?? 0) <= MAX_TRIED_BYTES;
-    const merged = isTried ? await withoutChanges(key, current, touched, this.#options) : undefined;
-    const isSettled = merged?.conflicts.length === 0 || overwrites;
-    if (!mayMerge || !isSettled)
-      return { kind: 'conflict', reason: conflictText(touched, merged?.conflicts, mayMerge) };
-    if (merged === undefined) return { kind: 'write' };
-    return isSame(merged.value, current)
-      ? { kind: 'unchanged' }
-      : { kind: 'write', wanted: merged.value, isMerged: foreign > 0 };
   }
 
   #objectOf(keyValue: KeyValue | undefined): StoredObject | undefined {
@@ -374,7 +338,11 @@ class Comparison {
     return object?.fault === undefined ? object : undefined;
   }
 
-  /** @throws ToolError if the key belongs to a second API server */
+  /**
+   * Several API servers can share one etcd, under different prefixes. The rules for objects are
+   * applied to one of them only, and the objects of another must not be written as plain keys.
+   * @throws ToolError if the key belongs to a second API server
+   */
   async #requirePlain(keyValue: KeyValue | undefined): Promise<void> {
     if (keyValue === undefined || this.#touched.registry === undefined) return;
     const directory = keyValue.key.toString().replace(/[^/]*$/, '');
@@ -389,27 +357,11 @@ class Comparison {
 }
 
 /**
- * Says who is in the way, in which fields, and which flags settle that.
- * @param fields those that were changed again; undefined if the values cannot be merged
+ * Removes dependents from a restore if the cluster has an object of their name. A dependent, such
+ * as the ReplicaSet of a chosen Deployment, was not chosen itself, and so must not replace
+ * anything. If the present object has another UID, the dependent's own dependents are removed too,
+ * because their owner does not come back.
  */
-function conflictText(
-  { foreign, lastOwn, isForeignNet }: TouchedKey,
-  fields: readonly string[] | undefined,
-  isMerging: boolean,
-): string {
-  const again =
-    foreign === 0
-      ? `was changed again by Kubernetes at revision ${lastOwn}`
-      : `was changed again ${isForeignNet ? 'by' : 'at'} revision ${foreign}`;
-  if (fields === undefined)
-    return `${again}${isMerging ? ', and cannot be merged' : ''}; --overwrite resets the whole key`;
-  if (fields.length === 0) return `${again}, in other fields; --merge keeps those`;
-  const names = fields.slice(0, MAX_NAMED_FIELDS).map((path) => shownText(path || '(all)'));
-  const flags = foreign === 0 ? '--overwrite' : '--merge --overwrite';
-  return `${again}${foreign === 0 ? '' : ' or later'}, in the same fields: ${names.join(', ')}; ${flags} takes those back and keeps the rest`;
-}
-
-/** What only comes along with a chosen object replaces nothing, and so may leave its own dependents behind. */
 async function dropPresentDependents(
   objects: ObjectSet,
   chosen: ReadonlySet<string>,
@@ -432,7 +384,7 @@ async function dropPresentDependents(
   }
 }
 
-/** Reads keys, which are in order, each at its revision. */
+/** Reads keys, each at its own revision. The keys must be sorted. */
 async function readKeys(
   source: KeySource,
   wanted: readonly (readonly [key: string, revision: number])[],
@@ -440,22 +392,36 @@ async function readKeys(
   const byRevision = new Map<number, string[]>();
   for (const [key, revision] of wanted) addTo(byRevision, revision, key);
   const found = new Map<string, KeyValue | undefined>();
-  const read = async ([revision, keys]: [number, string[]]): Promise<void> => {
-    let unread = keys;
-    // Backups find single keys sooner, and a log would leave out of a range what it does not know.
-    const isStored = partsIn(source, revision + 1, revision + 1)[0]?.isLive === false;
-    if (keys.length >= MIN_RANGE_KEYS && !isStored) {
-      const rangeEnd = Buffer.concat([keyBytes(keys.at(-1) ?? ''), FROM_KEY_END]);
-      const range = { key: keyBytes(keys[0] ?? ''), rangeEnd };
-      const { keyValues, rest } = await source.page({ range, revision, limit: keys.length });
-      for (const keyValue of keyValues) {
-        if (keys.includes(keyText(keyValue.key))) found.set(keyText(keyValue.key), keyValue);
-      }
-      unread = rest === undefined ? [] : keys.filter((key) => key >= keyText(rest.key));
-    }
-    const values = await Promise.all(unread.map((key) => keyAt(source, keyBytes(key), revision)));
-    for (const [index, key] of unread.entries()) found.set(key, values[index]);
-  };
-  await Promise.all([...byRevision].map(read));
+  await Promise.all(
+    [...byRevision].map(async ([revision, keys]) => {
+      const unread = await readAsRange(source, keys, revision, found);
+      const values = await Promise.all(unread.map((key) => keyAt(source, keyBytes(key), revision)));
+      for (const [index, key] of unread.entries()) found.set(key, values[index]);
+    }),
+  );
   return found;
+}
+
+/**
+ * Adds sorted keys to `found` with one request for the range from the first to the last, where that
+ * pays. Returns the keys that still have to be read one by one.
+ */
+async function readAsRange(
+  source: KeySource,
+  keys: readonly string[],
+  revision: number,
+  found: Map<string, KeyValue | undefined>,
+): Promise<readonly string[]> {
+  // Backups find single keys sooner than a range. And a log would silently leave a key whose value it
+  // does not know out of a range, whereas the read of that single key fails.
+  const isStored = partsIn(source, revision + 1, revision + 1)[0]?.isLive === false;
+  if (keys.length < MIN_RANGE_KEYS || isStored) return keys;
+  const rangeEnd = Buffer.concat([keyBytes(keys.at(-1) ?? ''), FROM_KEY_END]);
+  const range = { key: keyBytes(keys[0] ?? ''), rangeEnd };
+  const { keyValues, rest } = await source.page({ range, revision, limit: keys.length });
+  for (const keyValue of keyValues) {
+    if (keys.includes(keyText(keyValue.key))) found.set(keyText(keyValue.key), keyValue);
+  }
+  // Other keys in the range may have filled the page before it reached the last wanted ones.
+  return rest === undefined ? [] : keys.filter((key) => key >= keyText(rest.key));
 }

@@ -12,8 +12,10 @@ export interface SpanEnds {
 }
 
 /**
- * Returns the revisions between two ends, and says which one each time stands for. Changes whose
- * time is in doubt are included at the start, and left out at the end.
+ * Turns flags such as `--since` and `--end-rev` into the revisions that `revert` or `undelete` takes
+ * back, and tells the user which revision each time stands for. Times may be estimates. A change that
+ * may lie on either side of a time is included at the start of the span, and left out at its end.
+ * The result is empty if nothing has changed in the span.
  * @throws ToolError
  */
 export async function runsBetween(

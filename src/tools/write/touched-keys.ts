@@ -2,6 +2,7 @@ import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { boundsOf, isWithin } from '../../base/range-bounds.js';
 import { ToolError } from '../../base/tool-error.js';
 import { isEtcdError } from '../../protocol/proto/errors.js';
+import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { matchesContent } from '../decoding/content-match.js';
 import { type DecodeOptions, decodeValue } from '../decoding/decode-value.js';
 import { parseObjectKey } from '../decoding/object-key.js';
@@ -31,11 +32,25 @@ import {
   type SourceRevisions,
 } from '../sources/source.js';
 
+/*
+ * The first step of a revert. The user has chosen some revisions, and this file reads the history
+ * from there to the present, to find the keys that those revisions have changed. For each key it
+ * notes which changes are to be taken back ("chosen"), and whether other changes came later and
+ * have to stay. It keeps revisions and no values, so that a million keys fit into memory.
+ * `revert-plan.ts` then decides what becomes of each key. DESIGN.md follows an example.
+ */
+
 /** Maximum number of keys that one plan takes back. Each takes about 300 bytes of memory. */
 const MAX_KEYS = 1_000_000;
-/** If backups have more revisions than this after the chosen ones, only their net result is read. */
+/**
+ * If more revisions than this lie in backups after the chosen ones, they are not read one by one.
+ * Each touched key is only compared before and after them.
+ */
 const MAX_LATER_REVISIONS = 10_000;
-/** Number of states from which on deleted objects share one, although unseen changes lie between. */
+/**
+ * Each state from before a deletion has to be searched for what the deleted objects owned. Beyond
+ * this many states, deletions share a state even if revisions that were not read lie between them.
+ */
 const MAX_EXACT_STATES = 50;
 /** Number of keys that are read at the same time. */
 const CONCURRENT_READS = 32;
@@ -59,9 +74,11 @@ export function joinedRuns(all: readonly RevisionRun[]): RevisionRun[] {
 
 /** The changes to take back. */
 export interface ChosenChanges {
-  /** Has the history. */
+  /** The source whose history has the changes. */
   readonly source: KeySource;
-  /** In order, apart from each other, and above the compacted revision. */
+  /**
+   * The chosen revisions. The runs are sorted, do not touch, and lie above the compacted revision.
+   */
   readonly runs: readonly RevisionRun[];
   readonly range: SourceRange;
   /** Further limits the keys to these Kubernetes objects. */
@@ -72,29 +89,39 @@ export interface ChosenChanges {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Chosen changes of a key with nothing between them that has to stay. */
-interface Stretch {
-  /** A revision at which the key had the content from before them. */
+/**
+ * Chosen changes of one key that can be taken back in one step, because no change that has to stay
+ * lies between them. For changes at the revisions 4 and 6, `base` is 3 and `last` is 6.
+ */
+interface ChangeRange {
+  /** A revision at which the key still had its content from before these changes. */
   readonly base: number;
+  /** The revision of the last of these changes. */
   last: number;
 }
 
 /** A key with chosen changes. */
 export interface TouchedKey {
-  /** In order. Another one begins after each change that stays. */
-  readonly stretches: [Stretch, ...Stretch[]];
-  /** The first change after the first chosen one that is neither chosen nor routine; 0 if there is none. */
-  foreign: number;
-  /** Whether that change was made at `foreign` or before, which is all that is known. */
-  isForeignNet?: boolean;
-  /** The last such change. */
-  lastForeign: number;
-  /** The last change by Kubernetes, such as a scaling, that is more than a status; 0 if there is none. */
-  lastOwn: number;
+  /** The chosen changes, oldest first. A new range begins after each change that has to stay. */
+  readonly changeRanges: [ChangeRange, ...ChangeRange[]];
+  /**
+   * The revision at which a person or a program first changed the key again after a chosen change,
+   * or 0. Chosen changes and the routine work of Kubernetes do not count.
+   */
+  firstByOthers: number;
+  /** Whether that change was not read by itself, so that it may be older than `firstByOthers`. */
+  isFirstByOthersInGap?: boolean;
+  /** The revision of the last change of that sort, or 0. */
+  lastByOthers: number;
+  /**
+   * The revision at which Kubernetes last changed more than the status of the object, as an
+   * autoscaler does, or 0.
+   */
+  lastByKubernetes: number;
   readonly isObject: boolean;
-  /** The state in which to look for what the object needs and owns. */
+  /** The revision at which a restore looks for the objects that this one needs and owns. */
   state: number;
-  /** For an object with a chosen deletion: the last revision before that began. */
+  /** For an object whose deletion is chosen: the last revision before the deletion began. */
   beforeDeletion?: number;
 }
 
@@ -117,7 +144,10 @@ export function findTouchedKeys(
   return new Search(chosen).run(revisions);
 }
 
-/** Returns the beginning of a key below which there are namespaces, if there is one. */
+/**
+ * Returns the prefix under which a Kubernetes API server keeps a key, such as `/registry/`, or
+ * undefined if there is none. Such a prefix is recognized by the namespaces below it.
+ */
 export async function registryAbove(source: KeySource, key: string): Promise<string | undefined> {
   for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) {
     if (await isRegistry(source, key.slice(0, end + 1))) return key.slice(0, end + 1);
@@ -131,7 +161,10 @@ async function isRegistry(source: KeySource, prefix: string): Promise<boolean> {
   return first !== undefined && decodeValue(first.key, first.value) !== undefined;
 }
 
-/** A user who may only read some keys gets them back as they were. */
+/**
+ * A user who may read only some keys cannot look for namespaces. The keys of such a user count as
+ * plain keys, and are written back exactly as they were.
+ */
 function unlessDenied<T>(reading: Promise<T>): Promise<T | undefined> {
   return reading.catch((error: unknown) => {
     if (!isEtcdError(error, 'PermissionDenied')) throw error;
@@ -139,23 +172,44 @@ function unlessDenied<T>(reading: Promise<T>): Promise<T | undefined> {
   });
 }
 
+/** What has been found out about a change of an object that is not routine. */
+interface UserChange {
+  readonly isSelected: boolean;
+  /** Undefined if the change is no part of a deletion. */
+  readonly phase: ReturnType<typeof deletionPhase>;
+  /** See {@link TouchedKey.state}. */
+  readonly state: number;
+}
+
+/** Returns a key before and after a change. A side is undefined if the key did not exist. */
+function versionsOf({ isDelete, keyValue, previous }: KeyChange): (KeyValue | undefined)[] {
+  return [previous, isDelete ? undefined : keyValue];
+}
+
+/** One pass over the history, with what it has found so far. */
 class Search {
   readonly #chosen: ChosenChanges;
   readonly #autoscalers: Autoscalers;
   readonly #keys = new Map<KeyText, TouchedKey>();
-  /** The objects that their owners have created in the chosen revisions, with the revision before. */
-  readonly #owned = new Map<KeyText, number>();
-  /** The objects whose deletion has begun with a chosen change, and is not over. */
-  readonly #ending = new Set<KeyText>();
-  /** The state before the latest deletions, as long as nothing else has been written since. */
+  /**
+   * The objects that a controller has created in the chosen revisions, such as pods, each with the
+   * revision before its creation. If a user has changed such an object too, the revert goes back to
+   * there.
+   */
+  readonly #createdByOwners = new Map<KeyText, number>();
+  /** The objects whose deletion has begun with a chosen change, and still waits for finalizers. */
+  readonly #pendingDeletions = new Set<KeyText>();
+  /** The revision before the latest deletions, as long as no user has written since. */
   #sharedState: number | undefined;
   #stateCount = 0;
+  /** The revision of the last change of an object that was read. */
   #lastSeen = 0;
-  /** Whether some objects of the selected namespaces are not read. */
+  /** Whether the selection is narrower than whole namespaces, so that some writes are not seen. */
   #isNarrow = false;
-  #stretchCount = 0;
+  /** The number of change ranges beyond the first of each key. They count towards the limit. */
+  #extraRangeCount = 0;
   #routineCount = 0;
-  /** The first run that does not end before the change that is being read. */
+  /** The index of the first chosen run that does not end before the change that is being read. */
   #run = 0;
 
   constructor(chosen: ChosenChanges) {
@@ -179,7 +233,8 @@ class Search {
       : this.#chosen.range.key.length > (registry?.length ?? 0);
     const isSelected = (key: Buffer): boolean =>
       isWithin(keyText(key), bounds) && selector?.matches(key) !== false;
-    // Only objects need their earlier values. All other changes are settled here.
+    // Looking up the value that a change has replaced is expensive, and only Kubernetes objects
+    // need it. So this filter deals with all other changes at once, and lets only objects through.
     const needsValues = (change: SourceChange): boolean => {
       if (!isSelected(change.keyValue.key)) return false;
       const { key, modRevision } = change.keyValue;
@@ -188,7 +243,7 @@ class Search {
       if (registry !== undefined && routineOfKey(key, registry))
         this.#routineCount += Number(isChosen);
       else if (registry !== undefined && parseObjectKey(text, registry)) return true;
-      else this.#seeKey(change);
+      else this.#seePlainKey(change);
       return false;
     };
     const range = selector ? prefixRange(Buffer.from(selector.prefix)) : this.#chosen.range;
@@ -210,7 +265,10 @@ class Search {
     return { keys: this.#keys, registry, routineCount: this.#routineCount };
   }
 
-  /** Returns the revisions between the chosen ones and the cluster's own, if they cost too much. */
+  /**
+   * Returns the revisions after the chosen ones that only backups have, if they are too many to
+   * read one by one or have a gap.
+   */
   #skippedSpan(current: number): RevisionSpan | undefined {
     const { source, runs } = this.#chosen;
     const from = (runs.at(-1)?.last ?? current) + 1;
@@ -221,7 +279,10 @@ class Search {
       : undefined;
   }
 
-  /** Yields what some revisions have done to the keys that were found so far. */
+  /**
+   * Compares each key that was found so far before and after a span of revisions, and yields the
+   * difference as one change.
+   */
   async *#netChanges(gap: RevisionSpan): AsyncGenerator<KeyChange> {
     const { source, signal } = this.#chosen;
     const keys = [...this.#keys];
@@ -248,72 +309,94 @@ class Search {
     return found !== undefined && (await isRegistry(source, found)) ? found : undefined;
   }
 
-  #seeKey(change: SourceChange): void {
+  #seePlainKey(change: SourceChange): void {
     const run = this.#runOf(change.keyValue.modRevision);
     if (run === undefined || (this.#chosen.onlyDeletions && !change.isDelete))
-      return void this.#note(change, 'foreign');
-    // Keys that share a revision are read together.
+      return void this.#noteStaying(change, 'others');
+    // The key has not changed since the start of the run, so any revision from there will do as its
+    // base. With the same one for all keys, the plan can read their old values in one request.
     const base = this.#chosen.onlyDeletions ? revisionBefore(change) : run.first - 1;
-    this.#choose(change, base, false);
+    this.#noteChosen(change, base, false);
   }
 
   async #seeObject(change: KeyChange): Promise<void> {
-    const { selection, decoding, onlyDeletions } = this.#chosen;
-    const { isDelete, keyValue, previous } = change;
-    const key = keyText(keyValue.key);
-    const versions = [previous, isDelete ? undefined : keyValue];
-    const sides = versions.map(
+    const { selection, decoding } = this.#chosen;
+    const key = keyText(change.keyValue.key);
+    const sides = versionsOf(change).map(
       (side) => side && decodeValue(side.key, side.value, { ...decoding, showSecrets: true }),
     );
+    // The key looks like that of an object, but its values are not objects.
     if (sides.every((side) => side === undefined) && !this.#keys.get(key)?.isObject) {
-      if (selection?.content === undefined) this.#seeKey(change);
+      if (selection?.content === undefined) this.#seePlainKey(change);
       return;
     }
     const [before, after] = sides.map((side) => side?.object);
-    const isOpen = !sides.some((side) => side?.storage === 'encrypted' || side?.damage);
-    let routine = isOpen ? routineOfChange(before, after) : undefined;
+    const isReadable = !sides.some((side) => side?.storage === 'encrypted' || side?.damage);
+    let routine = isReadable ? routineOfChange(before, after) : undefined;
     if (!routine && (await this.#autoscalers.haveMade(change, before, after)))
       routine = AUTOSCALING;
-    const phase = isDelete || after !== undefined ? deletionPhase(before, after) : undefined;
-    const run = this.#runOf(keyValue.modRevision);
-    const isSelected =
-      run !== undefined &&
-      (selection === undefined ||
-        (this.#keys.has(key) && !onlyDeletions) ||
-        versions.some((side) => matchesContent(selection, side, decoding)));
+    const phase = change.isDelete || after !== undefined ? deletionPhase(before, after) : undefined;
+    const isSelected = this.#isSelectedObject(change);
     const isWrite = phase === undefined && (routine === undefined || routine === OWNED_OBJECTS);
     const state = this.#stateAt(change, isWrite, isSelected && !routine && phase !== undefined);
+    if (routine === undefined) this.#seeUserChange(change, { isSelected, phase, state });
+    else this.#seeRoutineChange(change, routine, isSelected);
+  }
 
-    if (routine !== undefined) {
-      if (isSelected && (isDelete || !onlyDeletions)) this.#routineCount++;
-      if (isSelected && routine === OWNED_OBJECTS && !onlyDeletions)
-        this.#owned.set(key, revisionBefore(change));
-      if (routine !== STATUS_UPDATES) this.#note(change, 'own');
-      return;
-    }
-    // The steps of a deletion belong to the change that began it, whoever makes them.
-    const isStep = phase === 'continues';
-    const isChosen = onlyDeletions
+  /** Whether a change lies in the chosen revisions, and its object has the selected labels. */
+  #isSelectedObject(change: KeyChange): boolean {
+    const { selection, decoding, onlyDeletions } = this.#chosen;
+    const { key, modRevision } = change.keyValue;
+    if (this.#runOf(modRevision) === undefined) return false;
+    if (selection === undefined) return true;
+    // An object that has matched once stays selected, even after it has lost the labels.
+    if (this.#keys.has(keyText(key)) && !onlyDeletions) return true;
+    return versionsOf(change).some((side) => matchesContent(selection, side, decoding));
+  }
+
+  /** Notes a change that Kubernetes has made by itself. Such a change is never taken back. */
+  #seeRoutineChange(change: KeyChange, routine: string, isSelected: boolean): void {
+    const { onlyDeletions } = this.#chosen;
+    if (isSelected && (change.isDelete || !onlyDeletions)) this.#routineCount++;
+    if (isSelected && routine === OWNED_OBJECTS && !onlyDeletions)
+      this.#createdByOwners.set(keyText(change.keyValue.key), revisionBefore(change));
+    if (routine !== STATUS_UPDATES) this.#noteStaying(change, 'kubernetes');
+  }
+
+  /** Notes a change of an object that a person or a program has made or set off. */
+  #seeUserChange(change: KeyChange, { isSelected, phase, state }: UserChange): void {
+    const { isDelete, keyValue } = change;
+    const key = keyText(keyValue.key);
+    // A deletion takes several revisions if the object has finalizers. The later steps belong to
+    // the change that began the deletion, whoever makes them.
+    const continuesDeletion = phase === 'continues';
+    const isChosen = this.#chosen.onlyDeletions
       ? isSelected && isDelete
-      : isSelected || (isStep && this.#ending.has(key));
-    if (isChosen) {
-      const base = (!this.#keys.has(key) && this.#owned.get(key)) || revisionBefore(change);
-      const touched = this.#choose(change, base, true, (run?.first ?? base + 1) - 1);
-      if (phase !== undefined && touched.beforeDeletion === undefined) {
-        touched.beforeDeletion = revisionBefore(change);
-        touched.state = state;
-      }
-    } else {
-      this.#note(change, isStep ? 'own' : 'foreign');
+      : isSelected || (continuesDeletion && this.#pendingDeletions.has(key));
+    if (isChosen) this.#noteChosenObject(change, { phase, state });
+    else this.#noteStaying(change, continuesDeletion ? 'kubernetes' : 'others');
+
+    if (isDelete) this.#pendingDeletions.delete(key);
+    else if (isChosen && phase !== undefined) this.#pendingDeletions.add(key);
+    else if (phase === 'begins') this.#pendingDeletions.delete(key);
+  }
+
+  #noteChosenObject(change: KeyChange, { phase, state }: Omit<UserChange, 'isSelected'>): void {
+    const { key, modRevision } = change.keyValue;
+    const isFirst = !this.#keys.has(keyText(key));
+    const base = (isFirst && this.#createdByOwners.get(keyText(key))) || revisionBefore(change);
+    const run = this.#runOf(modRevision);
+    const touched = this.#noteChosen(change, base, true, run ? run.first - 1 : base);
+    if (phase !== undefined && touched.beforeDeletion === undefined) {
+      touched.beforeDeletion = revisionBefore(change);
+      touched.state = state;
     }
-    if (isDelete) this.#ending.delete(key);
-    else if (isChosen && phase !== undefined) this.#ending.add(key);
-    else if (phase === 'begins') this.#ending.delete(key);
   }
 
   /**
-   * Returns a state from just before a deletion. Each state is searched for what the deleted objects
-   * owned, so deletions share one for as long as nothing has been written between them.
+   * Returns a revision from just before a deletion, and must see every change of an object. A
+   * restore searches each such revision for what the deleted objects owned. To keep the searches
+   * few, a series of deletions shares one revision for as long as nothing is written between them.
    */
   #stateAt(change: SourceChange, isWrite: boolean, isDeletion: boolean): number {
     const before = revisionBefore(change);
@@ -328,46 +411,51 @@ class Search {
     return this.#sharedState ?? before;
   }
 
-  /** Notes a change that stays: that of another writer, or Kubernetes' own. */
-  #note({ keyValue, gap }: SourceChange, role: 'foreign' | 'own'): void {
+  /**
+   * Notes a change that is not taken back. It matters only if the key has a chosen change before.
+   */
+  #noteStaying({ keyValue, gap }: SourceChange, role: 'others' | 'kubernetes'): void {
     const known = this.#keys.get(keyText(keyValue.key));
     if (known === undefined) return;
-    if (role === 'own') {
-      known.lastOwn = keyValue.modRevision;
+    if (role === 'kubernetes') {
+      known.lastByKubernetes = keyValue.modRevision;
       return;
     }
-    known.isForeignNet ??= gap !== undefined;
-    known.foreign ||= keyValue.modRevision;
-    known.lastForeign = keyValue.modRevision;
+    known.isFirstByOthersInGap ??= gap !== undefined;
+    known.firstByOthers ||= keyValue.modRevision;
+    known.lastByOthers = keyValue.modRevision;
   }
 
   /** Notes a change to take back. */
-  #choose(
+  #noteChosen(
     { keyValue, gap }: SourceChange,
     base: number,
     isObject: boolean,
     state = base,
   ): TouchedKey {
     const key = keyText(keyValue.key);
-    // No state inside a gap can be read.
-    const stretch = { base, last: gap?.to ?? keyValue.modRevision };
+    // No state inside a gap of the history can be read, so a change in a gap lasts to the gap's
+    // end.
+    const changeRange = { base, last: gap?.to ?? keyValue.modRevision };
+    // Only the last deletion of a key is taken back, so a new one replaces what was noted before.
     let touched = this.#chosen.onlyDeletions ? undefined : this.#keys.get(key);
-    const open = touched?.stretches.at(-1);
+    const open = touched?.changeRanges.at(-1);
     if (touched === undefined || open === undefined) {
-      touched = { stretches: [stretch], foreign: 0, lastForeign: 0, lastOwn: 0, isObject, state };
+      touched = { changeRanges: [changeRange], firstByOthers: 0, lastByOthers: 0, lastByKubernetes: 0, isObject, state };
       this.#keys.set(key, touched);
-    } else if (Math.max(touched.lastForeign, touched.lastOwn) > open.last) {
-      touched.stretches.push(stretch);
-      this.#stretchCount++;
+    } else if (Math.max(touched.lastByOthers, touched.lastByKubernetes) > open.last) {
+      touched.changeRanges.push(changeRange);
+      this.#extraRangeCount++;
     } else {
-      open.last = stretch.last;
+      open.last = changeRange.last;
     }
-    if (this.#keys.size + this.#owned.size + this.#stretchCount <= MAX_KEYS) return touched;
+    if (this.#keys.size + this.#createdByOwners.size + this.#extraRangeCount <= MAX_KEYS) return touched;
     throw new ToolError('failed', `more than ${MAX_KEYS} keys have changed`, {
       hint: 'take them back in parts, by longer prefixes',
     });
   }
 
+  /** Returns the chosen run that contains a revision, if there is one. */
   #runOf(revision: number): RevisionRun | undefined {
     const { runs } = this.#chosen;
     // The objects of a batch are read after its other keys, so this may have to step back.

@@ -12,25 +12,32 @@ import { lastChange } from './last-change.js';
 import { runsBetween, type SpanEnds } from './runs-between.js';
 import type { ChosenChanges } from './touched-keys.js';
 
+/*
+ * Decides what `undelete` brings back. Depending on the flags and on what the source has, that is
+ * either what some revisions have deleted, or the keys or objects of one earlier state. Nothing is
+ * written here.
+ */
+
 interface UndeleteRequest extends Pick<TimeOptions, 'onNotice'> {
   readonly source: KeySource;
   /** The cluster that is written to. */
   readonly cluster: KeySource;
   /**
-   * `own`: the source is the history of the cluster that is written to. `single`: the user has named
-   * one source, which stands for its latest state. `other`: any other history.
+   * The source as the user has named it, if `--from` was given once. Without a revision or time, such
+   * a source stands for its latest state. Any other history stands for its last deletion.
    */
-  readonly origin: 'own' | 'single' | 'other';
-  /** The name of the single source. */
   readonly location: string | undefined;
   readonly range: SourceRange;
-  /** Whether the user has not said if the key is a prefix. */
+  /** Whether the key was given without `--prefix`, `--exact` or a final slash. */
   readonly isBare: boolean;
   readonly selection: Selection | undefined;
+  /** The state that `--rev` or `--time` asks for. */
   readonly wanted: WantedState;
   /** Whether keys that have changed are reset too. */
   readonly overwrites: boolean;
-  /** Chooses the deletions of a period, if it has a start. */
+  /**
+   * The times of `--since` and `--until`. With `since`, the deletions between them are taken back.
+   */
   readonly period: Pick<SpanEnds, 'since' | 'until'>;
   readonly decoding: DecodeOptions;
 }
@@ -64,14 +71,14 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Undele
   if (last) return last;
   const state = await chosenStateOf(source, wanted, times);
   if (selection === undefined) {
-    for (const line of await doubtsAbout(state, range)) onNotice?.(line);
+    for (const line of await warningsAbout(state, range)) onNotice?.(line);
     return { kind: 'keys', state };
   }
   const isRelease = (selection.content?.releases.length ?? 0) > 0 && !isStateChosen;
   const uninstall = isRelease ? await lastUninstall(source, selection, decoding) : undefined;
   if (uninstall)
     return { kind: 'objects', selection: uninstall.selection, revision: uninstall.first - 1 };
-  if (isRelease && request.origin === 'own') {
+  if (isRelease && source === request.cluster) {
     throw new ToolError('failed', 'the history has no uninstall of this release', {
       hint: '--rev and --time take a state that had its objects, and --from a backup',
     });
@@ -82,8 +89,8 @@ export async function chooseUndeletion(request: UndeleteRequest): Promise<Undele
 
 /** Returns undefined if the latest state of the source is meant. */
 async function lastDeletion(request: UndeleteRequest): Promise<Undeletion | undefined> {
-  const { source, range, isBare, decoding, origin, location = '' } = request;
-  if (origin !== 'single') {
+  const { source, range, isBare, decoding, location } = request;
+  if (location === undefined || source === request.cluster) {
     const last = await lastChange({ source, range, isBare, decoding, onlyDeletions: true });
     return { kind: 'deletions', ...last };
   }
@@ -93,8 +100,11 @@ async function lastDeletion(request: UndeleteRequest): Promise<Undeletion | unde
   return found.kind === 'latest-state' ? undefined : found;
 }
 
-/** Returns the signs that the user has meant an earlier state. */
-async function doubtsAbout(
+/**
+ * Returns warnings if the user has probably meant an earlier state, for example by naming the
+ * revision of the deletion itself.
+ */
+async function warningsAbout(
   { source, revision }: SourceState,
   range: SourceRange,
 ): Promise<string[]> {

@@ -2,12 +2,17 @@ import { argumentText } from '../../base/argument-bytes.js';
 import { startsWith } from '../../base/bytes.js';
 import { shellWord } from '../../base/shell-word.js';
 
+/*
+ * Builds the `etcdkit revert --rev=...` command that is printed after a write, with which the user
+ * can take that write back.
+ */
+
 export interface RevertWordsOptions {
   /** Limits the command to this key. */
   readonly key?: Buffer | undefined;
   /** Whether `key` is a prefix. Default: false. */
   readonly isPrefix?: boolean | undefined;
-  /** The flags with which it reaches the cluster. */
+  /** The connection flags that the command needs. */
   readonly connection?: readonly string[] | undefined;
 }
 
@@ -29,9 +34,10 @@ export function revertWords(
   return ['etcdkit', 'revert', `--rev=${list.join()}`, ...connection, ...only];
 }
 
-/** An undo consists of at most this many commands. */
+/** After this many prefixes, one last command without a prefix takes all remaining keys. */
 const MAX_SCOPES = 100;
 
+/** A prefix or a single key that the user may read, with the revisions that have written there. */
 interface Scope {
   readonly key: Buffer;
   readonly isPrefix: boolean;
@@ -39,11 +45,12 @@ interface Scope {
 }
 
 /**
- * Builds the command that takes writes back. `revert` reads the history of its whole range, so a
- * restricted user gets one command for each permitted prefix.
+ * Collects the revisions of a write. `revert` reads the history of its whole range of keys, which
+ * etcd refuses to a user who may read only some prefixes. Such a user gets one command for each
+ * permitted prefix, joined by `&&`. Everybody else gets a single command.
  */
 export class Undo {
-  /** Whether a key was given to a lease, from which the undo has to take it. */
+  /** Whether a write has attached a key to a lease. The undo then needs `--take-leased`. */
   takesLeased = false;
   readonly #scopes: Scope[] = [];
   readonly #mayRead: (prefix: Buffer) => Promise<boolean>;
@@ -52,11 +59,15 @@ export class Undo {
     this.#mayRead = mayRead;
   }
 
-  /** Called before keys are written, because afterwards the connection may be lost. */
+  /**
+   * Finds a readable prefix for each key. That asks the server, so it is done before the keys are
+   * written: if the connection is lost afterwards, the undo can still be printed.
+   */
   async prepare(keys: readonly { readonly key: Buffer }[]): Promise<void> {
     for (const { key } of keys) {
       if (this.#scopeOf(key) !== undefined) continue;
-      // Bisects for the shortest readable prefix. Most users may read the empty one.
+      // A binary search for the shortest prefix of the key that the user may read. It tries the
+      // empty prefix first, because most users may read everything.
       let [low, high] = [0, this.#scopes.length < MAX_SCOPES ? key.length + 1 : 0];
       for (let length = 0; low < high; length = (low + high) >> 1) {
         if (await this.#mayRead(key.subarray(0, length))) high = length;
@@ -71,7 +82,10 @@ export class Undo {
     this.#scopeOf(key)?.revisions.add(revision);
   }
 
-  /** The last writes are taken back first, so that a renamed key always has a name. */
+  /**
+   * Returns the command, or undefined if nothing was written. The last writes are taken back first,
+   * so that the undo of a rename restores the old key before it deletes the new one.
+   */
   command(flags: readonly string[] = []): string | undefined {
     const connection = this.takesLeased ? [...flags, '--take-leased'] : flags;
     const lines = this.#scopes

@@ -3,6 +3,11 @@ import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import type { RestorePlan } from '../kubernetes/objects/object-restore-plan.js';
 import type { RestoreResult } from '../kubernetes/objects/object-writer.js';
 
+/*
+ * What can become of a key in a write, and the report in which `apply-plan.ts` collects that. The
+ * commands print the report, and choose their exit code by it.
+ */
+
 /** A report names at most this many of the keys that are not as wanted. */
 export const MAX_NAMED_KEYS = 10_000;
 
@@ -24,24 +29,30 @@ export type KeyResult = WriteResult | keyof typeof REASONS;
 export type Reasons = Readonly<Partial<Record<KeyResult, string>>>;
 
 export interface PlannedWrite extends ConditionalWrite {
-  /** Whether the rules for Kubernetes objects have been applied, or the user has waived them. */
+  /**
+   * Whether the write skips the checks for Kubernetes objects in `object-writes.ts`, because the
+   * plan has made its own or the user has waived them.
+   */
   readonly isChecked?: boolean | undefined;
-  /** Lets a printer describe the change. */
+  /** The key as wanted and as it is now, from which a dry run can show the changed fields. */
   readonly sides?: Readonly<Record<'wanted' | 'current', KeyValue | undefined>> | undefined;
 }
 
 export interface KeyOutcome extends Pick<PlannedWrite, 'key' | 'sides'> {
   readonly result: KeyResult;
-  /** The operation gives one to every key that is not as wanted. */
+  /**
+   * Why the key is not as wanted. If a plan gives no reason, the one in {@link REASONS} is used.
+   */
   readonly reason?: string | undefined;
   /** The revision at which the key was found `written` or `unchanged`. */
   readonly revision?: number | undefined;
   /** Only in a dry run, for a key that would be `written`. */
   readonly change?: 'created' | 'replaced' | 'deleted' | undefined;
-  /** The live lease that has lost the key. */
+  /** The live lease to which the key belonged, if the write has detached the key from it. */
   readonly takenFrom?: bigint | undefined;
 }
 
+/** A planned restore of Kubernetes objects. */
 export interface ObjectPlan {
   /** The name of the source. */
   readonly source: string;
@@ -83,18 +94,20 @@ export class WriteReport {
     return this.notWritten.length === 0 && !lacksObjects && !this.mayLackKeys;
   }
 
-  /** Counts the keys with one of these results, without the `objects`. */
+  /** Counts the keys with one of these results. The restores in `objects` are not included. */
   count(...results: readonly KeyResult[]): number {
     return results.reduce((sum, result) => sum + (this.#counts.get(result) ?? 0), 0);
   }
 
   add(outcome: KeyOutcome): void {
     this.#counts.set(outcome.result, this.count(outcome.result) + 1);
-    if (outcome.result in REASONS) this.name(outcome);
+    if (outcome.result in REASONS) this.addNotWritten(outcome);
   }
 
-  name({ key, result, reason }: KeyOutcome): void {
-    // The key may be a slice of a large response.
+  /** Lists a key as not written, without counting it. */
+  addNotWritten({ key, result, reason }: KeyOutcome): void {
+    // The key is copied, because as a slice of a large response it would keep all of that in
+    // memory.
     if (this.notWritten.length < MAX_NAMED_KEYS)
       this.notWritten.push({ key: Buffer.from(key), result, reason });
   }

@@ -171,7 +171,7 @@ it('undoes no key that was unchanged', async () => {
   }
   async function write(writer: Writer) {
     await writer.keys(batches());
-    await writer.tell([{ key: Buffer.from('a/0'), result: 'unchanged', revision: 2 }]);
+    await writer.record([{ key: Buffer.from('a/0'), result: 'unchanged', revision: 2 }]);
   }
   const report = await applyPlan({ write }, { client });
   expect(report).toMatchObject({
