@@ -1,6 +1,6 @@
 import { shownText } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
-import { isEtcdError } from '../../protocol/proto/errors.js';
+import { GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import { ClusterSource } from '../../tools/sources/cluster-source.js';
 import type { KeySource } from '../../tools/sources/source.js';
 import { readTimeline } from '../../tools/sources/time/read-timeline.js';
@@ -81,7 +81,8 @@ async function search(write: Write, target: WriteTarget): Promise<LeftOut | unde
   } catch (error) {
     // A user who may read only some keys has selected all that they can take back.
     if (isEtcdError(error, 'PermissionDenied')) return undefined;
-    if (!(error instanceof ToolError || isEtcdError(error, 'Compacted'))) throw error;
+    const isFailedCall = error instanceof RpcError && error.code !== GrpcCode.Canceled;
+    if (!(error instanceof ToolError || isFailedCall)) throw error;
     terminal.error(
       `Warning: it is not known whether the selection has whole actions: ${error.message}\n`,
     );

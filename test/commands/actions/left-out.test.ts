@@ -1,5 +1,8 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { tellLeftOut } from '../../../src/cli/write/left-out.js';
+import { CallError, canceledError } from '../../../src/client/errors.js';
+import { GrpcCode } from '../../../src/protocol/proto/errors.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { configFlag, encrypted, stored } from '../kubernetes/support.js';
 import { startMember, workplace } from '../past/support.js';
@@ -94,6 +97,18 @@ describe('a selection that has only a part of an action', () => {
       expect(await scene.client.list('/app/')).toHaveLength(10);
     },
   );
+});
+
+it('a time-out in the search for left-out parts does not fail the write before it', async () => {
+  const lines = [];
+  const tell = (error) =>
+    tellLeftOut(
+      { coverage: () => Promise.reject(error) },
+      { terminal: { error: (line) => lines.push(line) } },
+    );
+  await tell(new CallError(GrpcCode.DeadlineExceeded, 'context deadline exceeded'));
+  expect(lines).toEqual([expect.stringMatching(/^Warning: it is not known.*deadline exceeded/)]);
+  await expect(tell(canceledError())).rejects.toThrow('context canceled');
 });
 
 describe('an object that is named as for kubectl', () => {

@@ -269,17 +269,17 @@ async function runRandomCommands(plane: Plane, namespace: string, random: Random
   return { steps, finalState: state };
 }
 
-/** Returns the object that each complaint of a revert is about, or the whole line if it has none. */
+/** Returns the objects that a revert names as conflicts, and the lines of all other complaints. */
 function conflictsIn(text: string, namespace: string): string[] {
-  const complaints = text.split('\n').filter((line) => /^(!|Not restored:) /.test(line));
-  return complaints.map((line) => {
-    for (const [, kind, directory] of COLLECTIONS) {
-      const key = `! "/registry/${directory}/${namespace}/([^"]+)" was (?:changed again|created, and)`;
-      const object = `Not restored: ${kind} ${namespace}/([^:]+): .*later`;
-      const [, ofKey, ofObject] = new RegExp(`^(?:${key}|${object})`).exec(line) ?? [];
-      if (ofKey ?? ofObject) return `${kind}/${ofKey ?? ofObject}`;
-    }
-    return line;
+  const objectAt = (directory: string, name: string) =>
+    `${COLLECTIONS.find((each) => each[2].startsWith(directory))?.[1]}/${name}`;
+  const ofKey = new RegExp(`^! "/registry/(.+)/${namespace}/(.+?)" was (changed again|created, and)`);
+  return text.split('\n').flatMap((line) => {
+    const [, directory, name] = ofKey.exec(line) ?? [];
+    if (directory && name) return objectAt(directory, name);
+    const objects = /^Not restored: (.+?): .*later/.exec(line)?.[1]?.split(', ');
+    if (objects) return objects.map((each) => objectAt(...each.split(` ${namespace}/`)));
+    return /^(!|Not restored:) /.test(line) ? line : [];
   });
 }
 
@@ -311,7 +311,7 @@ async function play(plane: Plane, seed: number): Promise<Outcome> {
   const chosen = candidates[random.integer(candidates.length)];
   if (chosen === undefined) return { entryCounts, result: 'nothing to take back' };
 
-  const line = `${entriesOf(chosen)[0]?.command} --kubeconfig=${plane.kubeconfig} --yes`;
+  const line = `${entriesOf(chosen)[0]?.command} --kubeconfig=${plane.kubeconfig} --yes --command-timeout=60s`;
   const { exitCode, stdout, stderr } = await plane.kit(line);
   const story = steps.map(
     (step) =>
