@@ -27,6 +27,8 @@ import { noticesOn } from '../cli/sources/named-source.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { diffQuestion } from '../tools/read/diff-question.js';
+import { withNamedObject } from '../cli/kubernetes/named-object.js';
+import type { Selection } from '../tools/decoding/object-selector.js';
 import { prefixRange } from '../tools/sources/source.js';
 
 const FLAGS = {
@@ -67,6 +69,7 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
     '# What changed since revision 1200\n<%= config.bin %> diff /app/ --prefix --rev 1200',
     '# What a backup has that the cluster has not\n<%= config.bin %> diff --from backup.db --summary',
     '# Kubernetes objects\n<%= config.bin %> diff --from backup.db --namespace shop --kind deploy,svc',
+    '<%= config.bin %> diff -n shop deployment/web --since 1h',
   ];
   static override section: Section = 'Key-value commands';
   static override programs: readonly ProgramName[] = ['etcdkit'];
@@ -75,7 +78,11 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   protected override async execute(input: Input): Promise<void> {
     const { flags, given } = input;
     requireAtMostOne(given, ['since', 'time'], ['since', 'rev']);
-    const keys = chosenKeys(input);
+    // With `@`, an argument such as `backups/monday.db@12` is a state of a source and not an object.
+    const { selection, positionals } = input.positionals[0]?.includes('@')
+      ? { selection: selectionOf(flags), positionals: input.positionals }
+      : withNamedObject(selectionOf(flags), input.positionals);
+    const keys = { ...chosenKeys({ ...input, positionals }), selection };
     const sides = await sidesOf(flags, keys.rest);
     const format = this.requireFormat();
     const recordFormat = recordFormatOf(format);
@@ -89,13 +96,12 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
 
   async #compare(
     [left, right]: readonly [Side, Side],
-    { key, isPrefix }: ReturnType<typeof chosenKeys>,
+    { key, isPrefix, selection }: ReturnType<typeof chosenKeys> & { readonly selection: Selection | undefined },
     flags: FlagValues<typeof FLAGS>,
     format: RecordFormat | undefined,
   ): Promise<boolean> {
     const { terminal } = this;
     const prefix = argumentBytes(key);
-    const selection = selectionOf(flags);
     const decoding = await decodeOptions(flags);
     const input = { terminal, flags, format: this.format };
     const older = await stateRequest(left.names, input, left);

@@ -144,6 +144,15 @@ describe('an object that is named as for kubectl', () => {
     expect((await run('history -n=shop deployment/web --kind=cm')).exitCode).toBe(128);
   });
 
+  it('is the only one that diff compares', async () => {
+    const { scene, run } = await startScene();
+    const paths = ['deployments/shop/web', 'deployments/shop/api', 'configmaps/shop/web'];
+    const before = await scene.revision();
+    await scene.put(Object.fromEntries(paths.map((path) => [path, {}])));
+    const text = await output(run(`diff -n=shop deployment/web --rev=${before} --summary`), 1);
+    expect(paths.filter((path) => text.includes(path))).toEqual(['deployments/shop/web']);
+  });
+
   it('is decrypted with the keys of the context', async () => {
     const [{ home, run }, member] = [await workplace(), await startMember()];
     await member.client.put('/registry/namespaces/shop', stored('Namespace', 'shop'));
