@@ -17,7 +17,7 @@ const FLAGS = {
   rev: { ...SOURCE_FLAGS.rev, description: 'take the keys as they were at this revision' },
 };
 
-/** `cp`, which only etcdkit has. */
+/** `cp`, which only etcdkit has: copies keys within a cluster, or into it from another source. */
 export default class Cp extends SourceCommand<typeof FLAGS> {
   static override summary = 'Copies a key, or all keys with a prefix';
   static override description =
@@ -44,6 +44,7 @@ export default class Cp extends SourceCommand<typeof FLAGS> {
     const names = copyNames(input, terminal);
     const format = this.requireFormat();
     const { request, wanted } = await stateRequest(flags.from, { terminal, flags, format });
+    // A copy of the cluster's own present keys needs no second source.
     const isLocal = !names.place && !['from', 'rev', 'time'].some((name) => given.has(name));
     const scope = keyRange(input.positionals[0] ?? '', undefined, { ...flags, 'from-key': false });
     await this.withKeys(isLocal ? [] : [request], scope, async ([source], session) => {

@@ -7,10 +7,11 @@ import {
   HISTORY_FLAGS,
   type HistoryInput,
   historyArguments,
-  showsActions,
+  historyLayout,
+  questionOptions,
 } from '../cli/history/history-arguments.js';
 import { HistoryPrinter, revertFlags } from '../cli/history/history-printer.js';
-import { OBJECT_FLAGS, requireDecided, selectionScope } from '../cli/kubernetes/selection-flags.js';
+import { OBJECT_FLAGS, requireDecided } from '../cli/kubernetes/selection-flags.js';
 import { RECORD_FORMATS, recordFormatOf } from '../cli/output/key-records.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { stateRequest } from '../cli/sources/state-request.js';
@@ -57,44 +58,25 @@ export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
     const { flags } = input;
     const { terminal } = this;
     const asked = historyArguments(input);
-    const { names, range, selection, period } = asked;
+    const { names, selection } = asked;
     const format = this.requireFormat();
     const reading = { readsChanges: true, state: asked.end };
     const { request, wanted } = await stateRequest(names, { terminal, flags, format }, reading);
     const decoding = await decodeOptions(flags);
-    const until = period?.until ?? wanted.moment;
-    const isGrouped = showsActions(
-      input,
-      asked,
-      format === 'simple' && terminal.outIsTerminal === true,
-    );
-    const hasTimes = (period ?? until) !== undefined || isGrouped;
-    const times = {
-      decoding,
-      registryPrefix: selection?.registryPrefix,
-      onNotice: noticesOn(terminal),
-    };
-    const options = {
-      range,
-      selection,
-      decoding,
-      scope: selection && selectionScope(selection),
-      from: asked.first,
-      to: wanted.state.revision,
-      period: hasTimes ? { ...times, since: period?.since, until } : undefined,
-    };
+    const isForPerson = format === 'simple' && terminal.outIsTerminal === true;
+    const layout = historyLayout(input, asked, wanted, isForPerson);
+    const onNotice = noticesOn(terminal);
+    const options = questionOptions(asked, { wanted, layout, decoding, onNotice });
     const shown = { ...asked, input, terminal, decoding, format: recordFormatOf(format) };
-    const history = await HistoryPrinter.create({ ...shown, hasTimes: hasTimes && !isGrouped });
+    const history = await HistoryPrinter.create({ ...shown, hasTimes: layout === 'timed changes' });
+
     let summary: HistorySummary;
-    if (isGrouped) {
+    if (layout === 'actions') {
       const { actionsQuestion } = await import('../tools/write/actions/actions-question.js');
       const { ActionPrinter } = await import('../cli/history/action-printer.js');
       const question = actionsQuestion({ ...options, limit: Number(flags.limit) });
-      const printer = new ActionPrinter({
-        ...shown,
-        history,
-        connection: revertFlags(input, names),
-      });
+      const connection = revertFlags(input, names);
+      const printer = new ActionPrinter({ ...shown, history, connection });
       summary = await this.answer([request], question, printer);
     } else {
       summary = await this.answer([request], historyQuestion(options), history);

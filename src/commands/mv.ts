@@ -16,7 +16,7 @@ const FLAGS = {
   ),
 };
 
-/** `mv`, which only etcdkit has. */
+/** `mv`, which only etcdkit has: renames keys, or moves them to another cluster. */
 export default class Mv extends ClientCommand<typeof FLAGS> {
   static override summary = 'Renames a key, or all keys with a prefix';
   static override description =

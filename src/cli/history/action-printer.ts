@@ -20,7 +20,7 @@ import type { HistoryPrinter } from './history-printer.js';
 
 /** An action has at most this many lines for its changes. */
 const LISTED_CHANGES = 8;
-/** A longer list of revisions is left to the command. */
+/** A longer list of revisions is not shown in the title. The undo command below it has them all. */
 const MAX_REVISION_CHARACTERS = 24;
 
 interface ActionPrinterOptions {
@@ -34,7 +34,10 @@ interface ActionPrinterOptions {
   readonly history: Pick<HistoryPrinter, 'end'>;
 }
 
-/** Prints the answer of `history` as actions. */
+/**
+ * Prints the answer of `history` as actions, such as one `helm upgrade`: for each a title, the
+ * changed keys, and the command that takes it back.
+ */
 export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary> {
   readonly purpose = 'changes';
   readonly #options: ActionPrinterOptions;
@@ -117,7 +120,8 @@ export class ActionPrinter implements AnswerPrinter<ListedAction, ActionsSummary
   #commandOf({ action, canBeTakenBack }: ListedAction): string | undefined {
     const { connection } = this.#options;
     if (connection === undefined || !canBeTakenBack) return undefined;
-    // The revisions of a gap are those of all its changes.
+    // An entry for a gap in the history is about one key, but the revisions of the gap have changed
+    // other keys too. So the command names the key, which is impossible if that has a NUL byte.
     const [only] = action.gap ? action.changes.values() : [];
     if (only?.key.includes(0)) return undefined;
     const key = only ? ['--exact', '--', argumentText(only.key)] : [];

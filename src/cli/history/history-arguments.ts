@@ -1,5 +1,8 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { readGoInteger } from '../../base/go-numbers.js';
+import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
+import type { historyQuestion } from '../../tools/read/history-question.js';
+import type { WantedState } from '../../tools/sources/time/time-report.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import type { SourceRange } from '../../tools/sources/source.js';
 import { DECODE_FLAGS, MANAGED_FIELDS_FLAG } from '../decoding/decode-flags.js';
@@ -14,7 +17,7 @@ import {
   timeFlag,
 } from '../frame/args/time-flags.js';
 import { withNamedObject } from '../kubernetes/named-object.js';
-import { OBJECT_FLAGS, selectionOf } from '../kubernetes/selection-flags.js';
+import { OBJECT_FLAGS, selectionOf, selectionScope } from '../kubernetes/selection-flags.js';
 import { LOG_FLAGS } from '../logs/log-flags.js';
 import { type ChosenState, chosenState, FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
 import { sourceNames } from '../sources/state-request.js';
@@ -52,13 +55,13 @@ export type HistoryInput = ParsedArguments<typeof HISTORY_FLAGS>;
 
 /** What the command line of `history` asks for. */
 export interface HistoryArguments {
-  /** None for the cluster of `--endpoints`. */
+  /** The sources to read. The list is empty for the cluster of `--endpoints`. */
   readonly names: readonly string[];
   readonly range: SourceRange;
   readonly selection: Selection | undefined;
   /** The first revision, or 0. */
   readonly first: number;
-  /** The last state. */
+  /** The revision or time up to which changes are shown. */
   readonly end: ChosenState;
   /** Set if times are shown. Both of its ends may be open. */
   readonly period: Period | undefined;
@@ -80,20 +83,10 @@ export function historyArguments(input: HistoryInput): HistoryArguments {
   );
   const period = periodOf(flags);
   const showsTimes = (period.since ?? period.until) !== undefined || flags.fields || flags.actions;
-  const isAll = showsTimes && positionals.length === 0 && !flags.prefix;
-  const hasKey = (selection === undefined && !isAll) || flags.prefix;
-  const [key, argument, surplus] = hasKey ? positionals : ['', ...positionals];
-  if (key === undefined || surplus !== undefined) {
-    throw badArguments(
-      hasKey
-        ? 'history needs a key and an optional snapshot, data directory or endpoint'
-        : 'with --namespace, --kind or --name, history takes no key, only an optional source',
-      {
-        hint:
-          key === undefined ? '--since 10m or --fields shows the changes of all keys' : undefined,
-      },
-    );
-  }
+  // With times, a command line without any argument means all keys.
+  const isAllKeys = showsTimes && positionals.length === 0;
+  const hasKey = flags.prefix || (selection === undefined && !isAllKeys);
+  const { key, argument } = keyAndSource(positionals, hasKey);
   const range = keyRange(key, undefined, { prefix: flags.prefix || !hasKey, 'from-key': false });
   return {
     ...sourceAndStart(flags, argument),
@@ -105,11 +98,73 @@ export function historyArguments(input: HistoryInput): HistoryArguments {
 }
 
 /**
+ * Splits the arguments into the key, which is empty if there is none, and the name of a source.
+ * @throws CommandFailure
+ */
+function keyAndSource(
+  positionals: readonly string[],
+  hasKey: boolean,
+): { readonly key: string; readonly argument: string | undefined } {
+  const [key, argument, surplus] = hasKey ? positionals : ['', ...positionals];
+  if (key !== undefined && surplus === undefined) return { key, argument };
+  const message = hasKey
+    ? 'history needs a key and an optional snapshot, data directory or endpoint'
+    : 'with --namespace, --kind or --name, history takes no key, only an optional source';
+  throw badArguments(message, {
+    hint: key === undefined ? '--since 10m or --fields shows the changes of all keys' : undefined,
+  });
+}
+
+/** How changes are listed: grouped into actions, one by one with their times, or without times. */
+type HistoryLayout = 'actions' | 'timed changes' | 'changes';
+
+/** @param isForPerson whether the output is text on a terminal */
+export function historyLayout(
+  input: HistoryInput,
+  asked: HistoryArguments,
+  wanted: WantedState,
+  isForPerson: boolean,
+): HistoryLayout {
+  if (showsActions(input, asked, isForPerson)) return 'actions';
+  return (asked.period ?? wanted.moment) === undefined ? 'changes' : 'timed changes';
+}
+
+interface QuestionSettings {
+  /** The state at which the history ends. */
+  readonly wanted: WantedState;
+  readonly layout: HistoryLayout;
+  readonly decoding: DecodeOptions;
+  readonly onNotice: (line: string) => void;
+}
+
+/** Returns what is asked of the sources. Times are costly, and are read only if they are shown. */
+export function questionOptions(
+  { range, selection, first, period }: HistoryArguments,
+  { wanted, layout, decoding, onNotice }: QuestionSettings,
+): Parameters<typeof historyQuestion>[0] & { readonly decoding: DecodeOptions } {
+  const times = {
+    decoding,
+    registryPrefix: selection?.registryPrefix,
+    onNotice,
+    since: period?.since,
+    until: period?.until ?? wanted.moment,
+  };
+  return {
+    range,
+    selection,
+    decoding,
+    scope: selection && selectionScope(selection),
+    from: first,
+    to: wanted.state.revision,
+    period: layout === 'changes' ? undefined : times,
+  };
+}
+
+/**
  * Whether the changes are grouped into actions. That is the default where a person looks at many keys;
  * the history of one key or object shows its differences.
- * @param isForPerson whether the output is text on a terminal
  */
-export function showsActions(
+function showsActions(
   { flags, given }: HistoryInput,
   { range, selection, period }: HistoryArguments,
   isForPerson: boolean,

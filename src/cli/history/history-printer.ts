@@ -24,15 +24,19 @@ interface HistoryPrinterOptions extends HistoryArguments {
   /** Undefined for text. */
   readonly format: RecordFormat | undefined;
   readonly decoding: DecodeOptions;
-  /** Whether the changes come with a timeline. */
+  /** Whether each change is shown with its time. */
   readonly hasTimes: boolean;
 }
 
-/** Prints the answer of `history`. */
+/**
+ * Prints the answer of `history` change by change, and a last line that says which revisions were
+ * read and which are compacted or missing. `ActionPrinter` uses it for that last line.
+ */
 export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummary> {
   readonly purpose = 'changes';
   readonly #options: HistoryPrinterOptions;
   readonly #isOneKey: boolean;
+  /** Formats the changes if they are shown with times. */
   #view: TimedView | undefined;
   /** With `--limit`, the last changes so far. Only those that stay are turned into text. */
   #latest: readonly (() => string)[] = [];
@@ -83,6 +87,7 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     };
   }
 
+  /** Whether the history was read up to the last revision of the source. */
   get #isToEnd(): boolean {
     const { end, period } = this.#options;
     return isLatest(end) && period?.until === undefined;
@@ -114,12 +119,14 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
   /** Returns the words for an empty list, which claim no more than the sources prove. */
   #noChanges({ summary, completeness }: ReadResult<HistorySummary>): string {
     const isPartial = completeness.has('stale-end', 'missing-in-log', 'caveat', 'lost-changes');
-    // Of one key, the value from before a compaction or a gap would have been listed.
-    const isDisproved =
+    // If one key had been changed in revisions that no source has, its resulting value would have
+    // been listed. So an empty list proves that there was no change, unless the key was deleted
+    // there or a period has cut the list.
+    const isProved =
       this.#isOneKey &&
       this.#options.period === undefined &&
       !summary.gaps.some(({ hasDeletion }) => hasDeletion);
-    return isPartial && !isDisproved ? 'no change is known' : 'no changes';
+    return isPartial && !isProved ? 'no change is known' : 'no changes';
   }
 
   *#hints({ count, hasUnreadLog }: HistorySummary): Generator<string> {
@@ -132,7 +139,11 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
   }
 }
 
-/** Returns the flags with which `revert` reaches the cluster; undefined if that is not known. */
+/**
+ * Returns the flags that a printed `revert` command needs to reach the cluster and the same
+ * history. Undefined if only `--from` names what was read, so that the cluster to change is not
+ * known.
+ */
 export function revertFlags(input: HistoryInput, names: readonly string[]): string[] | undefined {
   const hasTarget = connectionFlags(input).length > 0 && !names.some(namesCluster);
   const knowsCluster = names.length === 0 || hasTarget;

@@ -11,6 +11,11 @@ import { requireWritten } from './write-exit.js';
 import { keyCount, printReport, runWrite } from './write-keys.js';
 import { WRITE_FLAGS, type WriteTarget } from './write-target.js';
 
+/*
+ * What the commands `cp` and `mv` share: their flags, the reading of their arguments, and their
+ * output.
+ */
+
 /** The flags of `cp` and `mv`. */
 export const COPY_FLAGS = {
   ...WRITE_FLAGS,
@@ -20,7 +25,10 @@ export const COPY_FLAGS = {
   'with-leases': boolFlag('grant the leases that the target lacks'),
 };
 
-/** Unlike `user:123`, these texts are hardly meant as keys. */
+/**
+ * Matches an argument that looks like a cluster, such as `context:staging` or `10.0.0.1:2379`. A
+ * user who writes one in place of the new key has probably meant `--to`. `user:123` does not match.
+ */
 const LIKE_A_CLUSTER =
   /^(context:|(https?|unixs?):\/\/|(localhost|[\d.]{7,}|\[.+\]):\d+|[^/]+:2379$)/;
 
@@ -29,7 +37,10 @@ interface CopyNames extends Pick<CopyOptions, 'from' | 'to' | 'isPrefix' | 'allo
   readonly place: string;
 }
 
-/** @throws CommandFailure */
+/**
+ * Returns the old and the new name, and warns of arguments that are probably mistaken.
+ * @throws CommandFailure
+ */
 export function copyNames(
   input: ParsedArguments<typeof COPY_FLAGS>,
   terminal: Terminal,

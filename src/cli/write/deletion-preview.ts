@@ -6,7 +6,10 @@ import { shownKey } from '../output/shown-value.js';
 
 const SAMPLE_KEYS = 10;
 
-/** Describes what a deletion would remove: the number of keys, and the first few keys. */
+/**
+ * Returns the output of `del --dry-run`: the number of keys that would be deleted, and the first
+ * few.
+ */
 export async function deletionPreview(
   { key, rangeEnd }: DeleteRangeRequest,
   { client, options }: { readonly client: Client; readonly options: CallOptions },

@@ -10,6 +10,11 @@ import { givenFlags, type ParsedArguments } from '../frame/args/flag-set.js';
 import { sourceWords as wordsOfSources } from '../sources/source-words.js';
 import { connectionFlags } from './undo-command.js';
 
+/*
+ * When `history` has seen the deletion of a Kubernetes namespace, it ends with a sentence that says
+ * when that happened, and with the command that brings the namespace back. This file writes both.
+ */
+
 /** The flags, besides those of the connection, that objects need to be read. */
 const SOURCE_FLAG_NAMES = ['registry-prefix', ...Object.keys(PROVIDER_CONFIG_FLAG)];
 
@@ -28,7 +33,8 @@ interface DeletionContext {
 
 /**
  * Describes deleted namespaces.
- * @param sources none for the cluster of `--endpoints`
+ * @param sources the names of the sources; the list is empty for the cluster of `--endpoints`
+ * @param isLatest whether they were read up to their last revision
  */
 export async function deletionReports(
   deletions: readonly [name: string, NamespaceDeletion][],
@@ -39,6 +45,7 @@ export async function deletionReports(
   const { given } = input;
   const [source, other] = sources;
   const hasCluster = ['context', 'endpoints', 'discovery-srv'].some((name) => given.has(name));
+  // If the only cluster that the user has named is the source, the namespace should return there.
   const isTarget =
     source !== undefined && !other && !hasCluster && (await isEndpoint(nodeFs, source));
   const sourceWords = [
@@ -71,23 +78,29 @@ function deletionReport(
   };
 }
 
-function whatHappened({ time, before, isExact, gone, createdAgain }: NamespaceDeletion): string {
+function whatHappened(deletion: NamespaceDeletion): string {
+  const { time, gone, createdAgain } = deletion;
   const when = time === undefined ? undefined : shownKey(Buffer.from(time));
-  const start =
-    before === undefined
-      ? undefined
-      : isExact
-        ? `revision ${before + 1}`
-        : `after revision ${before}`;
-  if (gone === undefined) return `is being deleted since ${when}${start ? ` (${start})` : ''}`;
-  const revisions =
-    isExact && before !== undefined && gone > before + 1
-      ? `revisions ${before + 1} to ${gone}`
-      : isExact
-        ? start
-        : `${start ? `${start}, ` : ''}by revision ${gone}`;
+  if (gone === undefined) {
+    const start = startText(deletion);
+    return `is being deleted since ${when}${start ? ` (${start})` : ''}`;
+  }
   const again = createdAgain === undefined ? '' : `, and created again at revision ${createdAgain}`;
-  return `was deleted${when ? ` at ${when}` : ''} (${revisions})${again}`;
+  return `was deleted${when ? ` at ${when}` : ''} (${revisionsText(deletion, gone)})${again}`;
+}
+
+/** Says at which revision the deletion began, as far as that is known. */
+function startText({ before, isExact }: NamespaceDeletion): string | undefined {
+  if (before === undefined) return undefined;
+  return isExact ? `revision ${before + 1}` : `after revision ${before}`;
+}
+
+/** Says which revisions a finished deletion has taken. */
+function revisionsText(deletion: NamespaceDeletion, gone: number): string | undefined {
+  const { before, isExact } = deletion;
+  const start = startText(deletion);
+  if (!isExact) return `${start ? `${start}, ` : ''}by revision ${gone}`;
+  return before !== undefined && gone > before + 1 ? `revisions ${before + 1} to ${gone}` : start;
 }
 
 function advice({ gone, createdAgain }: NamespaceDeletion, command: string | undefined): string {
@@ -105,7 +118,8 @@ function commandFor(
 ): string | undefined {
   if (before === undefined) return undefined;
   const revision = ['--rev', String(before)];
-  // `undelete` finds the last deletion by itself.
+  // `undelete` finds the last deletion by itself, and needs `--rev` only if this may be another
+  // one. If the namespace exists again, its earlier objects are written to files instead.
   const words =
     createdAgain === undefined
       ? ['undelete', '--namespace', name, ...(isLatest && isExact ? [] : revision)]

@@ -14,8 +14,9 @@ import { runProgram } from '../frame/terminal/run-program.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 
 /**
- * The private file in which a value is edited. Only {@link remove} removes it, so what the user has
- * typed outlives every failure, even the end of this process.
+ * The temporary file in which the command `edit` lets the user change a value. Only its owner can
+ * read it. Nothing but {@link remove} deletes it, so what the user has typed outlives every failure,
+ * even the end of this process.
  */
 export class Draft {
   readonly path: string;
@@ -54,13 +55,13 @@ export class Draft {
     const saved = await readFile(this.path).catch((error: unknown) => {
       throw fileFailure('open', this.path, error);
     });
-    // A byte order mark stays only if it is part of the value.
+    // Some editors add a byte order mark, which is removed unless the value began with one.
     const bytes = this.#original.startsWith('\ufeff') ? saved : toUtf8(saved);
     if (isUtf8(bytes)) return bytes.toString();
     throw new ToolError('invalid-input', 'the text is not UTF-8');
   }
 
-  /** Whether the file has anything that the stored value has not. */
+  /** Whether the user has changed the text, so that the file is worth keeping after a failure. */
   async hasTypedText(): Promise<boolean> {
     try {
       const text = await readFile(this.path, 'utf8');

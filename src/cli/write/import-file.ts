@@ -13,7 +13,13 @@ import { withRepeatableInput } from './repeatable-input.js';
 import { requireWritten } from './write-exit.js';
 import { runWrite } from './write-keys.js';
 
-/** Stands for stdin. */
+/*
+ * Turns a file of keys into a plan of writes, for `import` and `exec --seed`. The file is read
+ * twice: once to check all of it, so that a fault in its last line leaves the cluster unchanged,
+ * and once to write.
+ */
+
+/** The path that stands for stdin. */
 const STDIN = '-';
 
 /**
@@ -49,6 +55,7 @@ export function seedKeys(path: string, client: Client, terminal: Terminal): Prom
   );
 }
 
+/** Reads the records of a file, and puts its name into the errors. */
 async function* recordsOf(
   path: string,
   chunks: AsyncIterable<Buffer>,

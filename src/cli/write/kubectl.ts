@@ -10,11 +10,19 @@ import { CommandFailure, ExitCode } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
 
-/** An API server gives up after a minute, and a login may come before. */
+/*
+ * With `--kubeconfig`, existing Kubernetes objects are changed through the API server, which
+ * validates them. The requests are sent by running `kubectl`, because it knows every way of logging
+ * in that a kubeconfig can name. This file starts it.
+ */
+
+/**
+ * An API server gives up on a request after a minute, and kubectl may have to log in before that.
+ */
 const TIMEOUT_MILLIS = 120_000;
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
 const MAX_KUBECONFIG_BYTES = 16 * 1024 * 1024;
-/** With these, kubectl would find a cluster or flags that the user has not named. */
+/** Environment variables through which kubectl would find a cluster that the user has not named. */
 const AMBIENT_VARIABLES = /^(KUBECONFIG|KUBERNETES_(MASTER|SERVICE_.*))$/i;
 
 /**
@@ -86,7 +94,10 @@ async function kubectl(
   return { failed, stdout, stderr: timedOut ? 'it gave no answer' : cause };
 }
 
-/** kubectl reads the file at each start. */
+/**
+ * Returns the content of a kubeconfig that is a pipe, as with `<(command)`, and undefined for a
+ * regular file. A pipe can be read only once, but kubectl needs the file each time it starts.
+ */
 async function contentIfPipe(path: string): Promise<Buffer | undefined> {
   try {
     if ((await stat(path)).isFile()) return undefined;
@@ -96,7 +107,10 @@ async function contentIfPipe(path: string): Promise<Buffer | undefined> {
   }
 }
 
-/** Without a server in the file, kubectl would turn to a default address. */
+/**
+ * Asks kubectl for the server of the kubeconfig's current context. A file without one is refused,
+ * because kubectl would then turn to a default address.
+ */
 async function serverOf(run: Kubectl, path: string): Promise<Server> {
   const { failed, stdout, stderr } = await run([
     'config',

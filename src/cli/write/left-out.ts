@@ -12,13 +12,21 @@ import { agrees } from '../frame/terminal/prompt.js';
 import { changeLines, lineStyle, takeBackCommand } from '../read/action-lines.js';
 import type { WriteTarget } from './write-target.js';
 
+/*
+ * A selection may have only a part of what somebody did: `revert -n shop` misses the ClusterRole
+ * that the same `helm upgrade` has changed. `revert` and `undelete` warn of such parts through this
+ * file, and on a terminal they offer to include them. `tools/write/actions/left-out.ts` finds the
+ * parts.
+ */
+
 /** At most this many actions are named, and of each this many changes. The others are counted. */
 const LISTED = { actions: 20, changes: 100 };
 
-interface Write {
-  /** Has the changes that are taken back. */
+/** The changes that a command takes back. */
+export interface SelectedChanges {
+  /** The source whose history has these changes. */
   readonly source: KeySource;
-  /** The last revision before the write. */
+  /** The last revision before the command has written. Its own writes must not count as actions. */
   readonly revision?: number | undefined;
   coverage(): Coverage | Promise<Coverage>;
 }
@@ -30,7 +38,7 @@ export function canOffer({ terminal, isJson, isDryRun, isConfirmed }: WriteTarge
 }
 
 /** Names the parts of actions that a write leaves out, each with the command that includes them. */
-export async function tellLeftOut(write: Write, target: WriteTarget): Promise<LeftOut | undefined> {
+export async function tellLeftOut(write: SelectedChanges, target: WriteTarget): Promise<LeftOut | undefined> {
   const { terminal, connection, sourceFlags } = target;
   const found = await search(write, target);
   if (found === undefined) return undefined;
@@ -56,18 +64,19 @@ export async function tellLeftOut(write: Write, target: WriteTarget): Promise<Le
 
 /** Like {@link tellLeftOut}. Returns the revisions of the whole actions if the user wants those. */
 export async function offerLeftOut(
-  write: Write,
+  write: SelectedChanges,
   target: WriteTarget,
 ): Promise<readonly RevisionRun[] | undefined> {
   const found = await tellLeftOut(write, target);
-  // The user agrees only to what was shown, and nothing that was selected may get lost.
+  // The user can agree only to what was listed. And the revisions of the whole actions replace the
+  // selection, so they must include all of it.
   const count = found?.partial.length ?? 0;
   if (!found?.hasAllChosen || count === 0 || count > LISTED.actions) return undefined;
   return (await agrees(target.terminal, 'Include that?')) ? found.runs : undefined;
 }
 
-/** The write does not depend on this, so a history that cannot be read is only a warning. */
-async function search(write: Write, target: WriteTarget): Promise<LeftOut | undefined> {
+/** The write does not depend on this search, so a history that cannot be read is only a warning. */
+async function search(write: SelectedChanges, target: WriteTarget): Promise<LeftOut | undefined> {
   const { client, callOptions, cluster, decoding, terminal } = target;
   const { source, revision } = write;
   try {

@@ -25,9 +25,15 @@ import { requireWritten } from './write-exit.js';
 import { printReport, runWrite } from './write-keys.js';
 import type { WriteTarget } from './write-target.js';
 
+/*
+ * Runs and prints the restore of Kubernetes objects for `undelete` and `backup restore --to
+ * CLUSTER`. The plan itself is made in `tools/kubernetes/objects/`.
+ */
+
 /**
  * Shows the plan for a selection and, unless `--dry-run` is set, carries it out.
- * @param undeleteWhole if set, the deletions of the same actions are named, and offered in its place
+ * @param undeleteWhole takes back all deletions of some revisions. If it is given, the user is told
+ * what else was deleted in the same actions, and on a terminal may choose to bring back all of that.
  * @throws CommandFailure, also if the restore is incomplete
  */
 export async function restoreSelection(
@@ -47,20 +53,17 @@ export async function restoreSelection(
     revision: source === target.cluster ? (await source.revisions()).current : undefined,
     coverage: () => objectsCoverage(planned.plan, source),
   };
-  // A chosen state and --overwrite ask for more than the deletions that would replace them.
+  // Accepting the offer takes back deletions only. With a chosen state or `--overwrite`, the user
+  // has asked for more than that, so there is no offer.
   const isOffered = canOffer(target) && request.revision === undefined && !target.overwrites;
   const whole = isOffered && undeleteWhole ? await offerLeftOut(selected, target) : undefined;
   if (whole !== undefined) return undeleteWhole?.(whole);
   const run = { ...target, ...objectListeners(target) };
   const report = await runWrite({ write: (writer) => writer.objects(planned) }, run);
-  // Only an encrypted object that is gone can be missing from the restore.
-  const undecided = request.selection.content?.undecided;
-  for (const key of undecided ?? []) {
-    if (await keyAt(target.cluster, Buffer.from(key))) undecided?.delete(key);
-  }
-  report.mayLackKeys = Boolean(undecided?.size) || mayLackKeys(request.source);
-  const checked = `restored, and still there after ${formatGoDuration(target.settleMillis * 1e6)}`;
-  const done = target.isDryRun ? 'would be restored' : report.written === 0 ? 'restored' : checked;
+  await forgetPresentUndecided(request, target);
+  const hasUndecided = Boolean(request.selection.content?.undecided?.size);
+  report.mayLackKeys = hasUndecided || mayLackKeys(request.source);
+  const done = doneText(report, target);
   const [fields = {}] = report.objects.map(reportObject);
   await printReport(report, { lines: [`${objectCount(report.written)} ${done}`], fields }, target);
   if (!isOffered && undeleteWhole) await tellLeftOut(selected, target);
@@ -68,13 +71,33 @@ export async function restoreSelection(
   requireDecided(request.selection);
 }
 
+/**
+ * The labels of an encrypted object cannot be read, so it is undecided whether a selector matches it.
+ * That makes the restore incomplete only if the cluster lacks the object.
+ */
+async function forgetPresentUndecided(
+  { selection }: SelectedRestore,
+  { cluster }: WriteTarget,
+): Promise<void> {
+  const undecided = selection.content?.undecided;
+  for (const key of undecided ?? []) {
+    if (await keyAt(cluster, Buffer.from(key))) undecided?.delete(key);
+  }
+}
+
+function doneText({ written }: WriteReport, { isDryRun, settleMillis }: WriteTarget): string {
+  if (isDryRun) return 'would be restored';
+  if (written === 0) return 'restored';
+  return `restored, and still there after ${formatGoDuration(settleMillis * 1e6)}`;
+}
+
 export function objectOptions(target: WriteTarget): ObjectRestoreOptions {
   return { ...target, nowMillis: nodeClock.wallMillis() };
 }
 
 /**
- * Print the plans and results of restores of objects, except with JSON.
- * @param isRange whether no selection limits the objects
+ * Returns the listeners that print the plans and results of restores of objects, except with JSON.
+ * @param isRange whether the objects are those of a range of keys, which may span many namespaces
  */
 export function objectListeners(
   { isJson, isDryRun, write, terminal }: WriteTarget,

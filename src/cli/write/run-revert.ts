@@ -26,7 +26,7 @@ import { agrees } from '../frame/terminal/prompt.js';
 import { planText, remarksText, reportObject } from '../kubernetes/restore-report.js';
 import { requireDecided } from '../kubernetes/selection-flags.js';
 import { briefFields, nameText } from '../read/action-lines.js';
-import { canOffer, offerLeftOut, tellLeftOut } from './left-out.js';
+import { canOffer, offerLeftOut, type SelectedChanges, tellLeftOut } from './left-out.js';
 import { objectListeners } from './restore-objects.js';
 import { requireWritten } from './write-exit.js';
 import {
@@ -40,6 +40,12 @@ import {
 } from './write-keys.js';
 import type { WriteTarget } from './write-target.js';
 
+/*
+ * The dialogue of `revert`, which `undelete` also uses when it takes back deletions: make the plan,
+ * offer the rest of the actions that it touches, show it as a dry run, ask, write, and print the
+ * result.
+ */
+
 /** Except in a dry run, the plan lists this many of the keys that it writes. */
 const LISTED_KEYS = 40;
 
@@ -51,7 +57,10 @@ interface Request extends Omit<RevertOptions, 'into' | 'nowMillis' | 'decoding'>
   readonly isWhole?: boolean;
 }
 
-/** Returns the request for all changes of some revisions, in place of the selected ones. */
+/**
+ * Returns the request that takes back whole actions: every change in their revisions, without the
+ * prefix or the selection that the user gave at first.
+ */
 export function wholeRequest(
   request: Omit<Request, 'runs' | 'range' | 'bareKey'>,
   runs: readonly RevisionRun[],
@@ -66,82 +75,116 @@ export function wholeRequest(
  * @throws CommandFailure, also if a change could not be taken back
  */
 export async function runRevert(request: Request, target: WriteTarget): Promise<void> {
-  const { cluster: into, terminal, isJson, isDryRun, write } = target;
-  const plan = (agreedAt?: number) =>
-    planRevert({ ...target, ...request, agreedAt, into, nowMillis: nodeClock.wallMillis() });
-  let planned = await plan();
+  const { terminal, isJson, isDryRun, write } = target;
+  let plan = await makePlan(request, target);
   if (request.selection) requireDecided(request.selection, ExitCode.Error);
-  const what = request.onlyDeletions ? 'deletions' : 'changes';
-  const runs = request.runs.map(({ first, last }) =>
-    first === last ? first : `${first} to ${last}`,
-  );
-  const isOne = runs.length === 1 && typeof runs[0] === 'number';
-  const where = `${isOne ? 'revision' : 'revisions'} ${runs.join(', ')}`;
-  const revisions = await request.source.revisions();
-  const gaps = request.runs.flatMap(({ first, last }) => gapsIn(revisions, first, last));
-  if (gaps.length > 0) {
-    const effect = request.onlyDeletions
-      ? 'keys get their values from before it, and those that lived only inside it stay lost'
-      : 'only the net difference across it is known';
-    terminal.error(
-      `Warning: the history has a gap at ${gaps.map(spanText).join(', ')}; ${effect}\n`,
-    );
-  }
-  if (planned.touched.size === 0) {
-    const hint = planned.routineCount > 0 ? routineText(planned) : undefined;
-    const message =
-      runs.length === 0
-        ? 'nothing has changed in that time'
-        : `there are no ${gaps.length > 0 ? 'known ' : ''}${what} of these keys to take back in ${where}`;
-    throw new CommandFailure(ExitCode.Error, message, { hint });
-  }
-  const first = planned;
-  const selected = {
-    source: request.source,
-    revision: into === request.source ? first.revision : undefined,
-    coverage: () => revertCoverage(first),
-  };
+  const hasGaps = await warnOfGaps(request, terminal);
+  if (plan.touched.size === 0) throw nothingToTakeBack(request, plan, hasGaps);
+
+  const selected = selectedBy(plan, target);
   const isOffered = canOffer(target) && !request.isWhole;
   const whole = isOffered ? await offerLeftOut(selected, target) : undefined;
   if (whole !== undefined) return runRevert(wholeRequest(request, whole), target);
-  let isTold = isOffered || request.isWhole;
-  const tellOnce = async (): Promise<void> => {
-    if (!isTold) await tellLeftOut(selected, target);
-    isTold = true;
-  };
-  if (!isJson && !isBrief(planned, target)) await write(`Taking back the ${what} of ${where}:\n`);
-  const named = new Set<string>();
-  const lineOf = (outcome: KeyOutcome): string => {
-    const line = outcome.change ? '' : outcomeLine(outcome);
-    if (named.has(line)) return '';
-    if (named.size < MAX_NAMED_KEYS) named.add(line);
-    return line;
-  };
-  const run = { ...target, lineOf };
-  let report = await showPlan(planned, { ...run, bareKey: request.bareKey });
-  // A value may be too large only for the longer request of a dry run.
+  // The left-out parts of actions are named once: in the offer, before the question, or at the end.
+  let isLeftOutTold = isOffered || request.isWhole;
+
+  if (!isJson && !isBrief(plan, target))
+    await write(`Taking back the ${nounOf(request)} of ${revisionsText(request.runs)}:\n`);
+  const run = { ...target, lineOf: linesWithoutRepeats() };
+  let report = await showPlan(plan, { ...run, bareKey: request.bareKey });
+  // The requests of a dry run are a little longer than the real ones, so a value that is too large
+  // for the dry run may still be written.
   const mayWrite = report.written + report.count('too-large') > 0;
   if (!isDryRun && mayWrite && request.asks) {
-    await tellOnce();
-    if (isJson || !(await agrees(terminal, 'Take these changes back?'))) {
-      const hint =
-        isJson || !terminal.errorIsTerminal
-          ? '--yes carries out the plan without asking'
-          : undefined;
-      throw new CommandFailure(ExitCode.Error, 'nothing was changed', { hint });
-    }
-    // Controllers have gone on meanwhile. The revisions are the same, so no further key can join.
-    planned = await plan(planned.revision);
+    if (!isLeftOutTold) await tellLeftOut(selected, target);
+    isLeftOutTold = true;
+    await requireAgreement(target);
+    // Controllers have gone on while the user was reading, so the plan is made again. It has the
+    // same revisions, and so cannot include a key that the user has not seen.
+    plan = await makePlan(request, target, plan.revision);
   }
   if (!isDryRun) {
     const { afterObjects } = objectListeners(target);
-    report = await runWrite(revertWrites(planned), { ...run, afterObjects });
+    report = await runWrite(revertWrites(plan), { ...run, afterObjects });
   }
-  if (request.onlyDeletions && gaps.length > 0 && request.range.rangeEnd.length > 0)
+
+  // Keys of a range that were both created and deleted inside a gap are not known.
+  if (request.onlyDeletions && hasGaps && request.range.rangeEnd.length > 0)
     report.mayLackKeys = true;
-  await printReport(report, summaryOf(report, planned), target);
-  await tellOnce();
+  await printReport(report, summaryOf(report, plan), target);
+  if (!isLeftOutTold) await tellLeftOut(selected, target);
   await requireWritten(report, 'revert');
+}
+
+function makePlan(request: Request, target: WriteTarget, agreedAt?: number): Promise<RevertPlan> {
+  const nowMillis = nodeClock.wallMillis();
+  return planRevert({ ...target, ...request, agreedAt, into: target.cluster, nowMillis });
+}
+
+/** Describes what a plan takes back, for the search for the parts of actions that it leaves out. */
+function selectedBy(plan: RevertPlan, { cluster }: WriteTarget): SelectedChanges {
+  const { source } = plan.options;
+  return {
+    source,
+    revision: source === cluster ? plan.revision : undefined,
+    coverage: () => revertCoverage(plan),
+  };
+}
+
+/** Returns whether the history has gaps in the chosen revisions. */
+async function warnOfGaps(request: Request, terminal: WriteTarget['terminal']): Promise<boolean> {
+  const revisions = await request.source.revisions();
+  const gaps = request.runs.flatMap(({ first, last }) => gapsIn(revisions, first, last));
+  if (gaps.length === 0) return false;
+  const effect = request.onlyDeletions
+    ? 'keys get their values from before it, and those that lived only inside it stay lost'
+    : 'only the net difference across it is known';
+  terminal.error(`Warning: the history has a gap at ${gaps.map(spanText).join(', ')}; ${effect}\n`);
+  return true;
+}
+
+function nothingToTakeBack(request: Request, plan: RevertPlan, hasGaps: boolean): CommandFailure {
+  const what = `${hasGaps ? 'known ' : ''}${nounOf(request)}`;
+  const message =
+    request.runs.length === 0
+      ? 'nothing has changed in that time'
+      : `there are no ${what} of these keys to take back in ${revisionsText(request.runs)}`;
+  const hint = plan.routineCount > 0 ? routineText(plan) : undefined;
+  return new CommandFailure(ExitCode.Error, message, { hint });
+}
+
+function nounOf({ onlyDeletions }: Request): string {
+  return onlyDeletions ? 'deletions' : 'changes';
+}
+
+/** Returns a text such as `revision 4` or `revisions 4 to 6, 9`. */
+function revisionsText(runs: readonly RevisionRun[]): string {
+  const isOne = runs.length === 1 && runs[0]?.first === runs[0]?.last;
+  const texts = runs.map(({ first, last }) => (first === last ? first : `${first} to ${last}`));
+  return `${isOne ? 'revision' : 'revisions'} ${texts.join(', ')}`;
+}
+
+/**
+ * Returns a function that gives the line for a key that is not as wanted, but only the first time.
+ * The dry run and the real one would otherwise both name each conflict.
+ */
+function linesWithoutRepeats(): (outcome: KeyOutcome) => string {
+  const printed = new Set<string>();
+  return (outcome) => {
+    // The keys that would be written are listed by `showPlan`, with their changed fields.
+    const line = outcome.change ? '' : outcomeLine(outcome);
+    if (printed.has(line)) return '';
+    if (printed.size < MAX_NAMED_KEYS) printed.add(line);
+    return line;
+  };
+}
+
+/** @throws CommandFailure if the user declines, or cannot be asked */
+async function requireAgreement({ terminal, isJson }: WriteTarget): Promise<void> {
+  if (!isJson && (await agrees(terminal, 'Take these changes back?'))) return;
+  const isScript = isJson || !terminal.errorIsTerminal;
+  const hint = isScript ? '--yes carries out the plan without asking' : undefined;
+  throw new CommandFailure(ExitCode.Error, 'nothing was changed', { hint });
 }
 
 /** On a terminal, the plan for a single key is only that key's line, and any warnings. */
@@ -150,7 +193,7 @@ function isBrief({ touched, objects }: RevertPlan, { terminal }: WriteTarget): b
   return terminal.outIsTerminal === true && touched.size === 1 && written <= 1;
 }
 
-/** The plan that the user sees is a dry run. */
+/** Shows a plan by making a dry run of it, so that it shows exactly what a real run would do. */
 async function showPlan(plan: RevertPlan, target: WriteTarget & WriteRun): Promise<WriteReport> {
   const { write, isJson, isDryRun } = target;
   const { steps, restore } = plan.objects;

@@ -28,6 +28,8 @@ export interface SavedDeletionOptions {
 }
 
 /**
+ * Does the work of `del --save-to`.
+ *
  * Saves the keys of a range to a file of JSON lines and then deletes them. If a key changes between
  * the two steps, nothing is deleted and both steps are repeated. The file therefore always contains
  * everything that was deleted.

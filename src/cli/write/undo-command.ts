@@ -3,6 +3,12 @@ import type { DelFlags } from '../etcdctl/kv/del.js';
 import { type CommandLine, givenFlags } from '../frame/args/flag-set.js';
 import { CONNECTION_FLAGS, CONTEXT_FLAGS } from '../frame/catalog/global-flags.js';
 
+/*
+ * Builds the command lines that are printed as advice, such as the `undelete` that takes a `del`
+ * back. They repeat the connection flags of the running command, so that they reach the same
+ * cluster.
+ */
+
 /** The command line of a deletion. */
 export interface DeletionCommand {
   readonly flags: DelFlags & Readonly<Record<string, unknown>>;
@@ -41,6 +47,7 @@ function commandLine(
  * cluster.
  */
 export function connectionFlags({ flags, given }: CommandLine): string[] {
+  // `--user` may have the form NAME:PASSWORD, and the password must not be printed.
   const user = String(flags.user).replace(/:.*/s, '');
   const names = [...Object.keys(CONTEXT_FLAGS), ...CONNECTION_FLAGS];
   return givenFlags({ flags: { ...flags, user }, given }, names);

@@ -3,9 +3,16 @@ import type { KeyResult, WriteReport } from '../../tools/write/write-report.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 import { keyCount } from './write-keys.js';
 
-/** Returns the failure that a result means, if any. */
+/*
+ * Chooses the exit code of a command that has written keys, from the report of what became of them.
+ * Each command has a list of rules, because the commands were released with different codes for the
+ * same outcome, and scripts rely on them.
+ */
+
+/** Returns the failure with which the command ends, or false if the rule does not apply. */
 type Rule = (report: WriteReport) => CommandFailure | false | Promise<CommandFailure | false>;
 
+/** Returns a rule that applies if any key has one of these results. */
 function ifAny(
   results: readonly KeyResult[],
   code: number,
@@ -50,7 +57,7 @@ const COPY: readonly Rule[] = [
   ),
 ];
 
-/** Scripts rely on these codes, although they differ. The first rule that applies counts. */
+/** The rules of each command. The first one that applies decides. */
 const EXITS = {
   import: USUAL,
   undelete: USUAL,

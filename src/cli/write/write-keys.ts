@@ -13,11 +13,15 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 import { leaseId } from '../output/go-text.js';
 import type { WriteTarget } from './write-target.js';
 
-/* The one printer of the write operation. A command adds only its own words and fields. */
+/*
+ * Runs the plan of a command that changes many keys, and prints what happens: progress and warnings
+ * on stderr, and the summary on stdout. All such commands print through this file, so that their
+ * output looks alike. A command adds only its own summary lines and JSON fields.
+ */
 
 export interface WriteRun extends ApplyOptions {
   readonly terminal: Terminal;
-  /** See {@link bareKeyOf}. A write of another key gets a warning. */
+  /** See {@link bareKeyOf}. The user is warned if a longer key that begins with it is written. */
   readonly bareKey?: Buffer | undefined;
   /** Returns what stderr says about a key. Default: {@link outcomeLine}. */
   readonly lineOf?: (outcome: KeyOutcome) => string;
@@ -32,7 +36,7 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
       ? ''
       : `Warning: ${quoteGo(key)} ${isDryRun ? 'would be' : 'was'} taken from the live lease ${leaseId(takenFrom)}\n`;
   let { bareKey } = run;
-  const tellReach = (keys: readonly { readonly key: Buffer }[]): void => {
+  const warnOnceOfPrefix = (keys: readonly { readonly key: Buffer }[]): void => {
     const named = bareKey;
     const other = named && keys.find(({ key }) => !key.equals(named) && startsWith(key, named));
     if (!named || !other) return;
@@ -44,11 +48,11 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
   return applyPlan(plan, {
     ...run,
     async beforeObjects(planned, soFar) {
-      tellReach([...planned.plan.writes.keys()].map(({ keyValue }) => keyValue));
+      warnOnceOfPrefix([...planned.plan.writes.keys()].map(({ keyValue }) => keyValue));
       await run.beforeObjects?.(planned, soFar);
     },
     onOutcomes(outcomes) {
-      tellReach(outcomes.filter(({ result }) => result === 'written'));
+      warnOnceOfPrefix(outcomes.filter(({ result }) => result === 'written'));
       const text = outcomes.map((each) => lineOf(each) + warning(each)).join('');
       if (text !== '') {
         progress.end();
@@ -68,7 +72,11 @@ export function runWrite(plan: WritePlan, run: WriteRun): Promise<WriteReport> {
   });
 }
 
-/** Returns the argument of `revert` or `undelete` if nothing shows that it is meant as a prefix. */
+/**
+ * Returns the key of `revert` or `undelete` if it is bare: given without `--prefix`, `--exact`, a
+ * range end or a final slash. These commands take a bare key as a prefix, which the user may not
+ * expect.
+ */
 export function bareKeyOf({
   flags,
   positionals: [key, end],

@@ -31,7 +31,7 @@ export interface WriteTarget {
   readonly callOptions: () => CallOptions;
   /** The flags with which another command reaches the cluster, and decodes its values. */
   readonly connection: readonly string[];
-  /** The flags with which it reads the same history. */
+  /** The flags, such as `--from`, with which another command reads the same history. */
   readonly sourceFlags: readonly string[];
   readonly decoding: DecodeOptions;
   readonly apiServer: ApiServer | undefined;
@@ -40,17 +40,20 @@ export interface WriteTarget {
   readonly isConfirmed: boolean;
   readonly overwrites: boolean;
   readonly addsDependencies: boolean;
+  /** What happens to a key whose lease is gone: it is left out, loses it, or gets it anew. */
   readonly lostLeases: 'skip' | 'drop' | 'grant';
   readonly settleMillis: number;
   readonly terminal: Terminal;
   readonly isJson: boolean;
+  /** Writes to stdout, and waits if that is full. */
   readonly write: (text: string) => Promise<void>;
 }
 
 /**
- * Reads those flags of the write operation that a command has.
- * @param session that of the target, see `Session.at`
- * @param scope keys that the user may read
+ * Connects to the cluster that a command changes, and reads the flags that such commands share. A
+ * flag that the command does not have gets its default.
+ * @param session the session of that cluster, see `Session.at`
+ * @param scope keys that the user is known to be allowed to read, for requests that need some key
  * @throws CommandFailure, ToolError if the context is read-only
  */
 export async function writeTarget(
@@ -65,28 +68,18 @@ export async function writeTarget(
   if (!isDryRun) session.requireWritable();
   const client = await session.client();
   const callOptions = () => session.deadline();
-  // The kubeconfig of the environment may be that of any cluster, and is never used.
+  // $KUBECONFIG and ~/.kube/config may belong to any cluster, so only a named kubeconfig is used.
   const kubeconfig = String(
     ('kubeconfig' in flags && (flags.kubeconfig || session.context?.kubeconfig)) || 'none',
   );
-  // The warning makes users unset the variable. The undo must not turn to the context's cluster then.
-  const endpoints = session.endpoints.join();
-  const isDiverted =
-    session.context !== undefined &&
-    endpoints === terminal.environment.ETCDCTL_ENDPOINTS &&
-    endpoints !== String(session.context.endpoints) &&
-    namesCluster(endpoints);
-  const connection = clusterFlags(input);
-  if (place || isDiverted) connection.push(`--to=${place || endpoints}`);
-  if (isDiverted && kubeconfig !== 'none' && !flags.kubeconfig)
-    connection.push(`--kubeconfig=${kubeconfig}`);
+  const connection = undoFlags(session, input, terminal, { place, kubeconfig });
   return {
     client,
     cluster: new ClusterSource({
       client,
       callOptions,
       scope,
-      name: place || endpoints,
+      name: place || session.endpoints.join(),
     }),
     callOptions,
     connection,
@@ -100,7 +93,7 @@ export async function writeTarget(
     isConfirmed: flags.yes === true,
     overwrites: flags.overwrite === true,
     addsDependencies: flags['with-dependencies'] === true,
-    lostLeases: flags['with-leases'] ? 'grant' : flags['without-leases'] ? 'drop' : 'skip',
+    lostLeases: lostLeasesOf(input),
     settleMillis: Number(flags.settle ?? 0),
     terminal,
     isJson: flags['write-out'] === 'json',
@@ -109,4 +102,31 @@ export async function writeTarget(
       await terminal.outDrained?.();
     },
   };
+}
+
+/** Returns the flags with which a printed command, such as the undo, reaches the same cluster. */
+function undoFlags(
+  session: Session,
+  input: CommandLine,
+  { environment }: Terminal,
+  { place, kubeconfig }: { readonly place: string; readonly kubeconfig: string },
+): string[] {
+  // ETCDCTL_ENDPOINTS can lead away from the cluster of the context. The user is warned of that, and
+  // may unset the variable before running the undo, which must still go to the cluster of the write.
+  const endpoints = session.endpoints.join();
+  const isDiverted =
+    session.context !== undefined &&
+    endpoints === environment.ETCDCTL_ENDPOINTS &&
+    endpoints !== String(session.context.endpoints) &&
+    namesCluster(endpoints);
+  const words = clusterFlags(input);
+  if (place || isDiverted) words.push(`--to=${place || endpoints}`);
+  if (isDiverted && kubeconfig !== 'none' && !input.flags.kubeconfig)
+    words.push(`--kubeconfig=${kubeconfig}`);
+  return words;
+}
+
+function lostLeasesOf({ flags }: CommandLine): WriteTarget['lostLeases'] {
+  if (flags['with-leases']) return 'grant';
+  return flags['without-leases'] ? 'drop' : 'skip';
 }

@@ -43,7 +43,7 @@ interface UndeleteRequest extends Pick<TimeOptions, 'onNotice'> {
 }
 
 /** What is brought back. */
-type Undeletion =
+export type Undeletion =
   /** What some revisions have deleted. */
   | ({ readonly kind: 'deletions' } & Pick<ChosenChanges, 'range' | 'runs'>)
   /** The keys of a state. */

@@ -11,41 +11,68 @@ import { isExact, narrowed } from '../../sources/time/timeline.js';
 import { type Action, type ActionChange, lastRevisionOf, Writers } from './action.js';
 import { type ObservedChange, observe } from './observed-change.js';
 
+/*
+ * Guesses which changes belong to one action, for `history`, the page of `ui`, and the warnings of
+ * `revert` and `undelete`. A change joins an earlier action in one of three ways. It is the next
+ * one of the same writer in the same place, without a pause. Or it belongs to a Helm release whose
+ * command is still running. Or it is part of the cascade of a deletion: the removal of what the
+ * deleted object owned or contained. Routine changes, such as heartbeats and statuses, are only
+ * counted. docs/reference/actions.md states the rules for users.
+ */
+
 /** A longer pause of a writer ends its action, in ms. */
 export const PAUSE_MILLIS = 2000;
-/** Times that leave more than this in doubt, in ms, do not show that two changes were close. */
+/**
+ * If the time between two changes may be longer than this, in ms, their times are too vague to show
+ * that they were close.
+ */
 const VAGUE_MILLIS = 15_000;
-/** Without such times, changes that are more revisions apart belong to different actions. */
+/** With such vague times, changes that are more revisions apart belong to different actions. */
 export const PAUSE_REVISIONS = 200;
 /** For this long, in ms, a run of Helm may wait for hooks and pods. */
 const HELM_MILLIS = 30 * 60_000;
-/** An object that is this much older than its key has been restored, in ms. */
+/**
+ * If the time inside an object is this much earlier than its write, in ms, the write was a restore.
+ */
 const RESTORED_MILLIS = 5000;
 /** The times in objects are cut to whole seconds. */
 const STAMP_MILLIS = 1000;
 /** Maximum number of actions that a further change can join, apart from cascades. */
 const MAX_OPEN_ACTIONS = 100;
-/** Maximum number of deleted objects whose dependents are recognized. The latest ones are. */
+/** Maximum number of deleted objects that are remembered, to recognize their cascades. */
 const MAX_DELETED = 100_000;
 /** The oldest actions are dropped beyond this many changes. Each takes up to about 1 kB. */
 const MAX_KEPT_CHANGES = 100_000;
-/** The fields are kept of this many changes of an action, and of each only the first ones, in part. */
+/**
+ * Limits on the changed fields that are kept for display: for how many changes of an action, how
+ * many fields of each, how many characters of a value, and how many of those may come before the
+ * first difference.
+ */
 const KEPT = { changes: 100, fields: 5, characters: 120, sharedCharacters: 40 };
+/** The field manager under which etcdkit writes through the API server. */
 const OWN_MANAGER = 'kubectl-etcdkit';
 
 export interface GroupingOptions extends DescribeOptions {
-  /** Has the changes. It is asked which scalings were an autoscaler's. */
+  /**
+   * The source of the changes. Autoscalers are read from it, to find out which scalings they made.
+   */
   readonly source: KeySource;
 }
 
 /** An action that further changes may join. */
 interface Burst {
   readonly action: Action;
-  /** The namespace of its objects, or the first part of its keys. Undefined while it has none. */
+  /**
+   * The namespace of the objects, or the top-level prefix of plain keys, such as `/app/`. Undefined
+   * as long as the action has changed only cluster-wide objects.
+   */
   place: string | undefined;
   readonly isOfObjects: boolean;
+  /** `NAMESPACE/NAME` of the release, if the action is a Helm command. */
   readonly release: string | undefined;
-  /** The key of the record that says that Helm is still at work. */
+  /**
+   * The key of Helm's release record, for as long as its status says that Helm is still at work.
+   */
   pendingRecord: KeyText | undefined;
   latest: ChangeSummary;
   /** When the latest change was made. */
@@ -53,29 +80,42 @@ interface Burst {
 }
 
 /**
- * Groups changes into actions: one writer in one burst, one run of Helm, or a deletion with its cascade.
- * It takes the changes in order, and any of them may be missing.
+ * Groups changes into actions. They must come in the order of their revisions, but they may be those
+ * of only some keys or some revisions.
  */
 export class ActionGrouper {
-  /** The number of routine changes, by what they count as. */
+  /** The number of routine changes of each sort, such as status updates. */
   readonly folded = new Map<string, number>();
   /** The number of old actions that did not fit into memory. */
   droppedCount = 0;
   readonly #options: DescribeOptions;
   readonly #autoscalers: Autoscalers;
   readonly #actions = new Set<Action>();
-  /** The most recent one is last. */
+  /** The actions that a further change can join. The most recent one is last. */
   #open: Burst[] = [];
-  /** By the names of the objects that they have deleted, and by the keys of those that are marked. */
+  /**
+   * The deletions whose cascades may go on. The map's keys are the names by which a dependent
+   * refers to a deleted object (see `ObservedChange.parents`), and the etcd keys of objects that
+   * are marked for deletion.
+   */
   readonly #deleters = new Map<string, Burst>();
   /** The burst of the latest change that is not routine. */
   #previous: Burst | undefined;
   #keptCount = 0;
-  /** The latest revision up to which all changes were seen, or are known to be routine. */
+  /**
+   * The last revision that was seen, by which skipped revisions are noticed. Infinite after {@link
+   * expectAllFrom}.
+   */
   #revision = 0;
-  /** The latest revision that was not seen, or that has a change which `revert` would take back. */
+  /**
+   * The latest revision that a run of revisions must not span, because it was skipped or because it
+   * has a change that `revert` would take back. An action at the revisions 4 and 6 is listed as
+   * 4..6 only if revision 5 is known to be routine.
+   */
   #barrier = 0;
-  /** The latest time that an API server has noted. */
+  /**
+   * The latest time that an API server has noted in an object. No later change was made before it.
+   */
   #clock = 0;
 
   constructor(options: GroupingOptions) {
@@ -83,7 +123,7 @@ export class ActionGrouper {
     this.#autoscalers = new Autoscalers(options.source, options.decoding);
   }
 
-  /** In the order in which they began. */
+  /** The actions so far, in the order in which they began. */
   get actions(): Action[] {
     return [...this.#actions];
   }
@@ -93,7 +133,10 @@ export class ActionGrouper {
     return this.#open.some((burst) => burst.action === action && burst.pendingRecord !== undefined);
   }
 
-  /** Promises that all changes from a revision on follow, except Kubernetes' Leases and events. */
+  /**
+   * The caller promises to pass all changes from a revision on, except Kubernetes' Leases and
+   * events. A skipped revision is then known to be routine.
+   */
   expectAllFrom(revision: number): void {
     this.#barrier = revision - 1;
     this.#revision = Infinity;
@@ -111,7 +154,8 @@ export class ActionGrouper {
         continue;
       }
       this.#fold(byKey);
-      // Below another prefix, the key may only look like one of Kubernetes.
+      // Below a prefix other than `/registry/`, this may be a plain key that only looks like one of
+      // Kubernetes. `revert` would take its change back.
       if (routineOfKey(key, DEFAULT_REGISTRY_PREFIX) === undefined) this.#barrier = revision;
     }
   }
@@ -125,9 +169,9 @@ export class ActionGrouper {
       this.#add(burst, observed, time);
     } else {
       this.#fold(summary.routine);
-      this.#followCascade(observed);
+      this.#extendCascade(observed);
     }
-    // `revert` leaves routine changes alone only in objects.
+    // `revert` leaves the routine changes of objects alone, but not the heartbeats of plain keys.
     if (summary.routine === undefined || object === undefined) this.#barrier = summary.revision;
   }
 
@@ -135,7 +179,10 @@ export class ActionGrouper {
     this.folded.set(routine, (this.folded.get(routine) ?? 0) + 1);
   }
 
-  /** Where the source only estimates times, those that the API server notes in objects are closer. */
+  /**
+   * Returns when a change was made. Where the source only estimates times, the time that the API
+   * server has noted in the object is more precise, and is used if it fits the estimate.
+   */
   #timeOf({ summary, stamp }: ObservedChange): { time: TimeBounds; isRestored: boolean } {
     const known = narrowed(summary.time, { notBefore: this.#clock, notAfter: undefined });
     if (stamp === undefined) return { time: known, isRestored: false };
@@ -144,17 +191,18 @@ export class ActionGrouper {
       return { time: known, isRestored: false };
     this.#clock = Math.max(this.#clock, stamp);
     const notAfter = stamp + STAMP_MILLIS;
-    // A deletion notes no time, but it was made before this change.
+    // An earlier change without a time of its own, such as a deletion, was made before this one.
     for (const burst of this.#open) {
       if (notAfter < (burst.end.notAfter ?? Infinity)) burst.end = { ...burst.end, notAfter };
     }
     return { time: { notBefore: stamp, notAfter }, isRestored: false };
   }
 
+  /** Returns the earlier action that a change joins, if there is one. */
   #burstOf(observed: ObservedChange, writer: string, time: TimeBounds): Burst | undefined {
     const { summary } = observed;
     if (summary.gap !== undefined) return undefined;
-    // `revert` takes a revision as a whole.
+    // The changes of one revision stay together, because `revert --rev` takes all of them back.
     const previous = this.#previous;
     if (previous?.latest.revision === summary.revision && !previous.action.gap) return previous;
     return (
@@ -174,19 +222,23 @@ export class ActionGrouper {
     return names.map((name) => this.#deleters.get(name)).find((burst) => burst !== undefined);
   }
 
-  /** A cascade also passes through the pods and ReplicaSets that are only counted. */
-  #followCascade(observed: ObservedChange): void {
+  /**
+   * The deletion of a ReplicaSet is routine and is not listed, but the cascade goes on through it.
+   */
+  #extendCascade(observed: ObservedChange): void {
     const burst = this.#cascadeOf(observed);
     if (burst !== undefined) this.#noteDeletion(burst, observed);
   }
 
+  /** Remembers a deleted object for the rest of its cascade, and forgets one that is created again. */
   #noteDeletion(burst: Burst, { summary, phase, uid, container }: ObservedChange): void {
     const note = (name: string | undefined, takesAlong: boolean): void => {
       if (name !== undefined && takesAlong) this.#deleters.set(name, burst);
       else if (name !== undefined) this.#deleters.delete(name);
     };
     if (phase === undefined && summary.action !== 'created') return;
-    // What an object owns may go after it. Its contents go while it is marked.
+    // What an object owns may be deleted after the object is gone. The contents of a namespace or a
+    // CustomResourceDefinition are deleted while that is still marked for deletion.
     const isMarked = phase !== undefined && summary.action !== 'deleted';
     note(uid, phase !== undefined);
     note(container, isMarked);
@@ -212,6 +264,7 @@ export class ActionGrouper {
       end: time,
     };
     const place = placeOf(observed);
+    // A new action ends the previous one of the same release, or of the same writer in that place.
     const isSuperseded = (other: Burst): boolean =>
       release === undefined
         ? other.release === undefined &&
@@ -275,11 +328,14 @@ function writerOf(observed: ObservedChange, isRestored: boolean): string {
   if (object === undefined) return hasLease ? Writers.leaseHolder : '';
   if (phase !== undefined) return Writers.deleter;
   if (isRestored || summary.manager === OWN_MANAGER) return Writers.restorer;
-  // Helm writes its records as `Helm`.
+  // Helm calls itself `Helm` in its release records, and `helm` in all other objects.
   return summary.manager?.replace(/^Helm$/, 'helm') ?? '';
 }
 
-/** Cluster-wide objects have no place, and so go with any namespace. */
+/**
+ * Returns the namespace of an object, or the top-level prefix of a plain key. Cluster-wide objects
+ * have no place, and so can join an action in any namespace.
+ */
 function placeOf({ summary, object }: ObservedChange): string | undefined {
   if (object !== undefined) return namespaceOf(object) || undefined;
   return /^\/?[^/]+\//.exec(keyText(summary.key))?.[0] ?? '';
@@ -303,12 +359,16 @@ function continuesBurst(
     return false;
   if (isApart(burst, summary, time)) return false;
   if (burst.isOfObjects || (isExact(time) && isExact(burst.end))) return true;
-  // Nothing else tells who has written a plain key, so it must look like the next turn of a loop.
+  // Without exact times, little shows that two plain keys have the same writer. So they must look
+  // like turns of one loop: the same sort of change, in the same directory.
   const directoryOf = ({ key }: ChangeSummary) => keyText(key).replace(/[^/]*$/, '');
   return latest.action === summary.action && directoryOf(latest) === directoryOf(summary);
 }
 
-/** Whether a change belongs to a run of Helm, which its record keeps open through any pause. */
+/**
+ * Whether a change belongs to a Helm command. That lasts through any pause while its release record
+ * is pending.
+ */
 function continuesHelm(
   burst: Burst,
   observed: ObservedChange,
@@ -321,30 +381,37 @@ function continuesHelm(
   const isRunning = pendingRecord !== undefined && pauseBefore(time, burst) < HELM_MILLIS;
   if (record !== undefined) {
     if (release !== burst.release) return false;
-    // Before it creates a record, Helm removes the oldest ones.
-    const hasOnlyRecords = [...action.changes.values()].every(({ isRecord }) => isRecord);
-    if (record.begins !== undefined) return !action.helm && hasOnlyRecords && isClose;
-    return isRunning || (isClose && (!action.helm || action.helm.verb === 'uninstall'));
+    return record.begins === undefined
+      ? isRunning || (isClose && (!action.helm || action.helm.verb === 'uninstall'))
+      : isClose && hasOnlyPrunedRecords(action);
   }
   // A write that only removes fields names no manager, and neither does a deletion.
   const isAnonymous = writer === '' || writer === Writers.deleter;
   const isHelm = writer === 'helm' || writer === action.writer;
+  // The hooks of a release, such as Jobs, do not name the release.
   const isHook =
     release === undefined &&
     (isFromHelm === true || (isHelm && !isAnonymous)) &&
     [undefined, burst.place].includes(placeOf(observed));
   if ((release !== burst.release && !isHook) || !(isHelm || isAnonymous)) return false;
-  // Without the record, as in a selection of one kind, it is a burst like any other.
+  // If the release record was not seen, as when only one kind is read, the usual rule of pauses
+  // holds.
   return isRunning || (!action.helm && isClose && !action.changes.has(keyText(summary.key)));
 }
 
+/** Before Helm creates the record of a new version, it deletes the records of the oldest ones. */
+function hasOnlyPrunedRecords({ helm, changes }: Action): boolean {
+  return helm === undefined && [...changes.values()].every(({ isRecord }) => isRecord);
+}
+
+/** Whether there is a pause between the latest change of an action and a further change. */
 function isApart(burst: Burst, { revision }: ChangeSummary, time: TimeBounds): boolean {
   if (pauseBefore(time, burst) > PAUSE_MILLIS) return true;
   const isVague = (time.notAfter ?? Infinity) - (burst.end.notBefore ?? 0) > VAGUE_MILLIS;
   return isVague && revision - lastRevisionOf(burst.action) > PAUSE_REVISIONS;
 }
 
-/** Returns how much time has passed at least. */
+/** Returns the least time, in ms, that has passed since the latest change of an action. */
 function pauseBefore({ notBefore = 0 }: TimeBounds, { end }: Burst): number {
   return notBefore - (end.notAfter ?? Infinity);
 }
@@ -358,7 +425,8 @@ function changeOf(observed: ObservedChange, keepsFields: boolean): ActionChange 
   const all = phase === undefined ? summary.fields : [];
   const fields = all.slice(0, keepsFields ? KEPT.fields : 0).map(shortened);
   return {
-    // The key may be a slice of a large response.
+    // The key is copied, because as a slice of a large response it would keep all of that in
+    // memory.
     key: Buffer.from(summary.key),
     object,
     effect: effectOf(observed),

@@ -5,50 +5,79 @@ import type { ChangeSummary } from '../../read/describe-change.js';
 import type { RevisionSpan } from '../../sources/source.js';
 import type { RevisionRun } from '../touched-keys.js';
 
+/*
+ * An action is what somebody did at once, such as a `kubectl apply`, a `helm upgrade` or a script
+ * that deletes ten keys. etcd records only single revisions, so `action-grouper.ts` has to guess
+ * which of them belong together. This file has the types of the result, and the title under which
+ * an action is shown.
+ */
+
 /** What an action has done to one key, in one revision or in several. */
 export interface ActionChange extends Pick<ChangeSummary, 'key' | 'fields' | 'moreFields'> {
   /** Undefined for a plain key. */
   readonly object: ObjectName | undefined;
   /** `deleting`: the object is marked, and waits for its finalizers. */
   effect: 'created' | 'changed' | 'deleting' | 'deleted';
+  /** The first and the last revision in which the action has changed the key. */
   readonly first: number;
   last: number;
-  /** Whether it is one of the records in which Helm keeps a release. */
+  /** Whether the key is a release record: a Secret in which Helm keeps one version of a release. */
   readonly isRecord: boolean;
 }
 
-/** A run of Helm, as the record that it writes first tells it. */
+/**
+ * One Helm command. The release record, which Helm writes before anything else, tells which one.
+ */
 export interface HelmRun {
   readonly release: string;
   /** Undefined if the record is not decrypted. */
   readonly verb: 'install' | 'upgrade' | 'rollback' | 'uninstall' | undefined;
-  /** The revision of the release that it creates or removes. */
+  /**
+   * The version of the release that the command creates or removes, which Helm calls a revision.
+   */
   readonly version: number;
 }
 
-/** Changes that belong together. That is a guess, so only its revisions ever decide what is written. */
+/**
+ * Changes that seem to belong together. The grouping is a guess, so no write depends on it: an
+ * action is taken back by passing its revisions to `revert`.
+ */
 export interface Action {
-  /** A field manager, or one of {@link Writers}. Empty if it is not known. */
+  /**
+   * The program that Kubernetes has noted as the field manager, such as `kubectl-set`, or one of
+   * {@link Writers}. Empty if it is not known.
+   */
   readonly writer: string;
-  /** The user of etcd, which only a log tells. */
+  /** The etcd user who sent the requests. Only a write-ahead log has that. */
   readonly user: string | undefined;
   helm: HelmRun | undefined;
-  /** When it began. An estimate also covers its later changes. */
+  /** When the action began. If that is only estimated, the bounds also cover its later changes. */
   time: TimeBounds;
-  /** Its revisions. A run also spans what Kubernetes did in between, which `revert` leaves alone. */
+  /**
+   * The revisions of the action. To keep the list short, a run may include routine changes of
+   * Kubernetes that lie in between, because `revert` leaves those alone anyway.
+   */
   readonly runs: RevisionRun[];
   readonly changes: Map<KeyText, ActionChange>;
-  /** Set for the net difference of one key across a gap in the history. */
+  /**
+   * Set if the changes lie in a gap of the history. The entry then has just one key, with the
+   * difference between the states before and after the gap.
+   */
   readonly gap: RevisionSpan | undefined;
 }
 
-/** Writers that have no field manager. */
+/** Stand-ins for the writer of changes that have no field manager to go by. */
 export const Writers = {
   /** Kubernetes notes no manager for a deletion. */
   deleter: '(deletion)',
-  /** Objects that are older than their keys, or that this program has changed. */
+  /**
+   * For objects that were restored, and so are older than their keys, or that etcdkit has changed.
+   */
   restorer: '(restore)',
-  /** Keys with a lease, such as locks, which programs create and leases delete. */
+  /**
+   * For keys with a lease, such as locks. They come and go all the time, and are kept apart from
+   * what people do.
+   */
   leaseHolder: '(lease)',
 } as const;
 
@@ -64,7 +93,10 @@ export function isDeletion({ effect }: ActionChange): boolean {
   return effect === 'deleted' || effect === 'deleting';
 }
 
-/** Returns the changes that people want to see. The title says what Helm's records say. */
+/**
+ * Returns the changes that are listed below the title. Helm's release records are left out if there
+ * are other changes, because the title already names the release and its version.
+ */
 export function shownChanges({ changes }: Action): ActionChange[] {
   const all = [...changes.values()];
   const others = all.filter(({ isRecord }) => !isRecord);
@@ -79,12 +111,7 @@ export function runsText(runs: readonly RevisionRun[]): string {
 /** Returns what somebody did, in the words that they would use. The text is not escaped. */
 export function titleOf({ writer, helm, changes, gap }: Action): string {
   if (gap !== undefined) return 'net difference across a gap';
-  if (helm !== undefined) {
-    const { release, verb = '', version } = helm;
-    const isFromEarlier = version > 1 && verb !== 'uninstall';
-    const versions = isFromEarlier ? `(${version - 1} to ${version})` : '';
-    return ['helm', verb, release, versions].filter(Boolean).join(' ');
-  }
+  if (helm !== undefined) return helmTitle(helm);
   const all = [...changes.values()];
   if (writer === Writers.restorer) return 'restore';
   if (writer === 'kubectl-client-side-apply') return 'kubectl apply';
@@ -97,4 +124,11 @@ export function titleOf({ writer, helm, changes, gap }: Action): string {
   if (all.every(isDeletion)) return 'delete';
   if (all.some(({ object }) => object !== undefined)) return 'update';
   return all.some(isDeletion) ? 'put and delete' : 'put';
+}
+
+/** Returns a title such as `helm upgrade web (7 to 8)`. */
+function helmTitle({ release, verb, version }: HelmRun): string {
+  const isFromEarlier = version > 1 && verb !== 'uninstall';
+  const versions = isFromEarlier ? `(${version - 1} to ${version})` : '';
+  return ['helm', verb, release, versions].filter(Boolean).join(' ');
 }

@@ -9,25 +9,31 @@ import { ActionGrouper } from './action-grouper.js';
 import { isTakenBack } from './taken-back.js';
 import { type ActionSearch, wholeActions } from './whole-actions.js';
 
-/** Only so many actions, the latest ones, are compared with the present. */
+/*
+ * Answers `history` with actions in place of single changes. It groups the changes of the selected
+ * keys, completes each action with its changes of other keys, and finds out whether it has been
+ * taken back since.
+ */
+
+/** Only for this many actions, the latest ones, is it checked whether they have been taken back. */
 const MAX_COMPARED_ACTIONS = 200;
 
 type ActionsOptions = Parameters<typeof historyQuestion>[0] & {
   readonly decoding: DecodeOptions;
-  /** The number of actions, the latest ones; 0 for all. */
+  /** Lists only this many actions, the latest ones; 0 lists all. */
   readonly limit: number;
 };
 
 export interface ListedAction {
   readonly action: Action;
-  /** Undefined if that is not known. */
+  /** Whether none of the action's changes is left. Undefined if that is not known. */
   readonly isTakenBack: boolean | undefined;
-  /** False if the history lacks what was there before. */
+  /** False if the values from before the action are compacted. */
   readonly canBeTakenBack: boolean;
 }
 
 export interface ActionsSummary extends HistorySummary {
-  /** The number of routine changes, by what they count as. */
+  /** The number of routine changes of each sort, such as status updates. */
   readonly folded: ReadonlyMap<string, number>;
   /** The number of earlier actions that were too many to list. */
   readonly droppedCount: number;
@@ -84,6 +90,7 @@ function changesOf(actions: readonly Action[]): ActionChange[] {
   return actions.flatMap(({ changes }) => [...changes.values()]);
 }
 
+/** Returns a test of whether an action has one of these changes: the same key at the same revision. */
 function sharesChangeWith(changes: readonly ActionChange[]): (action: Action) => boolean {
   const ends = new Map<KeyText, number[]>();
   for (const { key, first, last } of changes) {

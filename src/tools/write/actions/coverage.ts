@@ -7,30 +7,46 @@ import type { RevertPlan } from '../revert-plan.js';
 import { type ActionChange, isDeletion } from './action.js';
 import { MAX_READ_CHANGES } from './window-reader.js';
 
+/*
+ * `left-out.ts` looks for the parts of actions that a write does not take back, and for that it
+ * must know which changes the write does take back. That is the write's coverage. This file works
+ * it out for each of the three sorts of plans: a revert, a restore of objects, and a restore of a
+ * range of keys.
+ */
+
 /** What a write takes back. */
 export interface Coverage {
-  /** The revision of each of those changes. */
+  /** The revision of each change that is taken back. */
   readonly revisions: readonly number[];
   /** Whether the user has selected a change. */
   isChosen(change: ActionChange): boolean;
-  /** Whether the plan deals with it without its being selected, as with the contents of a namespace. */
+  /**
+   * Whether the plan deals with a change that was not selected, as with the contents of a
+   * namespace.
+   */
   comesAlong(change: ActionChange): boolean;
-  /** Whether the write is only about deletions. */
+  /**
+   * Whether the write takes back only deletions, so that other changes are not reported as left
+   * out.
+   */
   readonly onlyDeletions: boolean;
 }
 
 export function revertCoverage({ touched, objects, options }: RevertPlan): Coverage {
   return {
-    revisions: [...touched.values()].flatMap(({ stretches }) => stretches.map(({ last }) => last)),
+    revisions: [...touched.values()].flatMap(({ changeRanges }) => changeRanges.map(({ last }) => last)),
     isChosen: ({ key, first, last }) =>
-      touched.get(keyText(key))?.stretches.some((one) => one.base < last && first <= one.last) ??
+      touched.get(keyText(key))?.changeRanges.some((one) => one.base < last && first <= one.last) ??
       false,
     comesAlong: comesWith(objects.restore),
     onlyDeletions: options.onlyDeletions === true,
   };
 }
 
-/** @param source that of the objects */
+/**
+ * A restore of objects knows only the states from which it takes them. The deletion that it takes
+ * back is, for each object, the first one in `source` after that state.
+ */
 export async function objectsCoverage(plan: RestorePlan, source: KeySource): Promise<Coverage> {
   const deleted = [...plan.writes.keys()].filter(
     (one) => plan.overwrites.get(one)?.kind !== 'update',
@@ -56,6 +72,7 @@ export async function objectsCoverage(plan: RestorePlan, source: KeySource): Pro
   };
 }
 
+/** A restore of a range of keys takes back the deletions in that range after the restored state. */
 export async function rangeCoverage(state: SourceState, range: SourceRange): Promise<Coverage> {
   const revisions: number[] = [];
   for await (const { modRevision } of deletionsAfter(state, range)) {
@@ -71,6 +88,7 @@ export async function rangeCoverage(state: SourceState, range: SourceRange): Pro
   };
 }
 
+/** An object needs no further warning if the plan restores it, or already says why it does not. */
 function comesWith(plan: RestorePlan | undefined): Coverage['comesAlong'] {
   const findings = plan ? [...plan.leftOut, ...plan.refused, ...plan.dependencies] : [];
   const objects = [...(plan?.writes.keys() ?? []), ...findings.map(({ object }) => object)];

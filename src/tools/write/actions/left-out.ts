@@ -8,7 +8,16 @@ import { isUndone } from './taken-back.js';
 import { type ActionSearch, wholeActions } from './whole-actions.js';
 import { MAX_READ_CHANGES } from './window-reader.js';
 
-/** Of the further changes, it is not checked whether somebody has taken them back already. */
+/*
+ * Finds the changes that belong to the same actions as those that a write takes back, but that the
+ * user has not selected. If a script has deleted `/app/a` and `/app/b`, then `undelete /app/a`
+ * leaves out `/app/b`. `cli/write/left-out.ts` prints the result as a warning.
+ */
+
+/**
+ * For this many left-out changes it is checked whether somebody has taken them back already. Any
+ * further ones are named without that check.
+ */
 const MAX_COMPARED_CHANGES = 1000;
 
 /** An action of which a write takes back only a part. */
@@ -23,7 +32,9 @@ export interface LeftOut {
   readonly partial: readonly PartialAction[];
   /** The revisions of all actions of which the write takes back something. */
   readonly runs: readonly RevisionRun[];
-  /** Whether those have all that is selected. Changes in a gap, for example, belong to no action. */
+  /**
+   * Whether `runs` includes every selected change. Changes in a gap, for example, are in no action.
+   */
   readonly hasAllChosen: boolean;
   /** The actions of the revisions before this one were not looked at; 0 if all were. */
   readonly uncheckedBefore: number;
@@ -49,7 +60,7 @@ export async function findLeftOut(
   const found = await wholeActions({ ...history, revisions, isWanted });
   if (found === undefined) return undefined;
   let comparisons = MAX_COMPARED_CHANGES;
-  const isStillThere = async (change: ActionChange): Promise<boolean> => {
+  const isInEffect = async (change: ActionChange): Promise<boolean> => {
     if (comparisons-- <= 0) return true;
     if (onlyDeletions) return (await keyAt(history.cluster, change.key)) === undefined;
     return (await isUndone(change, history)) !== true;
@@ -61,18 +72,21 @@ export async function findLeftOut(
     const leftOut: ActionChange[] = [];
     for (const change of changes) {
       if (coverage.isChosen(change) || coverage.comesAlong(change)) continue;
-      if (await isStillThere(change)) leftOut.push(change);
+      if (await isInEffect(change)) leftOut.push(change);
     }
+    // If the action did more than delete, `undelete` is offered only the revisions of its deletions.
     const runs = changes.length === action.changes.size ? action.runs : revisionsOf(changes);
     all.push(runs);
     if (leftOut.length > 0) partial.push({ action, leftOut, runs });
   }
   const runs = joinedRuns(all.flat());
-  const hasAllChosen = revisions.every((revision) => {
-    const run = runs[firstIndex(runs, ({ last }) => last >= revision)];
-    return run !== undefined && run.first <= revision;
-  });
+  const hasAllChosen = revisions.every((revision) => includes(runs, revision));
   return { partial, runs, hasAllChosen, uncheckedBefore: found.from };
+}
+
+function includes(runs: readonly RevisionRun[], revision: number): boolean {
+  const run = runs[firstIndex(runs, ({ last }) => last >= revision)];
+  return run !== undefined && run.first <= revision;
 }
 
 function revisionsOf(changes: readonly ActionChange[]): RevisionRun[] {

@@ -14,7 +14,15 @@ import {
 import type { OriginalChange } from '../../sources/change-origins.js';
 import type { HelmRun } from './action.js';
 
-/** By the status of the record with which Helm begins. */
+/*
+ * Decodes one change, and collects the clues by which `action-grouper.ts` decides to which action
+ * it belongs: its writer and time, the Helm release of the object, and the objects whose deletion
+ * would delete this one too.
+ */
+
+/**
+ * The Helm command that is running, by the status that it gives its release record at the start.
+ */
 const HELM_VERBS: ReadonlyMap<string, HelmRun['verb']> = new Map([
   ['pending-install', 'install'],
   ['pending-upgrade', 'upgrade'],
@@ -22,25 +30,37 @@ const HELM_VERBS: ReadonlyMap<string, HelmRun['verb']> = new Map([
   ['uninstalling', 'uninstall'],
 ]);
 
-/** A change, with all that hints at the action to which it belongs. */
+/** A change with its clues. */
 export interface ObservedChange {
   readonly summary: ChangeSummary;
   readonly hasLease: boolean;
-  /** The rest is set only for a Kubernetes object. */
+  /** This and the following fields are set only for a Kubernetes object. */
   readonly object?: ObjectName | undefined;
+  /** Whether the change begins or continues a deletion; undefined if it does neither. */
   readonly phase?: ReturnType<typeof deletionPhase>;
   /** The time that the API server has noted for this change, in ms. It has whole seconds. */
   readonly stamp?: number | undefined;
   readonly uid?: string | undefined;
-  /** For a namespace or a definition: the name by which its contents know it. */
+  /**
+   * For a namespace or a CustomResourceDefinition: a name such as `namespace/shop`, which the
+   * objects in it have among their `parents`.
+   */
   readonly container?: string | undefined;
-  /** The UIDs and names of the objects whose deletion takes it along. */
+  /**
+   * The objects whose deletion deletes this one too: the UIDs of its owners and of a volume's
+   * claim, and the `container` names of its namespace and its definition.
+   */
   readonly parents?: readonly string[];
-  /** `NAMESPACE/NAME` of the Helm release that it is a part or a record of. */
+  /** `NAMESPACE/NAME` of the Helm release to which the object belongs. */
   readonly release?: string | undefined;
-  /** Set for a record of that release. */
+  /**
+   * Set if the object is a release record: a Secret in which Helm keeps one version of a release.
+   */
   readonly record?: ReleaseRecord | undefined;
-  /** Whether Helm has ever written it, as it does the hooks, which name no release. */
+  /**
+   * Whether Helm is among the field managers. That is the only sign of a hook, which names no
+   * release.
+   */
   readonly isFromHelm?: boolean;
 }
 
@@ -108,6 +128,7 @@ function recordOf(
   return { begins: isPending && isNew ? { release, verb, version } : undefined, isPending };
 }
 
+/** Returns the time that the API server has noted for a change, in ms, if it has noted one. */
 function stampOf(
   before: PlainObject | undefined,
   after: PlainObject,
@@ -115,7 +136,7 @@ function stampOf(
   isMark: boolean,
 ): number | undefined {
   const timeAt = (name: string) => Date.parse(textAt(after, 'metadata', name) ?? '');
-  // The time of a deletion is that at which its grace period ends.
+  // `deletionTimestamp` is the end of the grace period, and not the time of the request.
   const graceSeconds = Number(valueAt(after, 'metadata', 'deletionGracePeriodSeconds') ?? 0);
   if (isMark) return timeAt('deletionTimestamp') - 1000 * graceSeconds || undefined;
   if (isCreation) return timeAt('creationTimestamp') || undefined;

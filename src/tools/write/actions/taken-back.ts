@@ -7,6 +7,12 @@ import { withoutChanges } from '../merge-changes.js';
 import type { TouchedKey } from '../touched-keys.js';
 import type { Action, ActionChange } from './action.js';
 
+/*
+ * Finds out whether the changes of an action are still in effect, by comparing its keys with the
+ * present. `history` marks an action as taken back if they are not, and `revert` does not warn of
+ * such changes.
+ */
+
 /** Of a larger action, only this many changes are compared with the present. */
 const MAX_COMPARED_CHANGES = 1000;
 
@@ -39,9 +45,10 @@ async function compare(change: ActionChange, history: History): Promise<boolean>
   const current = await keyAt(history.source, key);
   if (current === undefined) return effect === 'created';
   if (effect === 'created' || current.modRevision <= last) return false;
+  // The key was changed again. If a merge without this change alters nothing, the change is gone.
   const isObject = object !== undefined;
-  const stretches: TouchedKey['stretches'] = [{ base: first - 1, last }];
-  const touched = { stretches, foreign: current.modRevision, isObject };
+  const changeRanges: TouchedKey['changeRanges'] = [{ base: first - 1, last }];
+  const touched = { changeRanges, firstByOthers: current.modRevision, isObject };
   const { value, conflicts = [] } = (await withoutChanges(key, current, touched, history)) ?? {};
   const wanted = value ?? (await keyAt(history.source, key, first - 1));
   if (wanted === undefined || conflicts.length > 0) return false;

@@ -17,15 +17,25 @@ import {
 } from './action-grouper.js';
 import { WindowReader } from './window-reader.js';
 
-/** So many revisions are read on both sides of a change at first, and then this many times more. */
+/*
+ * The changes of a few selected keys show only parts of actions. To find the other parts, the
+ * changes of all keys must be read, but the whole history may be weeks long. So this file reads
+ * only windows of revisions around the selected changes. If an action reaches the edge of its
+ * window without a pause, the window is widened and the changes are grouped again.
+ */
+
+/**
+ * The number of revisions that are read before and after a change: at first, the factor by which a
+ * margin grows, and at most.
+ */
 const MARGIN = { first: 16, growth: 4, last: 16_384 };
-/** Maximum number of places in the history that are read. The latest ones are. */
+/** Maximum number of places in the history that are read. Older places are left out. */
 const MAX_WINDOWS = 50;
 /** Maximum number of revisions in all places together, besides their margins. */
 const MAX_PLACE_REVISIONS = 5000;
 
 interface WholeActions {
-  /** In order. */
+  /** In the order in which they began. */
   readonly actions: readonly Action[];
   /** The revisions from this one on have been looked at; 0 if all were. */
   readonly from: number;
@@ -36,27 +46,30 @@ export interface ActionSearch extends GroupingOptions {
   readonly range?: SourceRange | undefined;
   /** The last revision to look at. Default: the current one. */
   readonly until?: number | undefined;
-  /** Those of the changes whose actions are wanted. */
+  /** The revisions of the changes whose actions are wanted. */
   readonly revisions: Iterable<number>;
   /** Whether an action has one of these changes. */
   readonly isWanted: (action: Action) => boolean;
 }
 
-/** The revisions from the first to the last of some changes that lie close together. */
+/**
+ * A place in the history: the revisions from the first to the last of some selected changes that
+ * lie close together. With its margins, it is a window.
+ */
 interface Place extends RevisionSpan {
-  /** How many revisions are read before and after them. */
+  /** The margins: how many revisions are read before and after the place. */
   before: number;
   after: number;
 }
 
 /**
- * Finds the actions of some changes, with their parts in all other keys. Only the revisions around
- * those changes are read, so the cost follows the answer. Returns undefined for a member's log,
- * and for a user who may not read all keys.
+ * Finds the actions of some changes, with their parts in all other keys. Returns undefined for a
+ * member's log, and for a user who may not read all keys.
  */
 export async function wholeActions(search: ActionSearch): Promise<WholeActions | undefined> {
   const { source, range, until = Infinity } = search;
-  // A log may not prove what other keys were, and would report that as a flaw of the whole answer.
+  // A log may lack the earlier values of other keys. Reading those would mark the whole answer as
+  // incomplete, although the user has not asked for them.
   if (hasLog(source) && range === undefined) return undefined;
   if (range === undefined) source.liftScope();
   const all = await source.revisions();
@@ -72,16 +85,8 @@ export async function wholeActions(search: ActionSearch): Promise<WholeActions |
         if (!(await reading.read(window))) return { actions, from: (places.at(-1)?.to ?? 0) + 1 };
       }
       actions = reading.grouper.actions.filter(search.isWanted);
-      let hasGrown = false;
-      for (const window of windows) {
-        const within = places.filter(({ from, to }) => window.from <= from && to <= window.to);
-        const [first, last] = [within[0], within.at(-1)];
-        if (first && actions.some((action) => reading.mayBeginBefore(action, window)))
-          hasGrown = grow(first, 'before', known) || hasGrown;
-        if (last && actions.some((action) => reading.mayEndAfter(action, window)))
-          hasGrown = grow(last, 'after', known) || hasGrown;
-      }
-      if (!hasGrown) return { actions, from };
+      const grown = windows.map((window) => widen(window, places, { reading, actions, known }));
+      if (!grown.includes(true)) return { actions, from };
     }
   } catch (error) {
     if (isEtcdError(error, 'PermissionDenied')) return undefined;
@@ -89,6 +94,24 @@ export async function wholeActions(search: ActionSearch): Promise<WholeActions |
   }
 }
 
+/** Widens a window on each side where an action may go on. Returns whether there is more to read. */
+function widen(
+  window: RevisionSpan,
+  places: readonly Place[],
+  found: { reading: Reading; actions: readonly Action[]; known: SourceRevisions },
+): boolean {
+  const { reading, actions, known } = found;
+  const within = places.filter(({ from, to }) => window.from <= from && to <= window.to);
+  const [first, last] = [within[0], within.at(-1)];
+  if (first === undefined || last === undefined) return false;
+  const growsBefore =
+    actions.some((action) => reading.mayBeginBefore(action, window)) && grow(first, 'before', known);
+  const growsAfter =
+    actions.some((action) => reading.mayEndAfter(action, window)) && grow(last, 'after', known);
+  return growsBefore || growsAfter;
+}
+
+/** Gathers revisions into places. `from` is as in {@link WholeActions}. */
 function placesOf(
   revisions: Iterable<number>,
   known: SourceRevisions,
@@ -145,7 +168,7 @@ function joined(windows: readonly RevisionSpan[]): RevisionSpan[] {
   return spans;
 }
 
-/** One pass over the windows. */
+/** One pass over the windows, which groups their changes from scratch. */
 class Reading {
   readonly grouper: ActionGrouper;
   readonly #search: ActionSearch;
@@ -168,6 +191,7 @@ class Reading {
   mayBeginBefore(action: Action, { from, to }: RevisionSpan): boolean {
     const first = firstRevisionOf(action);
     if (first < from || first > to) return false;
+    // Every Helm command begins with its release record, so one without it has begun earlier.
     const lacksRecord = action.writer === 'helm' && action.helm === undefined;
     return lacksRecord || !this.#hasPause(from, first);
   }
@@ -178,7 +202,7 @@ class Reading {
     return this.grouper.isPending(action) || !this.#hasPause(last, to);
   }
 
-  /** Whether two revisions are too far apart to be of one burst. */
+  /** Whether two revisions are too far apart, in time or in number, to belong to one action. */
   #hasPause(earlier: number, later: number): boolean {
     const timeOf = (revision: number) =>
       narrowed(

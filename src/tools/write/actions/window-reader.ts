@@ -15,15 +15,15 @@ export const MAX_READ_CHANGES = 10_000;
 const MAX_READ_BYTES = 64 * 1024 * 1024;
 
 /**
- * Reads the changes in windows of revisions, without Kubernetes' Leases and events. A window that has
- * grown costs only its new revisions.
+ * Reads the changes in windows of revisions for `whole-actions.ts`, without Kubernetes' Leases and
+ * events. It keeps what it has read, so that a window that was widened costs only its new revisions.
  */
 export class WindowReader {
   readonly #source: KeySource;
   readonly #range: SourceRange;
   readonly #known: SourceRevisions;
-  /** What has been read, in order. */
-  readonly #pieces: (RevisionSpan & { readonly changes: readonly OriginalChange[] })[] = [];
+  /** The spans of revisions that have been read, in order, with their changes. */
+  readonly #spans: (RevisionSpan & { readonly changes: readonly OriginalChange[] })[] = [];
   readonly #times = new Map<number, SourceChange['time']>();
   #count = 0;
   #bytes = 0;
@@ -41,20 +41,21 @@ export class WindowReader {
 
   /**
    * Returns undefined if there are too many changes.
-   * @param window contains each earlier one that it overlaps
+   * @param window if it overlaps a window that was read before, it must contain all of that
    */
   async read({ from, to }: RevisionSpan): Promise<OriginalChange[] | undefined> {
-    const within = () => this.#pieces.filter((piece) => from <= piece.from && piece.to <= to);
+    const within = () => this.#spans.filter((span) => from <= span.from && span.to <= to);
     let next = from;
-    for (const piece of [...within(), { from: to + 1, to }]) {
-      if (next < piece.from && !(await this.#add({ from: next, to: piece.from - 1 })))
+    for (const span of [...within(), { from: to + 1, to }]) {
+      if (next < span.from && !(await this.#add({ from: next, to: span.from - 1 })))
         return undefined;
-      next = piece.to + 1;
+      next = span.to + 1;
     }
-    this.#pieces.sort((a, b) => a.from - b.from);
+    this.#spans.sort((a, b) => a.from - b.from);
     return within().flatMap(({ changes }) => changes);
   }
 
+  /** Reads a span. Returns false if that exceeds the limits. */
   async #add(span: RevisionSpan): Promise<boolean> {
     const isFull = (): boolean => this.#count > MAX_READ_CHANGES || this.#bytes > MAX_READ_BYTES;
     // Looking up what each heartbeat has replaced would cost more than all the rest.
@@ -75,7 +76,7 @@ export class WindowReader {
       }
       if (isFull()) return false;
     }
-    this.#pieces.push({ ...span, changes });
+    this.#spans.push({ ...span, changes });
     return true;
   }
 }

@@ -1,0 +1,76 @@
+import type { Selection } from '../../tools/decoding/object-selector.js';
+import { requireSound } from '../../tools/sources/completeness.js';
+import type { KeySource, SourceRange } from '../../tools/sources/source.js';
+import type { SourceState } from '../../tools/sources/source-diff.js';
+import { rangeCoverage } from '../../tools/write/actions/coverage.js';
+import { planKeyRestore } from '../../tools/write/key-restore-plan.js';
+import type { Undeletion } from '../../tools/write/undelete-choice.js';
+import { tellLeftOut } from './left-out.js';
+import { objectListeners, objectOptions, objectsJson, restoreSelection } from './restore-objects.js';
+import { runRevert, wholeRequest } from './run-revert.js';
+import { requireWritten } from './write-exit.js';
+import { countsSummary, printReport, runWrite } from './write-keys.js';
+import type { WriteTarget } from './write-target.js';
+
+interface UndeleteRun {
+  readonly source: KeySource;
+  readonly range: SourceRange;
+  readonly selection: Selection | undefined;
+  /** The key, if nothing shows that it is meant as a prefix. */
+  readonly bareKey: Buffer | undefined;
+  /** Where to look for objects if `source` is from after their deletion, newest first. */
+  readonly olderSources: AsyncIterable<KeySource> | readonly KeySource[];
+}
+
+/**
+ * Brings back what `chooseUndeletion` has chosen for the command `undelete`, and prints the result.
+ * Unlike `revert`, it does not ask first.
+ * @throws CommandFailure, also if something could not be restored
+ */
+export function runUndelete(
+  choice: Exclude<Undeletion, { kind: 'needs-older-backups' }>,
+  run: UndeleteRun,
+  target: WriteTarget,
+): Promise<void> {
+  const { source, selection, bareKey, olderSources } = run;
+  const deletions = { source, selection, onlyDeletions: true, asks: false };
+  switch (choice.kind) {
+    case 'deletions':
+      return runRevert({ ...choice, ...deletions, bareKey }, target);
+    case 'keys':
+      return restoreKeys(choice.state, run, target);
+    case 'objects':
+      return restoreSelection({ ...choice, source, olderSources, requireSound }, target, (runs) =>
+        runRevert(wholeRequest(deletions, runs), target),
+      );
+  }
+}
+
+async function restoreKeys(
+  from: SourceState,
+  { range, bareKey }: UndeleteRun,
+  target: WriteTarget,
+): Promise<void> {
+    const plan = await planKeyRestore({
+      ...target,
+      from,
+      into: target.cluster,
+      range,
+      replaces: target.overwrites ? 'all' : 'nothing',
+      objects: objectOptions(target),
+      objectsIfIn: 'source',
+      keepsLeasedObjects: target.lostLeases !== 'skip',
+    });
+    const report = await runWrite(plan, { ...target, bareKey, ...objectListeners(target, true) });
+    await printReport(report, countsSummary(report, 'restored', objectsJson(report)), target);
+    await requireSound(from.source);
+    await tellLeftOut(
+      {
+        source: from.source,
+        revision: from.source === target.cluster ? plan.revision : undefined,
+        coverage: () => rangeCoverage(from, range),
+      },
+      target,
+    );
+    await requireWritten(report, 'undelete');
+}

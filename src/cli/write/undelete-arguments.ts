@@ -1,0 +1,122 @@
+import { boolFlag } from '../../base/flags/declaration.js';
+import type { Selection } from '../../tools/decoding/object-selector.js';
+import { ALL_KEYS, type SourceRange } from '../../tools/sources/source.js';
+import { keyRange } from '../etcdctl/kv/key-range.js';
+import { badArguments } from '../exit.js';
+import type { ParsedArguments } from '../frame/args/flag-set.js';
+import { PREFIX_SWITCH } from '../frame/args/grammar.js';
+import {
+  type Period,
+  periodOf,
+  requireAtMostOne,
+  sinceFlag,
+  timeFlag,
+} from '../frame/args/time-flags.js';
+import { withNamedObject } from '../kubernetes/named-object.js';
+import { OBJECT_RESTORE_FLAGS, restoredSelection } from '../kubernetes/restore-flags.js';
+import { OBJECT_FLAGS } from '../kubernetes/selection-flags.js';
+import { LOG_FLAGS } from '../logs/log-flags.js';
+import { FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
+import { bareKeyOf } from './write-keys.js';
+import { WRITE_FLAGS } from './write-target.js';
+
+export const UNDELETE_FLAGS = {
+  ...FROM_FLAG,
+  ...PREFIX_SWITCH,
+  exact: boolFlag('bring back only this key, not all keys with this prefix'),
+  'from-key': boolFlag('bring back all keys from this one on'),
+  since: sinceFlag('bring back what was deleted after this time, with its last value'),
+  until: timeFlag('with --since: bring back nothing that was deleted after this time'),
+  ...WRITE_FLAGS,
+  'with-leases': boolFlag('grant the leases of --from that the cluster lacks'),
+  ...OBJECT_RESTORE_FLAGS,
+  ...OBJECT_FLAGS,
+  selector: { ...OBJECT_FLAGS.selector, ifRepeated: 'refuse' as const },
+  ...SOURCE_FLAGS,
+  ...LOG_FLAGS,
+  rev: {
+    ...SOURCE_FLAGS.rev,
+    ifRepeated: 'warn' as const,
+    description:
+      'revision at which the keys existed (default: the latest of --from; for --namespace and --name, the last before their deletion)',
+  },
+};
+
+const TIME_HINT = '--time takes a time before it, and --since a period such as 10m';
+/** The flags that apply only to plain keys, and so exclude a selection of Kubernetes objects. */
+const KEY_FLAGS = ['prefix', 'exact', 'from-key', 'with-leases', 'without-leases'];
+
+export type UndeleteInput = ParsedArguments<typeof UNDELETE_FLAGS>;
+
+/** What the command line of `undelete` asks for. */
+interface UndeleteArguments {
+  readonly selection: Selection | undefined;
+  /** The arguments, without one that names an object. */
+  readonly positionals: readonly string[];
+  readonly period: Period;
+  /** The source, if `--from` is given exactly once. */
+  readonly location: string | undefined;
+  /** See {@link bareKeyOf}. */
+  readonly bareKey: Buffer | undefined;
+}
+
+/** @throws CommandFailure if the flags contradict each other */
+export function undeleteArguments(input: UndeleteInput): UndeleteArguments {
+  const { flags, given } = input;
+    requireAtMostOne(
+      given,
+      ['since', 'rev'],
+      ['since', 'time'],
+      ['prefix', 'exact'],
+      ['prefix', 'from-key'],
+    );
+    if (flags.until !== '' && flags.since === '') throw badArguments('--until needs --since');
+    const { selection, positionals } = withNamedObject(
+      restoredSelection(flags, given, KEY_FLAGS),
+      input.positionals,
+    );
+  return {
+    selection,
+    positionals,
+    period: periodOf(flags),
+    location: flags.from.length === 1 ? flags.from[0] : undefined,
+    bareKey: bareKeyOf({ ...input, positionals }),
+  };
+}
+
+/**
+ * Returns the keys among which `undelete` works.
+ * @throws CommandFailure if the command line does not say what to bring back
+ */
+export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments): SourceRange {
+  const { selection, location } = asked;
+  const [key, end, surplus] = asked.positionals;
+  // Without any of these, the command has to search for a deletion, and needs a name to search for.
+  const hasState =
+    flags.rev !== 0 || flags.time !== '' || flags.since !== '' || location !== undefined;
+  if (selection !== undefined) {
+    if (key !== undefined) throw badArguments('--namespace, --kind and --name exclude a prefix');
+    if (!hasState) requireNamed(selection);
+    return ALL_KEYS;
+  }
+  if (key === undefined || surplus !== undefined) {
+    throw badArguments('undelete needs a prefix and an optional range_end', {
+      hint: '--namespace, --kind and --name select Kubernetes objects instead',
+    });
+  }
+  if (!hasState && key === '')
+    throw badArguments('undelete needs --rev: the revision before the deletion', { hint: TIME_HINT });
+  if (flags['with-leases'] && ((flags.from.length === 0 && !flags.to) || flags['without-leases']))
+    throw badArguments('--with-leases needs --from or --to, and excludes --without-leases');
+  const prefix = flags.prefix || (end === undefined && !flags.exact && !flags['from-key']);
+  return keyRange(key, end, { prefix, 'from-key': flags['from-key'] });
+}
+
+/** @throws CommandFailure unless the selection names an object, a release or a whole namespace */
+function requireNamed({ namespaces, names, content }: Selection): void {
+  if (names.length + (content?.releases ?? namespaces).length > 0) return;
+  const flag = content === undefined ? '--kind' : '--selector';
+  throw badArguments(`${flag} needs --name, or --rev: the revision before the deletion`, {
+    hint: TIME_HINT,
+  });
+}
