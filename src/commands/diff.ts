@@ -13,6 +13,7 @@ import { chosenKeys, prefixFlag } from '../cli/frame/args/grammar.js';
 import { requireAtMostOne, sinceFlag, timeFlag } from '../cli/frame/args/time-flags.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import {
   OBJECT_FLAGS,
   requireDecided,
@@ -26,9 +27,8 @@ import { type Side, shareSource, sidesOf } from '../cli/read/diff-sides.js';
 import { noticesOn } from '../cli/sources/named-source.js';
 import { FROM_FLAG, SOURCE_FLAGS } from '../cli/sources/source-flags.js';
 import { stateRequest } from '../cli/sources/state-request.js';
-import { diffQuestion } from '../tools/read/diff-question.js';
-import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import type { Selection } from '../tools/decoding/object-selector.js';
+import { diffQuestion } from '../tools/read/diff-question.js';
 import { prefixRange } from '../tools/sources/source.js';
 
 const FLAGS = {
@@ -96,7 +96,11 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
 
   async #compare(
     [left, right]: readonly [Side, Side],
-    { key, isPrefix, selection }: ReturnType<typeof chosenKeys> & { readonly selection: Selection | undefined },
+    {
+      key,
+      isPrefix,
+      selection,
+    }: ReturnType<typeof chosenKeys> & { readonly selection: Selection | undefined },
     flags: FlagValues<typeof FLAGS>,
     format: RecordFormat | undefined,
   ): Promise<boolean> {

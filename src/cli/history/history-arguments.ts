@@ -1,10 +1,10 @@
 import { boolFlag, type FlagValues, valueFlag } from '../../base/flags/declaration.js';
 import { readGoInteger } from '../../base/go-numbers.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
-import type { historyQuestion } from '../../tools/read/history-question.js';
-import type { WantedState } from '../../tools/sources/time/time-report.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
+import type { historyQuestion } from '../../tools/read/history-question.js';
 import type { SourceRange } from '../../tools/sources/source.js';
+import type { WantedState } from '../../tools/sources/time/time-report.js';
 import { DECODE_FLAGS, MANAGED_FIELDS_FLAG } from '../decoding/decode-flags.js';
 import { keyRange } from '../etcdctl/kv/key-range.js';
 import { badArguments } from '../exit.js';

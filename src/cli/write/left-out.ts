@@ -38,7 +38,10 @@ export function canOffer({ terminal, isJson, isDryRun, isConfirmed }: WriteTarge
 }
 
 /** Names the parts of actions that a write leaves out, each with the command that includes them. */
-export async function tellLeftOut(write: SelectedChanges, target: WriteTarget): Promise<LeftOut | undefined> {
+export async function tellLeftOut(
+  write: SelectedChanges,
+  target: WriteTarget,
+): Promise<LeftOut | undefined> {
   const { terminal, connection, sourceFlags } = target;
   const found = await search(write, target);
   if (found === undefined) return undefined;

@@ -6,7 +6,12 @@ import { rangeCoverage } from '../../tools/write/actions/coverage.js';
 import { planKeyRestore } from '../../tools/write/key-restore-plan.js';
 import type { Undeletion } from '../../tools/write/undelete-choice.js';
 import { tellLeftOut } from './left-out.js';
-import { objectListeners, objectOptions, objectsJson, restoreSelection } from './restore-objects.js';
+import {
+  objectListeners,
+  objectOptions,
+  objectsJson,
+  restoreSelection,
+} from './restore-objects.js';
 import { runRevert, wholeRequest } from './run-revert.js';
 import { requireWritten } from './write-exit.js';
 import { countsSummary, printReport, runWrite } from './write-keys.js';
@@ -51,26 +56,26 @@ async function restoreKeys(
   { range, bareKey }: UndeleteRun,
   target: WriteTarget,
 ): Promise<void> {
-    const plan = await planKeyRestore({
-      ...target,
-      from,
-      into: target.cluster,
-      range,
-      replaces: target.overwrites ? 'all' : 'nothing',
-      objects: objectOptions(target),
-      objectsIfIn: 'source',
-      keepsLeasedObjects: target.lostLeases !== 'skip',
-    });
-    const report = await runWrite(plan, { ...target, bareKey, ...objectListeners(target, true) });
-    await printReport(report, countsSummary(report, 'restored', objectsJson(report)), target);
-    await requireSound(from.source);
-    await tellLeftOut(
-      {
-        source: from.source,
-        revision: from.source === target.cluster ? plan.revision : undefined,
-        coverage: () => rangeCoverage(from, range),
-      },
-      target,
-    );
-    await requireWritten(report, 'undelete');
+  const plan = await planKeyRestore({
+    ...target,
+    from,
+    into: target.cluster,
+    range,
+    replaces: target.overwrites ? 'all' : 'nothing',
+    objects: objectOptions(target),
+    objectsIfIn: 'source',
+    keepsLeasedObjects: target.lostLeases !== 'skip',
+  });
+  const report = await runWrite(plan, { ...target, bareKey, ...objectListeners(target, true) });
+  await printReport(report, countsSummary(report, 'restored', objectsJson(report)), target);
+  await requireSound(from.source);
+  await tellLeftOut(
+    {
+      source: from.source,
+      revision: from.source === target.cluster ? plan.revision : undefined,
+      coverage: () => rangeCoverage(from, range),
+    },
+    target,
+  );
+  await requireWritten(report, 'undelete');
 }

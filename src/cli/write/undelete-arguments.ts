@@ -63,18 +63,18 @@ interface UndeleteArguments {
 /** @throws CommandFailure if the flags contradict each other */
 export function undeleteArguments(input: UndeleteInput): UndeleteArguments {
   const { flags, given } = input;
-    requireAtMostOne(
-      given,
-      ['since', 'rev'],
-      ['since', 'time'],
-      ['prefix', 'exact'],
-      ['prefix', 'from-key'],
-    );
-    if (flags.until !== '' && flags.since === '') throw badArguments('--until needs --since');
-    const { selection, positionals } = withNamedObject(
-      restoredSelection(flags, given, KEY_FLAGS),
-      input.positionals,
-    );
+  requireAtMostOne(
+    given,
+    ['since', 'rev'],
+    ['since', 'time'],
+    ['prefix', 'exact'],
+    ['prefix', 'from-key'],
+  );
+  if (flags.until !== '' && flags.since === '') throw badArguments('--until needs --since');
+  const { selection, positionals } = withNamedObject(
+    restoredSelection(flags, given, KEY_FLAGS),
+    input.positionals,
+  );
   return {
     selection,
     positionals,
@@ -105,7 +105,9 @@ export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments
     });
   }
   if (!hasState && key === '')
-    throw badArguments('undelete needs --rev: the revision before the deletion', { hint: TIME_HINT });
+    throw badArguments('undelete needs --rev: the revision before the deletion', {
+      hint: TIME_HINT,
+    });
   if (flags['with-leases'] && ((flags.from.length === 0 && !flags.to) || flags['without-leases']))
     throw badArguments('--with-leases needs --from or --to, and excludes --without-leases');
   const prefix = flags.prefix || (end === undefined && !flags.exact && !flags['from-key']);

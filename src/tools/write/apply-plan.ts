@@ -209,7 +209,10 @@ export class Writer {
   /** Records outcomes, also those of keys that the plan refuses or has written by other means. */
   async record(outcomes: readonly KeyOutcome[], reasons?: Reasons): Promise<void> {
     const texts: Reasons = { ...REASONS, ...reasons };
-    const withReasons = outcomes.map((each) => ({ ...each, reason: each.reason ?? texts[each.result] }));
+    const withReasons = outcomes.map((each) => ({
+      ...each,
+      reason: each.reason ?? texts[each.result],
+    }));
     for (const outcome of withReasons) this.report.add(outcome);
     const written = withReasons.filter(({ result }) => result === 'written');
     await this.#undo.prepare(written);

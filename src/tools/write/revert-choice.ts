@@ -50,7 +50,11 @@ export async function chooseRevert(
       }
       const last = changes.ends.last ?? uninstall.last;
       const ends = { ...changes.ends, first: uninstall.first, last };
-      return { range, selection: uninstall.selection, runs: await runsBetween(source, ends, times) };
+      return {
+        range,
+        selection: uninstall.selection,
+        runs: await runsBetween(source, ends, times),
+      };
     }
   }
 }

@@ -441,7 +441,14 @@ class Search {
     let touched = this.#chosen.onlyDeletions ? undefined : this.#keys.get(key);
     const open = touched?.changeRanges.at(-1);
     if (touched === undefined || open === undefined) {
-      touched = { changeRanges: [changeRange], firstByOthers: 0, lastByOthers: 0, lastByKubernetes: 0, isObject, state };
+      touched = {
+        changeRanges: [changeRange],
+        firstByOthers: 0,
+        lastByOthers: 0,
+        lastByKubernetes: 0,
+        isObject,
+        state,
+      };
       this.#keys.set(key, touched);
     } else if (Math.max(touched.lastByOthers, touched.lastByKubernetes) > open.last) {
       touched.changeRanges.push(changeRange);
@@ -449,7 +456,8 @@ class Search {
     } else {
       open.last = changeRange.last;
     }
-    if (this.#keys.size + this.#createdByOwners.size + this.#extraRangeCount <= MAX_KEYS) return touched;
+    if (this.#keys.size + this.#createdByOwners.size + this.#extraRangeCount <= MAX_KEYS)
+      return touched;
     throw new ToolError('failed', `more than ${MAX_KEYS} keys have changed`, {
       hint: 'take them back in parts, by longer prefixes',
     });

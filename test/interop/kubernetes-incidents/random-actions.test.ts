@@ -273,7 +273,9 @@ async function runRandomCommands(plane: Plane, namespace: string, random: Random
 function conflictsIn(text: string, namespace: string): string[] {
   const objectAt = (directory: string, name: string) =>
     `${COLLECTIONS.find((each) => each[2].startsWith(directory))?.[1]}/${name}`;
-  const ofKey = new RegExp(`^! "/registry/(.+)/${namespace}/(.+?)" was (changed again|created, and)`);
+  const ofKey = new RegExp(
+    `^! "/registry/(.+)/${namespace}/(.+?)" was (changed again|created, and)`,
+  );
   return text.split('\n').flatMap((line) => {
     const [, directory, name] = ofKey.exec(line) ?? [];
     if (directory && name) return objectAt(directory, name);

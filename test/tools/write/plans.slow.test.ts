@@ -64,7 +64,7 @@ async function batchSizes(plan: WritePlan): Promise<number[]> {
   const sizes: number[] = [];
   const writer: Partial<Writer> = {
     report: new WriteReport(true),
-    tell: async () => {},
+    record: async () => {},
     async keys(batches) {
       for await (const { writes, leftOut = [] } of batches)
         sizes.push(writes.length + leftOut.length);

@@ -34,7 +34,9 @@ export interface Coverage {
 
 export function revertCoverage({ touched, objects, options }: RevertPlan): Coverage {
   return {
-    revisions: [...touched.values()].flatMap(({ changeRanges }) => changeRanges.map(({ last }) => last)),
+    revisions: [...touched.values()].flatMap(({ changeRanges }) =>
+      changeRanges.map(({ last }) => last),
+    ),
     isChosen: ({ key, first, last }) =>
       touched.get(keyText(key))?.changeRanges.some((one) => one.base < last && first <= one.last) ??
       false,

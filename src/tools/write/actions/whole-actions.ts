@@ -105,7 +105,8 @@ function widen(
   const [first, last] = [within[0], within.at(-1)];
   if (first === undefined || last === undefined) return false;
   const growsBefore =
-    actions.some((action) => reading.mayBeginBefore(action, window)) && grow(first, 'before', known);
+    actions.some((action) => reading.mayBeginBefore(action, window)) &&
+    grow(first, 'before', known);
   const growsAfter =
     actions.some((action) => reading.mayEndAfter(action, window)) && grow(last, 'after', known);
   return growsBefore || growsAfter;
