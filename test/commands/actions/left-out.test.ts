@@ -100,11 +100,11 @@ describe('a selection that has only a part of an action', () => {
 });
 
 it('a time-out in the search for left-out parts does not fail the write before it', async () => {
-  const lines = [];
-  const tell = (error) =>
+  const lines: string[] = [];
+  const tell = (error: Error) =>
     tellLeftOut(
-      { coverage: () => Promise.reject(error) },
-      { terminal: { error: (line) => lines.push(line) } },
+      { coverage: () => Promise.reject(error) } as never,
+      { terminal: { error: (line: string) => lines.push(line) } } as never,
     );
   await tell(new CallError(GrpcCode.DeadlineExceeded, 'context deadline exceeded'));
   expect(lines).toEqual([expect.stringMatching(/^Warning: it is not known.*deadline exceeded/)]);

@@ -271,7 +271,7 @@ async function runRandomCommands(plane: Plane, namespace: string, random: Random
 
 /** Returns the objects that a revert names as conflicts, and the lines of all other complaints. */
 function conflictsIn(text: string, namespace: string): string[] {
-  const objectAt = (directory: string, name: string) =>
+  const objectAt = (directory = '', name = '') =>
     `${COLLECTIONS.find((each) => each[2].startsWith(directory))?.[1]}/${name}`;
   const ofKey = new RegExp(
     `^! "/registry/(.+)/${namespace}/(.+?)" was (changed again|created, and)`,
@@ -284,6 +284,9 @@ function conflictsIn(text: string, namespace: string): string[] {
     return /^(!|Not restored:) /.test(line) ? line : [];
   });
 }
+
+/** The records of a Helm release count as one object, because a new one outdates the others. */
+const unitOf = (object: string) => object.replace(/^(Secret\/sh\.helm\..*)\.v\d+$/, '$1');
 
 async function play(plane: Plane, seed: number): Promise<Outcome> {
   const random = seededRandom(seed);
@@ -310,7 +313,12 @@ async function play(plane: Plane, seed: number): Promise<Outcome> {
     (action, index) =>
       entryCounts[index] === 1 && !stepsAfter(action).some(({ hasFailed }) => hasFailed),
   );
-  const chosen = candidates[random.integer(candidates.length)];
+  // Merges and conflicts need an action whose objects were changed again, so those are preferred.
+  const changedAgain = candidates.filter((action) =>
+    stepsAfter(action).some(({ changed }) => changed.some((one) => action.changed.includes(one))),
+  );
+  const choices = changedAgain.length > 0 && random.integer(4) > 0 ? changedAgain : candidates;
+  const chosen = choices[random.integer(choices.length)];
   if (chosen === undefined) return { entryCounts, result: 'nothing to take back' };
 
   const line = `${entriesOf(chosen)[0]?.command} --kubeconfig=${plane.kubeconfig} --yes --command-timeout=60s`;
@@ -334,7 +342,7 @@ async function play(plane: Plane, seed: number): Promise<Outcome> {
     expect([exitCode, conflicts.length > 0], message).toEqual([7, true]);
     const changedLater = stepsAfter(chosen).flatMap(({ changed }) => changed);
     const isRealConflict = (object: string) =>
-      chosen.changed.includes(object) && changedLater.includes(object);
+      chosen.changed.includes(object) && changedLater.map(unitOf).includes(unitOf(object));
     expect(conflicts.filter(isRealConflict), message).toEqual(conflicts);
     // A conflict stays as it is, and the rest of the action goes back. Only a twin could tell what
     // the merge of an object must yield, and a twin has no conflicts, so merges are taken as they are.
