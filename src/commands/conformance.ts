@@ -78,7 +78,7 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
     signal: AbortSignal,
   ): Promise<void> {
     const { runChecks } = await import('../tools/diagnose/conformance/run-checks.js');
-    const { formatReport } = await import('../cli/diagnose/report-output.js');
+    const { formatReport } = await import('../cli/diagnose/conformance-report.js');
     const report = await runChecks({ ...(await this.#options(session, flags)), signal });
     if (flags.junit !== '') await writeTextFile(flags.junit, await formatReport(report, 'junit'));
     await this.write(await formatReport(report, format));
@@ -100,18 +100,19 @@ export default class Conformance extends ClientCommand<typeof FLAGS> {
       const text = 'conformance checks one server: give it with --endpoints';
       throw badArguments(text);
     }
-    // Some checks write over HTTP, past the client.
+    // Some checks write through the JSON API and not through the client, so the client's own
+    // refusal of writes in a read-only context would not stop them.
     session.requireWritable();
     const { httpRequest } = await import('../client/http-request.js');
     const { grpcJsConnector } = await import('../client/transport/grpc-js-connection.js');
-    const server = { endpoint, tls: session.tls, environment: this.terminal.environment };
+    const httpTarget = { endpoint, tls: session.tls, environment: this.terminal.environment };
     return {
       endpoint,
-      subject: {
+      server: {
         client: await session.clientThrough(grpcJsConnector),
         clock: nodeClock,
         random: nodeRandom,
-        http: (call, signal) => httpRequest(server, call, signal),
+        http: (call, signal) => httpRequest(httpTarget, call, signal),
       },
       areas: areasOf(flags.area),
       prefix: flags.prefix,

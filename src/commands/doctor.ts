@@ -1,23 +1,20 @@
-import { join } from 'node:path';
-import { boolFlag, valueFlag } from '../base/flags/declaration.js';
+import { boolFlag, type FlagValues, valueFlag } from '../base/flags/declaration.js';
 import { coloursFor } from '../base/platform/colours.js';
-import { nodeFs } from '../base/platform/files/node-fs.js';
-import { readStart, START_FLAGS } from '../cli/diagnose/doctor-inputs.js';
+import { connectionOptions, withDoctorConnection } from '../cli/diagnose/doctor-connection.js';
+import {
+  readDirectories,
+  readStart,
+  START_FLAGS,
+  targetsOf,
+} from '../cli/diagnose/doctor-inputs.js';
 import { memberPlaces, WAL_DIRS_FLAG } from '../cli/diagnose/member-places.js';
-import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
+import { CommandFailure, ExitCode } from '../cli/exit.js';
 import { writeTextFile } from '../cli/files/text-file.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { ClientCommand } from '../cli/frame/bases/client-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
 import { fillLines } from '../cli/frame/catalog/wrap.js';
-import type { Session } from '../cli/frame/connection/session.js';
-import { plainEndpoint } from '../cli/frame/connection/target-endpoints.js';
-import { withProgress } from '../cli/reading.js';
-import { connectionFlags } from '../cli/write/undo-command.js';
-import type { ExamineOptions } from '../tools/diagnose/doctor/collect/examine.js';
-import type { ExaminedStart } from '../tools/diagnose/doctor/collect/examine-start.js';
-import type { DirectoryFacts, Facts } from '../tools/diagnose/doctor/facts.js';
-import { isEndpoint } from '../tools/sources/endpoint-text.js';
+import type { Facts } from '../tools/diagnose/doctor/facts.js';
 
 const FLAGS = {
   bundle: valueFlag('string', '', 'write everything that was examined to a file, without values'),
@@ -56,132 +53,49 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
   protected override readonly loggerName = undefined;
 
   protected override async execute(input: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const { positionals, flags, given } = input;
+    const { flags } = input;
+    const { terminal } = this;
     const format = this.requireFormat();
+    const targets = await targetsOf(input);
+    const places = await memberPlaces(targets.paths, flags['wal-dir']);
+    const start = await readStart(input, places, terminal);
+    await withDoctorConnection(
+      this.parsedArguments,
+      start.settings,
+      (sessionInput, work) => this.withSession(work, sessionInput),
+      async (connection) => {
+        const endpoints = [
+          ...targets.endpoints,
+          ...(targets.usesSessionEndpoints ? connection.session.endpoints : []),
+        ];
+        const directories = await readDirectories(start, endpoints.length > 0, terminal, format);
+        const { examine } = await import('../tools/diagnose/doctor/collect/examine.js');
+        const options = connectionOptions(connection, flags['metrics-urls'], terminal);
+        await this.#report(await examine({ ...start, endpoints, directories, ...options }), flags);
+      },
+    );
+  }
+
+  /** Writes the bundle and prints the verdicts. Fails if there is any verdict. */
+  async #report(facts: Facts, flags: FlagValues<typeof FLAGS>): Promise<void> {
     const { diagnose } = await import('../tools/diagnose/doctor/rules/diagnose.js');
     const { notesOf } = await import('../tools/diagnose/doctor/rules/notes.js');
     const { bundleJson, reportJson, reportText } = await import(
       '../tools/diagnose/doctor/report.js'
     );
-    const endpoints: string[] = [];
-    const paths: string[] = [];
-    for (const name of positionals) {
-      if (await isEndpoint(nodeFs, name)) endpoints.push(plainEndpoint(name));
-      else paths.push(name);
+    if (flags.bundle !== '') {
+      await writeTextFile(flags.bundle, bundleJson(facts, flags['key-names'], diagnose));
     }
-    const named = await memberPlaces(paths, flags['wal-dir']);
-    const start = await readStart(input, named, this.terminal);
-    await this.#withConnection(start, async (session, connectionNames) => {
-      const asksCluster =
-        positionals.length === 0 ||
-        ['context', 'endpoints', 'kubeadm', 'static-pod', 'settings'].some((name) =>
-          given.has(name),
-        );
-      if (asksCluster) endpoints.push(...session.endpoints);
-      const directories = await this.#examineDirectories(start, endpoints.length > 0);
-      const facts = await this.#examine(session, connectionNames, {
-        ...start,
-        endpoints,
-        directories,
-      });
-      if (flags.bundle !== '') {
-        await writeTextFile(flags.bundle, bundleJson(facts, flags['key-names'], diagnose));
-      }
-      const [verdicts, notes] = [diagnose(facts), notesOf(facts)];
-      const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
-      const width = this.terminal.columns ?? Number.POSITIVE_INFINITY;
-      const breakLines = (text: string, indentation: number) =>
-        fillLines(text.split(' '), width - indentation);
-      await this.write(
-        format === 'json'
-          ? reportJson(facts, verdicts, notes)
-          : reportText(facts, verdicts, colours, { notes, breakLines }),
-      );
-      if (verdicts.length > 0) throw new CommandFailure(ExitCode.Error);
-    });
-  }
-
-  /**
-   * Opens the session. A member's settings give the endpoint and the certificates that the flags do
-   * not, also where `--static-pod` fails because the files that it names are the cause of the outage.
-   * @param work also gets the names of the flags with which other commands can connect
-   */
-  async #withConnection(
-    { settings }: ExaminedStart,
-    work: (session: Session, connectionNames: ReadonlySet<string>) => Promise<void>,
-  ): Promise<void> {
-    const input = this.parsedArguments;
-    const hasPod = input.given.has('kubeadm') || input.given.has('static-pod');
-    if (settings.length === 0 || hasPod || input.given.has('context')) {
-      let hasOpened = false;
-      try {
-        return await this.withSession((session) => {
-          hasOpened = true;
-          return work(session, input.given);
-        });
-      } catch (error) {
-        if (hasOpened || !hasPod || settings.length === 0) throw error;
-      }
-    }
-    const { ownConnection } = await import('../tools/diagnose/doctor/own-connection.js');
-    const own = Object.entries(ownConnection(settings)).filter(([name]) => !input.given.has(name));
-    const given = new Set(
-      [...input.given].filter((name) => !['kubeadm', 'static-pod'].includes(name)),
+    const [verdicts, notes] = [diagnose(facts), notesOf(facts)];
+    const colours = coloursFor(this.terminal.outIsTerminal, this.terminal.environment);
+    const width = this.terminal.columns ?? Number.POSITIVE_INFINITY;
+    const breakLines = (text: string, indentation: number) =>
+      fillLines(text.split(' '), width - indentation);
+    await this.write(
+      this.requireFormat() === 'json'
+        ? reportJson(facts, verdicts, notes)
+        : reportText(facts, verdicts, colours, { notes, breakLines }),
     );
-    const flags = { ...input.flags, kubeadm: false, 'static-pod': '', ...Object.fromEntries(own) };
-    const names = new Set([...given, ...own.map(([name]) => name)]);
-    await this.withSession((session) => work(session, names), { ...input, flags, given });
-  }
-
-  /** @param asksCluster whether running members can tell what an empty directory means */
-  async #examineDirectories(
-    { places, settings }: ExaminedStart,
-    asksCluster: boolean,
-  ): Promise<readonly DirectoryFacts[]> {
-    if (places.length === 0) return [];
-    const { examineDirectories } = await import(
-      '../tools/diagnose/doctor/collect/examine-directory.js'
-    );
-    const paths = places.map(({ dataDirectory }) => dataDirectory);
-    for (const path of paths) {
-      if (settings.some(({ directory }) => directory === path)) continue;
-      if ((await nodeFs.stat(path))?.isDirectory !== true) {
-        throw badArguments(`${path}: no such directory, and no endpoint like 127.0.0.1:2379`);
-      }
-      const isEmpty = (await nodeFs.readDirectory(path)).every((name) => name === 'lost+found');
-      if ((await nodeFs.stat(join(path, 'member'))) === undefined && !(isEmpty && asksCluster)) {
-        const message = `${path}: this is not the data directory of a member: it has no directory "member"`;
-        throw badArguments(message);
-      }
-    }
-    const format = this.requireFormat();
-    return withProgress(this.terminal, format, `reading ${paths.join(', ')}`, (onProgress) =>
-      examineDirectories(nodeFs, places, onProgress),
-    );
-  }
-
-  async #examine(
-    session: Session,
-    connectionNames: ReadonlySet<string>,
-    subjects: ExaminedStart & Pick<ExamineOptions, 'endpoints' | 'directories'>,
-  ): Promise<Facts> {
-    const { examine } = await import('../tools/diagnose/doctor/collect/examine.js');
-    const given = new Set(connectionNames);
-    given.delete('endpoints');
-    return examine({
-      ...subjects,
-      connectionFlags: connectionFlags({ flags: session.values, given }),
-      access: {
-        connect: (endpoint) => session.client([endpoint]),
-        callOptions: () => session.deadline(),
-        // Other commands wait for a connection until their deadline, so the doctor must not give up
-        // earlier on a server that they can use.
-        connectMillis: Math.max(session.flags['dial-timeout'], session.flags['command-timeout']),
-        tls: session.tls,
-        hasLogin: session.flags.user !== '' || session.flags['auth-jwt-token'] !== '',
-        metricsUrls: this.parsedArguments.flags['metrics-urls'] as string[],
-        environment: this.terminal.environment,
-      },
-    });
+    if (verdicts.length > 0) throw new CommandFailure(ExitCode.Error);
   }
 }

@@ -183,8 +183,8 @@ describe('conformance', () => {
     const body =
       'CommonName of client sending a request against gateway will be ignored and not used as expected\n';
     const http = async () => ({ status: 400, body });
-    const subject = { client, clock: nodeClock, random: nodeRandom, http };
-    const { results } = await checkServer(etcd.endpoint, { subject, areas: ['json'] });
+    const server = { client, clock: nodeClock, random: nodeRandom, http };
+    const { results } = await checkServer(etcd.endpoint, { server, areas: ['json'] });
     const result = { state: 'not checked', detail: expect.stringContaining('CommonName') };
     expect(results).toMatchObject([result, result, result]);
   });

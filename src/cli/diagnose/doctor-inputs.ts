@@ -1,3 +1,8 @@
+/**
+ * Reads what the user hands to `doctor` on this machine: the arguments, which may be endpoints or
+ * data directories, the members' settings, and a log.
+ */
+
 import { createReadStream, existsSync, statSync } from 'node:fs';
 import { valueFlag } from '../../base/flags/declaration.js';
 import { isSystemError } from '../../base/platform/errno.js';
@@ -7,12 +12,19 @@ import type {
   StartInputs,
 } from '../../tools/diagnose/doctor/collect/examine-start.js';
 import type { WrittenSettings } from '../../tools/diagnose/doctor/collect/settings/read-settings.js';
+import type { DirectoryFacts } from '../../tools/diagnose/doctor/facts.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
+import { isEndpoint } from '../../tools/sources/endpoint-text.js';
 import { CommandFailure, ExitCode, toolFailure } from '../exit.js';
 import { fileFailure } from '../file-failure.js';
+import type { ParsedArguments } from '../frame/args/flag-set.js';
+import { plainEndpoint } from '../frame/connection/target-endpoints.js';
 import type { Terminal } from '../frame/terminal/terminal.js';
+import type { OutputFormat } from '../output/output-format.js';
+import { withProgress } from '../reading.js';
 import { LOCATIONS } from '../sources/source-flags.js';
 
+/** The flags for a member that does not start. */
 export const START_FLAGS = {
   settings: valueFlag(
     LOCATIONS,
@@ -29,6 +41,63 @@ interface StartFlags {
   readonly log: string;
   readonly kubeadm?: boolean;
   readonly 'static-pod'?: string;
+}
+
+/** The flags that name a cluster, or a member of one. */
+const CLUSTER_FLAGS = ['context', 'endpoints', 'kubeadm', 'static-pod', 'settings'];
+
+/** What the arguments and flags of `doctor` ask it to examine. */
+interface Targets {
+  /** The arguments that are endpoints. */
+  readonly endpoints: readonly string[];
+  /** The other arguments, which should be data directories. */
+  readonly paths: readonly string[];
+  /**
+   * Whether the endpoints of the connection flags are examined too. `doctor DATA_DIR` alone must not
+   * ask whatever happens to run at the default endpoint.
+   */
+  readonly usesSessionEndpoints: boolean;
+}
+
+export async function targetsOf({
+  positionals,
+  given,
+}: Pick<ParsedArguments, 'positionals' | 'given'>): Promise<Targets> {
+  const endpoints: string[] = [];
+  const paths: string[] = [];
+  for (const name of positionals) {
+    if (await isEndpoint(nodeFs, name)) endpoints.push(plainEndpoint(name));
+    else paths.push(name);
+  }
+  const usesSessionEndpoints =
+    positionals.length === 0 || CLUSTER_FLAGS.some((name) => given.has(name));
+  return { endpoints, paths, usesSessionEndpoints };
+}
+
+/**
+ * Examines the data directories that the user or the settings have named, and shows the progress.
+ * @param examinesCluster whether running members are examined too
+ * @throws ToolError if an argument is no data directory
+ */
+export async function readDirectories(
+  { places, settings }: ExaminedStart,
+  examinesCluster: boolean,
+  terminal: Terminal,
+  format: OutputFormat,
+): Promise<readonly DirectoryFacts[]> {
+  if (places.length === 0) return [];
+  const { examineDirectories, requireDataDirectory } = await import(
+    '../../tools/diagnose/doctor/collect/examine-directory.js'
+  );
+  const paths = places.map(({ dataDirectory }) => dataDirectory);
+  for (const path of paths) {
+    // A wrong directory in a member's settings is a finding for the rules, not a wrong argument.
+    const isFromSettings = settings.some(({ directory }) => directory === path);
+    if (!isFromSettings) await requireDataDirectory(nodeFs, path, examinesCluster);
+  }
+  return withProgress(terminal, format, `reading ${paths.join(', ')}`, (onProgress) =>
+    examineDirectories(nodeFs, places, onProgress),
+  );
 }
 
 /**
@@ -70,8 +139,9 @@ async function settingsIn(file: string, knowledge: StartInputs['knowledge']) {
 }
 
 /**
- * `--static-pod` may also name an API server, which has no settings of a member. If it names nothing
- * of use, the session says so when it looks for the endpoints.
+ * Reads the settings in the manifest of `--kubeadm` or `--static-pod`. Finding none is no error
+ * here: the manifest may be that of an API server, which only names endpoints. If it is of no use
+ * at all, opening the session reports that.
  */
 async function settingsOfPod(path: string, knowledge: StartInputs['knowledge']) {
   const { manifestsAt } = await import('../frame/connection/static-pod.js');
@@ -82,6 +152,7 @@ async function settingsOfPod(path: string, knowledge: StartInputs['knowledge']) 
   return [];
 }
 
+/** Reads the end of a log. In a regular file it skips the rest, and a pipe it reads through. */
 async function readTail(path: string, terminal: Terminal) {
   const { LOG_TAIL_BYTES, tailOf } = await import(
     '../../tools/diagnose/doctor/collect/read-log.js'

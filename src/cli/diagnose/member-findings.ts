@@ -1,3 +1,8 @@
+/**
+ * The flag and the lines of output that the commands share which check the files of one member:
+ * `verify`, `db verify` and `wal verify`.
+ */
+
 import { valueFlag } from '../../base/flags/declaration.js';
 import { isPrintable, quoteGo } from '../../base/go-format.js';
 import { shellWord } from '../../base/shell-word.js';
@@ -17,17 +22,23 @@ export function printable(line: string): string {
   return isPrintable(line) ? line : quoteGo(line);
 }
 
+/** Returns the sentence that sends the user to `doctor` for the remedy. */
 export function adviceHint({ dataDirectory, walDirectory }: MemberPlace): string {
   const wal = walDirectory ? ` --wal-dir ${shellWord(walDirectory)}` : '';
   return `"etcdkit doctor ${shellWord(dataDirectory)}${wal}" says what to do`;
 }
 
-/** Returns a line for each finding without effect. */
+/**
+ * Returns a line for each finding that does no harm to the member, and is therefore only a note.
+ */
 export function noteLines(findings: readonly Finding[]): string[] {
   return findings.filter(({ effect }) => effect === 'none').map((each) => printable(noteOf(each)));
 }
 
-/** Tells of the problems in the files of a member that a command was not asked about. */
+/**
+ * Returns warnings about the part of a member that a command was not asked to check. For example,
+ * `db verify` on a data directory warns if the database is sound but the log is damaged.
+ */
 export function otherPartWarnings(dataDirectory: string, problems: readonly Finding[]): string {
   if (problems.length === 0) return '';
   const lines = [...problems.map(({ text }) => `Warning: ${text}`), adviceHint({ dataDirectory })];

@@ -1,3 +1,8 @@
+/**
+ * The flag `--wal-dir` for the commands that take the data directories of several members:
+ * `doctor`, `salvage` and `pick-survivor`.
+ */
+
 import { valueFlag } from '../../base/flags/declaration.js';
 import { realPathOf } from '../../base/platform/files/ownership.js';
 import type { MemberPlace } from '../../tools/replay/examination/member-files.js';
@@ -12,7 +17,11 @@ export const WAL_DIRS_FLAG = {
   ),
 };
 
-/** Pairs data directories with the values of `--wal-dir`. @throws CommandFailure */
+/**
+ * Pairs each data directory with its `--wal-dir`. Either every value has the form
+ * `DATA_DIR=WAL_DIR`, or there is one plain value for each directory, in the same order.
+ * @throws CommandFailure if the values fit neither form, or a directory is given twice
+ */
 export async function memberPlaces(
   paths: readonly string[],
   logs: readonly string[],
@@ -23,8 +32,10 @@ export async function memberPlaces(
   const named = paths.map((path) =>
     logs.find((log) => log.startsWith(`${path}=`))?.slice(path.length + 1),
   );
-  const { length } = named.filter(Boolean);
-  if (length < logs.length && (length > 0 || logs.length !== paths.length)) {
+  const namedCount = named.filter(Boolean).length;
+  const areAllNamed = namedCount >= logs.length;
+  const areAllInOrder = namedCount === 0 && logs.length === paths.length;
+  if (!areAllNamed && !areAllInOrder) {
     const hint = 'give it once for each, in their order, or as --wal-dir DATA_DIR=WAL_DIR';
     throw new CommandFailure(ExitCode.BadArguments, '--wal-dir needs exactly one data directory', {
       hint,
@@ -32,6 +43,6 @@ export async function memberPlaces(
   }
   return paths.map((dataDirectory, at) => ({
     dataDirectory,
-    walDirectory: (length > 0 ? named : logs)[at],
+    walDirectory: (namedCount > 0 ? named : logs)[at],
   }));
 }

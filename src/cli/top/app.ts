@@ -16,7 +16,10 @@ export interface AppOptions {
   readonly clock: Clock;
 }
 
-/** Shows one full-screen page at a time, and navigates between pages. */
+/**
+ * The event loop of `top`'s full-screen view. It keeps a stack of pages and shows the topmost one,
+ * passes key presses to that page, and makes it refresh its data at each interval.
+ */
 export class App implements Navigation {
   readonly #options: AppOptions;
   readonly #screen: FullScreen;

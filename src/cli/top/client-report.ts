@@ -1,3 +1,8 @@
+/**
+ * Formats the list of clients that an etcdkit member keeps, and the counters of the rules in its
+ * limits file. `endpoint clients` prints this, and `top` shows it on its page of clients.
+ */
+
 import { shownKey } from '../../base/shown-key.js';
 import type { ClientList, ClientLoad } from '../../client/client-loads.js';
 import { columns } from '../output/columns.js';
@@ -13,7 +18,7 @@ export interface MemberClients {
 const FIGURES = ['TIME', 'REQ/S', 'BYTES/S', 'WATCHERS', 'MEMORY', 'REFUSED'];
 const TOTALS = ['REQUESTS', 'BYTES', 'SPENT'];
 
-/** Names come from clients and files, and may contain control characters. */
+/** Escapes a name, which comes from a client or a file and may contain control characters. */
 function shown(text: string): string {
   return text === '' ? '-' : shownKey(Buffer.from(text));
 }
@@ -22,7 +27,10 @@ function table(rows: readonly (readonly string[])[], rightAligned: number): stri
   return columns(rows, { rightAligned }).trimEnd().split('\n');
 }
 
-/** Describes the clients and the rules of a member. */
+/**
+ * Describes the clients of a member and the rules of its limits file.
+ * @param hasTotals whether to add each connection's totals to its present rates
+ */
 export function clientLines(member: MemberClients, hasTotals: boolean): string[] {
   const { endpoint, list, loads } = member;
   const numbers = hasTotals ? [...FIGURES, ...TOTALS] : FIGURES;

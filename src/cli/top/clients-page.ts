@@ -7,7 +7,9 @@ import { clientLines } from './client-report.js';
 import type { Navigation, Page } from './page.js';
 import { TextPage } from './text-page.js';
 
-/** Time between the first two lists of a member, ms. */
+/**
+ * Rates need two readings of a member's list of clients. This is the pause between the first two.
+ */
 const FIRST_WINDOW_MILLIS = 500;
 
 export interface ClientsPageOptions {
@@ -24,7 +26,7 @@ interface Connection {
   close(): void;
 }
 
-/** Shows the clients of each member, the busiest first. */
+/** Returns the page of `top` that shows the clients of each member, the busiest first. */
 export function clientsPage(options: ClientsPageOptions): Page {
   const connections = new Map<string, Connection>();
   const lists = new Map<string, ClientList>();
@@ -35,7 +37,7 @@ export function clientsPage(options: ClientsPageOptions): Page {
   const linesOf = async (endpoint: string): Promise<string[]> => {
     const connection = connections.get(endpoint) ?? (await options.connect(endpoint));
     connections.set(endpoint, connection);
-    // The page may have been closed during the login.
+    // If the page was closed while this connection was being opened, `onClose` has missed it.
     if (isClosed) connection.close();
     const read = () => readClientList(connection.client, options.callOptions);
     const before = lists.get(endpoint) ?? (await read());
@@ -45,7 +47,7 @@ export function clientsPage(options: ClientsPageOptions): Page {
     return clientLines({ endpoint, list, loads: loadsBetween(before, list) }, false);
   };
 
-  /** Each member is asked by itself, so that one that is silent does not hold up the others. */
+  /** Updates one member's part of the page, so that a silent member does not hold up the others. */
   const update = async (endpoint: string, page: TextPage): Promise<void> => {
     if (asking.has(endpoint)) return;
     asking.add(endpoint);

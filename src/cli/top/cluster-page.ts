@@ -12,7 +12,7 @@ export interface ClusterPageOptions {
   readonly showClients: () => void;
 }
 
-/** Shows the members of a cluster and the busiest prefixes. */
+/** The first page of `top`: the members of a cluster, and the prefixes whose keys change most. */
 export class ClusterPage implements Page {
   readonly help = 'Enter keys  w clients';
   readonly #options: ClusterPageOptions;

@@ -13,7 +13,11 @@ import type { KeySource } from '../../tools/sources/source.js';
 const BLOCK_ENTRIES = 5_000;
 const KEPT_BLOCKS = 8;
 
-/** Consecutive entries of a listing. */
+/**
+ * A run of consecutive entries: those with names from `from` up to, but not including, `to`. The
+ * last block of a listing has no `to`. A block keeps its bounds and its size when its entries are
+ * dropped, so positions stay valid and the entries can be read again.
+ */
 interface Block {
   readonly from: KeyText;
   readonly to: KeyText | undefined;
@@ -28,7 +32,11 @@ interface KeyListingOptions {
   readonly separator: string;
 }
 
-/** The entries of {@link listLevel} by their positions, for scrolling. They are read on demand. */
+/**
+ * The keys and directories directly below a prefix, addressed by position so that `top` can scroll
+ * through them. A directory may have millions of entries, so they are read in blocks when they are
+ * needed, and only the blocks that were used last stay in memory.
+ */
 export class KeyListing {
   readonly prefix: KeyText;
   readonly directory: KeyText;
@@ -89,7 +97,10 @@ export class KeyListing {
     this.#keep(block, [...entries.slice(0, first), ...fresh, ...entries.slice(last)]);
   }
 
-  /** Returns the first entries that are known while the first read of the source still runs. */
+  /**
+   * Returns a preview of the first entries. A file whose keys are not sorted must be read to its
+   * end before the real listing is known, and meanwhile this lists the keys that were seen so far.
+   */
   async soFar(): Promise<readonly LevelEntry[]> {
     const { source } = this.#options;
     if (!isUnsorted(source)) return [];
@@ -106,6 +117,7 @@ export class KeyListing {
     return [undefined, 0];
   }
 
+  /** Stores the entries of a block, and drops those of the block that was used longest ago. */
   #keep(block: Block, entries: readonly LevelEntry[]): Block {
     this.#recent = [...this.#recent.filter((other) => other !== block), block];
     const dropped = this.#recent.length > KEPT_BLOCKS ? this.#recent.shift() : undefined;

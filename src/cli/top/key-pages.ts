@@ -1,3 +1,8 @@
+/**
+ * The pages of `top` that open from the list of keys: the value of one key, the history of that
+ * key, and the changes in a range of keys.
+ */
+
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { WatchClient } from '../../client/watch-client.js';
 import type { Watcher } from '../../client/watcher.js';
@@ -131,7 +136,7 @@ export function changesPage(context: KeyPagesContext, range: SourceRange, name: 
     title: `changes of ${name}`,
     help: '',
     progress: watches === undefined ? progress : () => 'no changes yet',
-    follows: true,
+    staysAtEnd: true,
     load: (page) => (watches === undefined ? readFile(page) : watch(page, watches.watch(range))),
     onClose: () => {
       isClosed = true;

@@ -8,10 +8,10 @@ import { KeyListing } from './key-listing.js';
 import { changesPage, type KeyPagesContext, valuePage } from './key-pages.js';
 import { ListCursor } from './list-cursor.js';
 import type { Page } from './page.js';
+import { TaskRunner } from './task-runner.js';
 import { type Line, type Size, spread } from './view/line.js';
 import { entryText, listingHeadings } from './view/listing-view.js';
 import { countText } from './view/numbers.js';
-import { Work } from './work.js';
 
 /** Number of lines that do not show entries: the title, the state and the headings. */
 const HEADING_ROWS = 3;
@@ -21,19 +21,22 @@ export interface ListingContext extends KeyPagesContext {
   readonly separator: string;
 }
 
-/** Shows the directories and keys below a prefix. */
+/**
+ * The page of `top` that shows the directories and keys directly below a prefix, like a file
+ * browser. For a cluster it also shows how often each entry changes.
+ */
 export class ListingPage implements Page {
   readonly help = '/ go to  c changes';
   readonly #context: ListingContext;
   readonly #listing: KeyListing;
   readonly #cursor = new ListCursor();
-  readonly #work: Work;
-  readonly #earlyWork = new Work(() => {});
+  readonly #reader: TaskRunner;
+  readonly #previewReader = new TaskRunner(() => {});
   readonly #activity: KeyActivity | undefined;
-  /** The entries found so far during the first read of the source. */
-  #early: readonly LevelEntry[] = [];
-  /** Aborts the read that `#goToEnd` started. */
-  #hurry: AbortController | undefined;
+  /** The entries found so far, which are shown until the first read of the source has ended. */
+  #preview: readonly LevelEntry[] = [];
+  /** Aborts the reading of all remaining entries, which the key End has started. */
+  #readingToEnd: AbortController | undefined;
   /** What the user types after `/`. */
   #typed: string | undefined;
   #rows = 1;
@@ -42,7 +45,7 @@ export class ListingPage implements Page {
     const { source, separator, navigation, watches } = context;
     this.#context = context;
     this.#listing = new KeyListing({ source, prefix, separator });
-    this.#work = new Work(() => navigation.redraw());
+    this.#reader = new TaskRunner(() => navigation.redraw());
     if (watches === undefined) return;
     this.#activity = new KeyActivity({
       watches,
@@ -80,7 +83,7 @@ export class ListingPage implements Page {
       this.#type(this.#typed, key);
       return true;
     }
-    this.#hurry?.abort();
+    this.#readingToEnd?.abort();
     if (key === 'end' || key === 'G') this.#goToEnd();
     else if (this.#cursor.press(key, this.#length(), this.#rows)) return true;
     else if (key === '/') this.#typed = keyBytes(this.#listing.directory).toString();
@@ -94,13 +97,13 @@ export class ListingPage implements Page {
     this.#activity?.next();
     const { top } = this.#cursor;
     const isLive = this.#context.watches !== undefined;
-    if (!isLive && this.#work.failure === undefined) return;
-    if (this.#listing.length === 0) this.#work.start(() => this.#listing.load(0, this.#rows));
-    else this.#work.start(() => this.#listing.refresh(top, top + this.#rows));
+    if (!isLive && this.#reader.failure === undefined) return;
+    if (this.#listing.length === 0) this.#reader.start(() => this.#listing.load(0, this.#rows));
+    else this.#reader.start(() => this.#listing.refresh(top, top + this.#rows));
   }
 
   pause(): void {
-    this.#hurry?.abort();
+    this.#readingToEnd?.abort();
     this.#activity?.pause();
   }
 
@@ -114,40 +117,41 @@ export class ListingPage implements Page {
   }
 
   /** Whether the first read of the source is still running, so that only some entries are known. */
-  #isEarly(): boolean {
+  #showsPreview(): boolean {
     return this.#listing.length === 0 && !this.#listing.isComplete;
   }
 
   #length(): number {
-    return this.#isEarly() ? this.#early.length : this.#listing.length;
+    return this.#showsPreview() ? this.#preview.length : this.#listing.length;
   }
 
   #entry(position: number): LevelEntry | undefined {
-    return this.#isEarly() ? this.#early[position] : this.#listing.at(position);
+    return this.#showsPreview() ? this.#preview[position] : this.#listing.at(position);
   }
 
   /** Loads the visible entries and the entries that follow, unless they are already in memory. */
   #read(): void {
     const listing = this.#listing;
-    if (this.#work.failure !== undefined) return;
+    if (this.#reader.failure !== undefined) return;
     const { top } = this.#cursor;
     const end = top + 2 * this.#rows;
     const isMissing = !listing.isComplete && listing.length < end;
     const isDropped = listing.at(top) === undefined && top < listing.length;
-    if (isMissing || isDropped) this.#work.start(() => listing.load(top, end));
-    if (!this.#isEarly()) return;
-    this.#earlyWork.start(async () => {
-      const hadNone = this.#early.length === 0;
-      this.#early = await listing.soFar();
-      if (hadNone && this.#early.length > 0) this.#context.navigation.redraw();
+    if (isMissing || isDropped) this.#reader.start(() => listing.load(top, end));
+    if (!this.#showsPreview()) return;
+    this.#previewReader.start(async () => {
+      const hadNone = this.#preview.length === 0;
+      this.#preview = await listing.soFar();
+      if (hadNone && this.#preview.length > 0) this.#context.navigation.redraw();
     });
   }
 
   #state(): Line {
     if (this.#typed !== undefined) return `go to: ${this.#typed}_`;
-    const failure = this.#work.failure ?? this.#activity?.failure;
+    const failure = this.#reader.failure ?? this.#activity?.failure;
     if (failure !== undefined) return [{ text: failure, style: 'bad' }];
-    if (this.#isEarly()) return [{ text: this.#context.progress() ?? 'reading...', style: 'dim' }];
+    if (this.#showsPreview())
+      return [{ text: this.#context.progress() ?? 'reading...', style: 'dim' }];
     const { length, isComplete } = this.#listing;
     const place = `${countText(this.#cursor.position + 1)} of ${countText(length)}`;
     return [{ text: length === 0 ? 'no keys' : isComplete ? place : `${place}+`, style: 'dim' }];
@@ -156,13 +160,13 @@ export class ListingPage implements Page {
   /** Moves to the end of the list and reads the remaining entries until another key is pressed. */
   #goToEnd(): void {
     const listing = this.#listing;
-    const hurry = new AbortController();
-    this.#hurry = hurry;
+    const readingToEnd = new AbortController();
+    this.#readingToEnd = readingToEnd;
     const showEnd = () => this.#cursor.moveTo(listing.length - 1, listing.length, this.#rows);
     showEnd();
     if (listing.isComplete) return;
-    this.#work.start(async () => {
-      while (!listing.isComplete && !hurry.signal.aborted) {
+    this.#reader.start(async () => {
+      while (!listing.isComplete && !readingToEnd.signal.aborted) {
         await listing.load(listing.length, listing.length + 1);
         showEnd();
         this.#context.navigation.redraw();

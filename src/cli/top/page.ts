@@ -1,3 +1,7 @@
+/**
+ * The contract between the full-screen view of `top` (`app.ts`) and its pages.
+ */
+
 import type { Line, Size } from './view/line.js';
 
 /** A page that the user can navigate to. It fills the whole terminal while it is shown. */

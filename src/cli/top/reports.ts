@@ -1,3 +1,8 @@
+/**
+ * What `top` prints when it cannot show a full-screen view, as in a pipe or with `-w json`: the
+ * state of a cluster, or a list of keys.
+ */
+
 import { keyBytes } from '../../base/bytes.js';
 import { type PlainValue, plainJson, plainObject } from '../../base/plain-value.js';
 import type { ClusterState, MemberState } from '../../tools/diagnose/top/cluster-state.js';
@@ -95,6 +100,8 @@ function entryRecord({ name, keyValue }: LevelEntry): string {
     const fields = recordFields({ ...keyValue, key }, 'jsonl');
     return plainJson(plainObject(fields.filter(([field]) => field !== 'value')));
   }
+  // Encode the prefix like a key, so that bytes that are no text are treated in the same way. Then
+  // rename the key's fields, and drop the others.
   const absent = { createRevision: 0, modRevision: 0, version: 0, lease: 0n };
   const fields = recordFields({ key, value: Buffer.alloc(0), ...absent }, 'jsonl');
   const prefix = fields.flatMap(([field, value]): [string, PlainValue][] =>

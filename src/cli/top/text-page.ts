@@ -1,7 +1,7 @@
 import { targetOf } from './list-cursor.js';
 import type { Navigation, Page } from './page.js';
+import { TaskRunner } from './task-runner.js';
 import { type Line, type Size, wrapped } from './view/line.js';
-import { Work } from './work.js';
 
 /** Maximum number of lines that are kept of a growing text. */
 const MAX_LINES = 10_000;
@@ -19,24 +19,30 @@ export interface TextPageOptions {
    */
   readonly progress: () => string | undefined;
   /** Whether the end of the text stays on the screen until the user scrolls up. Default: false. */
-  readonly follows?: boolean | undefined;
+  readonly staysAtEnd?: boolean | undefined;
   /** Loads the text, or its new lines, and passes them to the page's `show` or `append`. */
   readonly load: (page: TextPage) => Promise<void>;
-  /** When `load` is called again. Default: only after a failure. */
+  /**
+   * When `load` is called again: at each refresh of the screen, or whenever the user has scrolled
+   * to the end of the text. By default it is called again only after a failure.
+   */
   readonly reload?: 'regularly' | 'at-end' | undefined;
   /** Handles the keys that do not scroll. Returns false for a key that it does not use. */
   readonly onKey?: ((key: string) => boolean) | undefined;
   readonly onClose?: (() => void) | undefined;
 }
 
-/** Shows a text of any length. */
+/**
+ * A page of `top` with a text that the user can scroll: a value, a history, a list of changes or
+ * clients. The creator of the page supplies the function that loads the text.
+ */
 export class TextPage implements Page {
   readonly help: string;
   readonly #options: TextPageOptions;
-  readonly #work: Work;
+  readonly #loader: TaskRunner;
   #text: readonly string[] = [];
   /** The text wrapped to fit the screen, and the width at which it was wrapped. */
-  #broken: { readonly columns: number; readonly lines: readonly string[] } | undefined;
+  #wrapped: { readonly columns: number; readonly lines: readonly string[] } | undefined;
   #top = 0;
   #isAtEnd = true;
   #isComplete = false;
@@ -44,20 +50,20 @@ export class TextPage implements Page {
   constructor(options: TextPageOptions) {
     this.help = options.help;
     this.#options = options;
-    this.#work = new Work(() => options.navigation.redraw());
+    this.#loader = new TaskRunner(() => options.navigation.redraw());
     this.#load();
   }
 
   /** Replaces the text. */
   show(text: readonly string[]): void {
     this.#text = text;
-    this.#broken = undefined;
+    this.#wrapped = undefined;
   }
 
-  /** Adds lines at the end. With `follows`, the oldest lines of a long text are dropped. */
+  /** Adds lines at the end. With `staysAtEnd`, the oldest lines of a long text are dropped. */
   append(lines: readonly string[]): void {
     const text = [...this.#text, ...lines];
-    this.show(this.#options.follows === true ? text.slice(-MAX_LINES) : text);
+    this.show(this.#options.staysAtEnd === true ? text.slice(-MAX_LINES) : text);
     this.#options.navigation.redraw();
   }
 
@@ -70,9 +76,10 @@ export class TextPage implements Page {
     const rows = size.rows - HEADING_ROWS;
     const all = this.#linesFor(size);
     const last = Math.max(0, all.length - rows);
-    this.#top = this.#options.follows === true && this.#isAtEnd ? last : Math.min(this.#top, last);
-    const isShort = this.#options.reload === 'at-end' && this.#top === last;
-    if (isShort && this.#work.failure === undefined) this.#load();
+    this.#top =
+      this.#options.staysAtEnd === true && this.#isAtEnd ? last : Math.min(this.#top, last);
+    const needsMore = this.#options.reload === 'at-end' && this.#top === last;
+    if (needsMore && this.#loader.failure === undefined) this.#load();
     const shown = all.slice(this.#top, this.#top + rows);
     return [
       [{ text: this.#options.title, style: 'title' }],
@@ -82,7 +89,7 @@ export class TextPage implements Page {
   }
 
   #state(length: number, rows: number): Line {
-    const { failure, isRunning } = this.#work;
+    const { failure, isRunning } = this.#loader;
     if (failure !== undefined) return [{ text: failure, style: 'bad' }];
     if (length === 0) {
       const progress = this.#options.progress() ?? 'reading...';
@@ -104,7 +111,7 @@ export class TextPage implements Page {
   }
 
   refresh(): void {
-    if (this.#options.reload === 'regularly' || this.#work.failure !== undefined) this.#load();
+    if (this.#options.reload === 'regularly' || this.#loader.failure !== undefined) this.#load();
   }
 
   close(): void {
@@ -112,15 +119,15 @@ export class TextPage implements Page {
   }
 
   #load(): void {
-    if (!this.#isComplete) this.#work.start(() => this.#options.load(this));
+    if (!this.#isComplete) this.#loader.start(() => this.#options.load(this));
   }
 
   #linesFor({ columns }: Size): readonly string[] {
-    if (this.#broken?.columns !== columns) {
+    if (this.#wrapped?.columns !== columns) {
       const lines = this.#text.flatMap((line) => wrapped(withoutTabs(line), columns));
-      this.#broken = { columns, lines };
+      this.#wrapped = { columns, lines };
     }
-    return this.#broken.lines;
+    return this.#wrapped.lines;
   }
 }
 

@@ -83,6 +83,10 @@ function lockByOpen(path: string, mode: FlockMode): Flock | FlockRefusal {
   }
 }
 
+/**
+ * Runs the program `flock` on a descriptor. Every start of a server on Linux does this, so it uses
+ * `spawn`: loading execa would slow the start down.
+ */
 function lockByProgram(descriptor: number, mode: FlockMode): Promise<'locked' | FlockRefusal> {
   return new Promise<'locked' | FlockRefusal>((done, failed) => {
     const child = spawn('flock', ['-n', MODES[mode].option, '3'], {

@@ -17,7 +17,9 @@ export async function descriptorLimit(): Promise<number | undefined> {
     const soft = /^Max open files +(\S+)/m.exec(limits)?.[1];
     if (soft !== undefined) return parseLimit(soft);
   }
-  // Child processes inherit the limits of this process.
+  // Without /proc, as on macOS, ask a shell, which inherits the limits of this process. That
+  // happens at every start of a server there, so it uses `execFile`: loading execa would slow the
+  // start down.
   const { stdout } = await promisify(execFile)('/bin/sh', ['-c', 'ulimit -n'], {
     timeout: SHELL_TIMEOUT_MILLIS,
   }).catch(() => ({ stdout: '' }));

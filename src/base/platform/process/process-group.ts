@@ -5,20 +5,23 @@ import { isErrno } from '../errno.js';
 /** Whether a child that is spawned with `detached` leads a group, which holds its own children. */
 export const HAS_PROCESS_GROUPS: boolean = process.platform !== 'win32';
 
-/** A group of its own no longer gets these from the terminal, or from whoever stops this process. */
+/**
+ * The signals that this process passes on to the group. A child in a group of its own does not get
+ * them from the terminal, or from whoever stops this process.
+ */
 const PASSED_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const;
 const POLL_MILLIS = 50;
 
 /** A child process with all that it has started. It must not outlive this process. */
 export class ProcessGroup {
   readonly #leader: number;
-  readonly #dismissGuard: () => void;
+  readonly #stopWatchdog: () => void;
   readonly #pass = (signal: NodeJS.Signals): void => void this.#signal(signal);
 
   /** @param leader a child for which `detached` was {@link HAS_PROCESS_GROUPS} */
   constructor(leader: number) {
     this.#leader = leader;
-    this.#dismissGuard = HAS_PROCESS_GROUPS ? guard(leader) : () => {};
+    this.#stopWatchdog = HAS_PROCESS_GROUPS ? startWatchdog(leader) : () => {};
     if (HAS_PROCESS_GROUPS) for (const signal of PASSED_SIGNALS) process.on(signal, this.#pass);
   }
 
@@ -34,7 +37,7 @@ export class ProcessGroup {
   /** Leaves the group to itself. */
   release(): void {
     for (const signal of PASSED_SIGNALS) process.off(signal, this.#pass);
-    this.#dismissGuard();
+    this.#stopWatchdog();
   }
 
   /** Returns false if no process is left that this user may signal. */
@@ -49,10 +52,11 @@ export class ProcessGroup {
 }
 
 /**
- * Starts a shell that ends the group when this process was killed, which it notices by its closed
- * standard input. Returns a function that stops the shell.
+ * Starts a shell that ends the group if this process is killed, which the shell notices by its
+ * closed standard input. Returns a function that stops the shell. The shell must outlive this
+ * process, and nobody waits for its result, so it is started with `spawn` and not with execa.
  */
-function guard(leader: number): () => void {
+function startWatchdog(leader: number): () => void {
   const shell = spawn('/bin/sh', ['-c', 'read _; kill -s TERM -- "-$0"', String(leader)], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
@@ -63,10 +67,11 @@ function guard(leader: number): () => void {
   return () => shell.kill('SIGKILL');
 }
 
-function killTree(root: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    spawn('taskkill', ['/pid', String(root), '/t', '/f'], { stdio: 'ignore' })
-      .once('error', reject)
-      .once('close', () => resolve());
-  });
+/** Ends a process and its descendants on Windows. */
+async function killTree(root: number): Promise<void> {
+  const { execa } = await import('execa');
+  const argv = ['/pid', String(root), '/t', '/f'];
+  const result = await execa('taskkill', argv, { stdio: 'ignore', reject: false, cleanup: false });
+  // `taskkill` fails if the process has already ended. Only a failure to start it is an error.
+  if (result.exitCode === undefined && result.signal === undefined) throw result;
 }

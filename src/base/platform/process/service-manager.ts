@@ -1,6 +1,5 @@
-import { execFile } from 'node:child_process';
 import { endianness } from 'node:os';
-import { promisify } from 'node:util';
+import type { ExecaError } from 'execa';
 import { loadCLibrary } from '../c-library.js';
 
 /** The messages that a service sends to its service manager; see sd_notify(3). */
@@ -91,9 +90,21 @@ function socketAddress(name: string): Buffer {
   return Buffer.concat([Buffer.from(family), bytes]);
 }
 
+/** Few installations need this fallback, so execa is loaded only here. */
 async function runNotifyProgram(socketName: string, state: ServiceState): Promise<void> {
-  await promisify(execFile)('systemd-notify', [state], {
+  const { execa } = await import('execa');
+  await execa('systemd-notify', [state], {
     env: { PATH: process.env.PATH, NOTIFY_SOCKET: socketName },
+    extendEnv: false,
+    stripFinalNewline: false,
     timeout: PROGRAM_MILLIS,
+    // execa's clean-up would add signal handlers beside the server's, and would kill the program
+    // before it has sent STOPPING=1 if the server stops quickly.
+    cleanup: false,
+  }).catch((error: ExecaError) => {
+    // The server logs this message: why the program could not start, or else what it complained of.
+    const couldNotStart = error.exitCode === undefined && error.signal === undefined;
+    const complaint = `Command failed: ${error.command}\n${error.stderr}`;
+    throw new Error(couldNotStart ? error.originalMessage : complaint, { cause: error });
   });
 }

@@ -1,3 +1,8 @@
+/**
+ * Turns the styled lines of `top` into text for a terminal or a pipe. Keys and values come from the
+ * cluster, so control characters in them are replaced here, before a terminal could act on them.
+ */
+
 import { BASIC_COLOURS } from '../../../base/platform/colours.js';
 import { clipped, type Line, lineText, type Style, textWidth } from '../view/line.js';
 

@@ -1,3 +1,8 @@
+/**
+ * Lays out the state of a cluster as lines of text: the summary, the table of members, and the
+ * busiest prefixes. Both the full-screen page and the printed report of `top` use these lines.
+ */
+
 import { shownText } from '../../../base/shown-key.js';
 import type {
   Activity,
@@ -10,8 +15,9 @@ import { bytesText, countText, millisText, rateText } from './numbers.js';
 
 interface Column {
   readonly heading: string;
+  /** Whether the cells are aligned to the left. Numbers are aligned to the right. */
   readonly isText?: boolean;
-  /** Whether the column concerns a member. Default: it does. */
+  /** If set, the column is shown only if this is true of at least one member. */
   readonly concerns?: (member: MemberState) => boolean;
   readonly cell: (member: MemberState) => string;
 }

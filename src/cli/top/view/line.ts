@@ -1,3 +1,8 @@
+/**
+ * The lines of text from which the pages of `top` are made, and functions that fit text into a
+ * width. Widths are in terminal columns, of which a character may take two.
+ */
+
 import { characterWidth, clipped, textWidth } from '../../output/text-width.js';
 
 export { clipped, textWidth };

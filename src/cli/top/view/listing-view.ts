@@ -1,3 +1,7 @@
+/**
+ * Lays out the list of keys in `top`: the headings, and one line for each key or directory.
+ */
+
 import { type KeyText, keyBytes } from '../../../base/bytes.js';
 import type { LevelEntry } from '../../../tools/read/list-level.js';
 import { shownKey } from '../../output/shown-value.js';
@@ -30,6 +34,7 @@ export function entryText(
   return entryLine(numbers, relative.length === 0 ? '(the key itself)' : shownKey(relative));
 }
 
+/** The widths of the columns for the revision, the version and the changes per second. */
 const WIDTHS = [11, 8, 9];
 
 /** The name is the last column, because it may have any length. */

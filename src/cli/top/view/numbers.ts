@@ -1,3 +1,7 @@
+/**
+ * Formats the figures that `top` and `endpoint clients` show, briefly enough for a table.
+ */
+
 import { humanizeBytes } from '../../../base/go-format.js';
 
 /** Stands for a number that is not known. */

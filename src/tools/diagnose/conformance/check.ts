@@ -1,3 +1,9 @@
+/**
+ * The types for the checks of `conformance`, which tests how much of etcd's API a server
+ * implements, and the errors that tell a missing feature from a check that could not be made. The
+ * checks are in `areas/`, and `run-checks.ts` runs them.
+ */
+
 import { isUnanswered } from '../../../client/unanswered.js';
 import { EtcdError, type EtcdErrorName, isEtcdError } from '../../../protocol/proto/errors.js';
 import type { Trial } from './trial.js';

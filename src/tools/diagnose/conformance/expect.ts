@@ -1,3 +1,8 @@
+/**
+ * The assertions that the checks of `conformance` use. One that fails throws a `Mismatch`, whose
+ * message the report gives as the reason why a feature is missing.
+ */
+
 import { quoteGo } from '../../../base/go-format.js';
 import {
   EtcdError,

@@ -1,4 +1,4 @@
-import type { CheckResult, Report } from './report.js';
+import type { CheckResult, CheckState, Report } from './report.js';
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '&': '&amp;',
@@ -7,7 +7,15 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '"': '&quot;',
 };
 
-/** Formats a report as JUnit XML for CI systems, with one test suite per area. */
+/** The element that JUnit has for each result other than success. */
+const ELEMENTS: Readonly<Record<Exclude<CheckState, 'ok'>, string>> = {
+  missing: 'failure',
+  'no answer': 'error',
+  'not in this release': 'skipped',
+  'not checked': 'skipped',
+};
+
+/** Formats a report of `conformance` as JUnit XML for CI systems, with one test suite per area. */
 export function junitXml(report: Report): string {
   const names = new Set(report.results.map(({ area }) => area));
   const areas = [...names].map((name) => {
@@ -40,7 +48,7 @@ function testCase(result: CheckResult): string {
   const { area, name, state, detail } = result;
   const start = `    <testcase${attributes({ classname: area, name, time: seconds(result) })}`;
   if (state === 'ok') return `${start}/>`;
-  const element = state === 'missing' ? 'failure' : state === 'no answer' ? 'error' : 'skipped';
+  const element = ELEMENTS[state];
   return `${start}><${element}${attributes({ message: detail })}/></testcase>`;
 }
 

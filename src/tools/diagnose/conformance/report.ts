@@ -1,4 +1,8 @@
 /**
+ * The results of a run of `conformance`, before they are formatted.
+ */
+
+/**
  * The result of a check. `not in this release` means that the feature is newer than the version that
  * the server reports. `no answer` means that the check timed out or lost its connection, which
  * says nothing about the feature.

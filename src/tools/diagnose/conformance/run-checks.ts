@@ -1,3 +1,8 @@
+/**
+ * The operation behind `conformance`: runs the checks of `areas/` against one server, each with
+ * keys below a prefix of its own, turns their outcomes into a report, and deletes the keys again.
+ */
+
 import { errorMessage } from '../../../base/errors.js';
 import type { CallOptions } from '../../../client/caller.js';
 import { CallError } from '../../../client/errors.js';
@@ -23,7 +28,7 @@ import {
   type SideEffect,
 } from './check.js';
 import { type CheckResult, type Finding, type Report, safeText } from './report.js';
-import { type Subject, Trial } from './trial.js';
+import { type ServerUnderTest, Trial } from './trial.js';
 
 /** All checks, in the order of the report. */
 const AREAS: readonly Area[] = [
@@ -45,7 +50,7 @@ const CONCURRENCY = 32;
 const DELETIONS = 64;
 
 export interface CheckOptions {
-  readonly subject: Omit<Subject, 'version' | 'refusesPuts'>;
+  readonly server: Omit<ServerUnderTest, 'version' | 'refusesPuts'>;
   readonly endpoint: string;
   /** Each run creates its own prefix under this prefix, so that runs do not disturb each other. */
   readonly prefix: string;
@@ -69,11 +74,11 @@ interface PlannedCheck extends Check {
  * @throws NotUndone
  */
 export async function runChecks(options: CheckOptions): Promise<Report> {
-  const { subject: given, signal, endpoint } = options;
+  const { server: given, signal, endpoint } = options;
   const started = given.clock.monotonicMillis();
   const prefix = `${options.prefix}${given.random.bytes(4).toString('hex')}/`;
-  const version = await greet({ ...options, prefix });
-  const subject: Subject = { ...given, version, refusesPuts: false };
+  const version = await checkAccessAndVersion({ ...options, prefix });
+  const server: ServerUnderTest = { ...given, version, refusesPuts: false };
   const planned = AREAS.filter(({ name }) => options.areas.includes(name)).flatMap(
     ({ name: area, checks }) => checks.map((check): PlannedCheck => ({ ...check, area })),
   );
@@ -85,7 +90,7 @@ export async function runChecks(options: CheckOptions): Promise<Report> {
   });
   const run = async (check: PlannedCheck): Promise<void> => {
     if (signal?.aborted) return;
-    const trial = new Trial(subject, `${prefix}${planned.indexOf(check)}/`);
+    const trial = new Trial(server, `${prefix}${planned.indexOf(check)}/`);
     underWay.add(trial);
     results.set(check, await resultOf(check, trial, options));
     underWay.delete(trial);
@@ -100,7 +105,7 @@ export async function runChecks(options: CheckOptions): Promise<Report> {
     // that other checks read, and enabling authentication would make their calls fail.
     for (const check of planned) if (check.changes !== undefined) await run(check);
   } finally {
-    isClean = await deleteKeys(subject, prefix, options.limitMillis);
+    isClean = await deleteKeys(server, prefix, options.limitMillis);
   }
   if (signal?.aborted) {
     const unanswered = planned.filter((check) => results.get(check)?.state === 'no answer');
@@ -119,9 +124,16 @@ export async function runChecks(options: CheckOptions): Promise<Report> {
   };
 }
 
-/** Returns the version of a server; undefined if it reports none. */
-async function greet({ subject, limitMillis, prefix }: CheckOptions): Promise<string | undefined> {
-  const { client } = subject;
+/**
+ * Makes sure that the server answers and that the user may use the prefix, so that neither problem
+ * shows up as a long list of missing features. Returns the server's version, if it reports one.
+ */
+async function checkAccessAndVersion({
+  server,
+  limitMillis,
+  prefix,
+}: CheckOptions): Promise<string | undefined> {
+  const { client } = server;
   const bounds = (): CallOptions => ({ deadlineMillis: client.deadlineIn(limitMillis) });
   const key = Buffer.from(prefix);
   const throwIfRefused = (error: unknown): void => {
@@ -131,10 +143,11 @@ async function greet({ subject, limitMillis, prefix }: CheckOptions): Promise<st
     throwIfRefused(error);
     if (error instanceof CallError || !(error instanceof RpcError)) throw error;
   });
-  // The key does not exist. Without the permission to write it, hardly anything could be checked.
+  // Deleting a key that does not exist changes nothing, but needs the permission to write.
   await client.kv.deleteRange({ key }, bounds()).catch(throwIfRefused);
   const status = await client.maintenance.status(bounds()).catch((error: unknown) => {
-    // Without the version, features of later releases would count as missing.
+    // A server may lack the Status call. But if the call only got no answer, stop: without the
+    // version, features of later releases would count as missing.
     if (isInconclusive(error)) throw error;
   });
   return safeText(status?.version ?? '') || undefined;
@@ -147,7 +160,7 @@ async function resultOf(
 ): Promise<CheckResult> {
   const { area, name, since, changes } = check;
   const about = { area, name, since, seconds: 0 };
-  const { clock, version } = trial.subject;
+  const { clock, version } = trial.server;
   if (isNewerThan(since, version)) {
     return { ...about, state: 'not in this release', detail: `new in ${since}` };
   }
@@ -166,6 +179,7 @@ async function resultOf(
   return { ...about, ...outcome, seconds: (clock.monotonicMillis() - started) / 1000 };
 }
 
+/** Decides what the error of a check says about the server. */
 function failureOf(error: unknown, { expiry }: Trial): Finding {
   if (error instanceof NotUndone) throw error;
   if (error instanceof NotCheckable || isRefusal(error)) {
@@ -188,8 +202,12 @@ function isNewerThan(since: string | undefined, version: string | undefined): bo
  * Deletes the keys of a run, one by one if the server does not support range deletes. Returns
  * whether all keys are gone.
  */
-async function deleteKeys(subject: Subject, prefix: string, limitMillis: number): Promise<boolean> {
-  const trial = new Trial(subject, prefix);
+async function deleteKeys(
+  server: ServerUnderTest,
+  prefix: string,
+  limitMillis: number,
+): Promise<boolean> {
+  const trial = new Trial(server, prefix);
   trial.allow(limitMillis);
   try {
     // Ignore an error here. The check for range deletes reports it.

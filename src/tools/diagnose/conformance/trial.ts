@@ -21,11 +21,14 @@ import type {
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import type { Finding } from './report.js';
 
-/** A check ends after this many time limits, even if each of its calls is answered. */
+/**
+ * Each call of a check restarts its time limit. So that a check cannot go on for ever, it ends
+ * after this multiple of the limit, even if each of its calls is answered.
+ */
 const MAX_LIMITS = 6;
 
 /** The server under test, and what is known about it. */
-export interface Subject {
+export interface ServerUnderTest {
   readonly client: Client;
   readonly clock: Clock;
   readonly random: Random;
@@ -33,13 +36,16 @@ export interface Subject {
   http(call: HttpCall, signal: AbortSignal): Promise<HttpAnswer>;
   /** Version of etcd that the server reports; undefined if it reports none. */
   readonly version: string | undefined;
-  /** Whether the server refuses plain puts. Set by the first trial that finds out. */
+  /** Whether the server refuses plain puts, as kine does. Set by the first trial that finds out. */
   refusesPuts: boolean;
 }
 
-/** One run of a check. Gives the check access to the server, its own key prefix and a deadline. */
+/**
+ * One run of one check of `conformance`. It gives the check short ways to read and write keys below
+ * a prefix of its own, enforces the time limit, and revokes the check's leases afterwards.
+ */
 export class Trial {
-  readonly subject: Subject;
+  readonly server: ServerUnderTest;
   readonly client: Client;
   readonly prefix: string;
   readonly #abort = new AbortController();
@@ -48,20 +54,22 @@ export class Trial {
   readonly #writes = new Set<Promise<unknown>>();
   #isInterrupted = false;
   #limitMillis = 0;
-  /** When the time limit runs out, and when it does at the latest, by the monotonic clock. */
+  /** When the present time limit runs out, by the monotonic clock. */
   #end = 0;
+  /** No restart of the time limit moves `#end` beyond this time. */
   #latestEnd = 0;
   #timer: Timer | undefined;
   #expiry: Finding | undefined;
-  #owed: Promise<unknown> | undefined;
+  /** The message of a watch that the check is waiting for; undefined if it waits for none. */
+  #awaited: Promise<unknown> | undefined;
 
-  constructor(subject: Subject, prefix: string) {
-    this.subject = subject;
-    this.client = subject.client;
+  constructor(server: ServerUnderTest, prefix: string) {
+    this.server = server;
+    this.client = server.client;
     this.prefix = prefix;
   }
 
-  /** Options for a call that starts now. It gets the whole time limit. */
+  /** The options for a call that starts now. Reading them restarts the time limit. */
   get options(): CallOptions & { readonly signal: AbortSignal } {
     if (this.#isInterrupted) return { signal: AbortSignal.abort() };
     this.extend(0);
@@ -76,13 +84,15 @@ export class Trial {
   /** Starts the time limit. */
   allow(limitMillis: number): void {
     this.#limitMillis = limitMillis;
-    this.#latestEnd = this.subject.clock.monotonicMillis() + MAX_LIMITS * limitMillis;
+    this.#latestEnd = this.server.clock.monotonicMillis() + MAX_LIMITS * limitMillis;
     this.extend(0);
   }
 
-  /** Restarts the time limit, with additional time in which the check waits for a lease. */
+  /**
+   * Restarts the time limit. `waitMillis` is added to it, for example while a lease must run out.
+   */
   extend(waitMillis: number): void {
-    const { clock } = this.subject;
+    const { clock } = this.server;
     const now = clock.monotonicMillis();
     const millis = waitMillis + this.#limitMillis;
     this.#latestEnd += waitMillis;
@@ -93,23 +103,27 @@ export class Trial {
     this.#timer = clock.setTimer(end - now, () => void this.#expire(millis));
   }
 
-  /** Waits for a message that an established watch owes to the check. */
-  async owed<T>(message: Promise<T>): Promise<T> {
+  /**
+   * Waits for a message that an established watch must send. If the time runs out meanwhile, the
+   * trial checks whether the link is slow, or whether the server's watch really sends nothing.
+   */
+  async awaitFromWatch<T>(message: Promise<T>): Promise<T> {
     this.extend(0);
-    this.#owed = message;
+    this.#awaited = message;
     try {
       return await message;
     } finally {
-      this.#owed = undefined;
+      this.#awaited = undefined;
     }
   }
 
+  /** Called when the time limit has run out: records the result, and cancels the check's calls. */
   async #expire(millis: number): Promise<void> {
     const end = this.#end;
-    const isWithheld = end < this.#latestEnd && (await this.#isWithheld());
+    const isWatchSilent = end < this.#latestEnd && (await this.#isWatchSilent());
     if (this.#abort.signal.aborted || this.#end !== end) return;
     const within = `within ${millis / 1000}s`;
-    this.#expiry = isWithheld
+    this.#expiry = isWatchSilent
       ? { state: 'missing', detail: `the watch sent nothing ${within}, while reads were answered` }
       : { state: 'no answer', detail: `no answer ${within}` };
     this.#abort.abort();
@@ -119,9 +133,9 @@ export class Trial {
    * Whether a watch is silent although the link works: a later read on the same connection is
    * answered, and the watch's message still has not come.
    */
-  async #isWithheld(): Promise<boolean> {
-    const owed = this.#owed;
-    if (owed === undefined) return false;
+  async #isWatchSilent(): Promise<boolean> {
+    const awaited = this.#awaited;
+    if (awaited === undefined) return false;
     const deadlineMillis = this.client.deadlineIn(this.#limitMillis);
     const options = { signal: this.#abort.signal, deadlineMillis };
     const isAnswered = await this.client.kv.range({ key: this.key('a') }, options).then(
@@ -130,7 +144,7 @@ export class Trial {
     );
     // Let the check take a message that arrived just before the answer.
     await this.pause(0);
-    return isAnswered && this.#owed === owed;
+    return isAnswered && this.#awaited === awaited;
   }
 
   /** The result of the check if its time limit has passed; otherwise undefined. */
@@ -140,13 +154,13 @@ export class Trial {
 
   pause(millis: number): Promise<void> {
     return new Promise((resolve) => {
-      this.subject.clock.setTimer(millis, resolve);
+      this.server.clock.setTimer(millis, resolve);
     });
   }
 
   /**
-   * Refuses further calls. Those in flight keep their time limit: the server could still apply a
-   * cancelled call, even after the keys of the run are deleted.
+   * Makes further calls fail at once. Calls in flight are not cancelled but awaited, because the
+   * server could still apply a cancelled write after the keys of the run have been deleted.
    */
   interrupt(): void {
     this.#isInterrupted = true;
@@ -226,12 +240,12 @@ export class Trial {
    */
   async write(name: string, value: string | Buffer = name, lease = 0n): Promise<number> {
     const fields = { key: this.key(name), value: Buffer.from(value), lease };
-    if (!this.subject.refusesPuts) {
+    if (!this.server.refusesPuts) {
       try {
         return (await this.put(name, fields)).header?.revision ?? 0;
       } catch (error) {
         if (!isUnsupported(error)) throw error;
-        this.subject.refusesPuts = true;
+        this.server.refusesPuts = true;
       }
     }
     const old = await this.get(name);

@@ -16,8 +16,9 @@ import type { Trial } from './trial.js';
 const QUEUE_BOUND = 1024;
 
 /**
- * A Watch stream that shows the responses as the server sent them. The client's own watches hide
- * many details, because they join fragments and reopen broken streams.
+ * A Watch stream that gives the checks of `conformance` the responses exactly as the server sent
+ * them. The client's own watches would hide faults, because they join fragments and reopen broken
+ * streams.
  */
 export class WatchProbe {
   /** The token that the stream was opened with. */
@@ -74,7 +75,7 @@ export class WatchProbe {
 
   /** Returns the next response. @throws Mismatch when the stream has ended */
   async next(): Promise<WatchResponse> {
-    const { value } = await this.#trial.owed(this.#responses.next());
+    const { value } = await this.#trial.awaitFromWatch(this.#responses.next());
     return value;
   }
 

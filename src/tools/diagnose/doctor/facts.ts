@@ -1,3 +1,9 @@
+/**
+ * The types of the facts: everything that the doctor has observed, as plain data. `collect/` fills
+ * them in, and the rules in `rules/` read nothing else, so a diagnosis can be repeated from a
+ * recording. `doctor --bundle` writes the facts as JSON, under the field names that they have here.
+ */
+
 import type { CertificateFacts } from '../../../protocol/tls/certificate-facts.js';
 import type { CertificateFault } from '../../../protocol/tls/x509/verify-certificate.js';
 import type { DirectoryPlace } from '../../replay/examination/directory-place.js';
@@ -32,22 +38,26 @@ export interface ServerStatus {
   /** 0 if the server does not report its quota, as before etcd 3.6. */
   readonly quotaBytes?: number | undefined;
   readonly alarms: readonly { readonly memberId: string; readonly kind: AlarmKind }[];
-  /** What else it reports, except that it has no leader. */
+  /** The other errors in its status, without the alarms and without "no leader". */
   readonly errors?: readonly string[] | undefined;
-  /** Only for a member that runs with `--follow`. */
+  /** Set only if the member belongs to a standby, which means that it runs with `--follow`. */
   readonly follow?: StandbyFacts | undefined;
 }
 
-/** How far a member has come with the cluster that it follows. */
+/** How far a standby has come with copying its source cluster. */
 interface StandbyFacts {
-  /** copying, following or promoted */
+  /** `copying`, `following` or `promoted`. */
   readonly phase: string;
-  /** The endpoints of that cluster. */
+  /** The endpoints of the source cluster. */
   readonly source: string;
   readonly lagRevisions: number;
   readonly lagMillis: number;
+  /** The number of writes that the source has accepted after the standby was promoted. */
   readonly lateWrites: number;
-  /** Paths of the snapshots that the member has made of replaced copies. */
+  /**
+   * Paths of the snapshots that the member saved of its own data each time before it copied the
+   * source anew.
+   */
   readonly savedCopies?: readonly string[];
   readonly problems: readonly string[];
 }
@@ -78,7 +88,10 @@ export interface ClientTraffic {
   readonly receivedBytes: number;
 }
 
-/** The connections that have a user, or else a certificate, or else a host in common. */
+/**
+ * The connections of one client, added up. Connections belong to one client if they have the same
+ * user. Those without a user are grouped by certificate, and those without either by host.
+ */
 export interface ClientGroup {
   readonly by: 'user' | 'certificate' | 'address';
   readonly name: string;
@@ -101,7 +114,10 @@ export interface ServerFacts {
   /** Undefined if the server does not answer and no member has this address. */
   readonly memberId: string | undefined;
   readonly failure: ServerFailure | undefined;
-  /** Whether it refuses calls because it repairs its database. */
+  /**
+   * Whether the server refuses calls because it is repairing its database or its log from other
+   * members.
+   */
   readonly isRepairing?: boolean;
   readonly status: ServerStatus | undefined;
   /** Set in place of `status` if the server belongs to another cluster than the examined one. */
@@ -112,13 +128,14 @@ export interface ServerFacts {
   readonly certificate: CertificateFacts | undefined;
   /** The busiest clients. Undefined if the server is on another machine. */
   readonly clients: readonly ClientTraffic[] | undefined;
-  /** The largest clients by the server's own list. Undefined if it has none, as etcd. */
+  /** The largest clients in the server's own list of clients. etcd keeps no such list. */
   readonly clientGroups?: readonly ClientGroup[] | undefined;
-  /** The rules that refused requests while the server was observed, and how many. */
+  /** The rules of the limits file that refused requests while the server was observed. */
   readonly refusingRules?: readonly { readonly name: string; readonly refused: number }[];
   readonly limits?: LimitsFacts | undefined;
 }
 
+/** A server that answers, but belongs to another cluster than the one that is examined. */
 interface Stranger {
   readonly status: ServerStatus;
   /** The members of its own cluster; empty if it does not tell them. */
@@ -134,7 +151,7 @@ export interface CertificateFlaw {
 /** What is behind an address, as far as it shows without a login. */
 export interface PortFacts {
   readonly url: string;
-  /** What should be there. */
+  /** The kind of port that settings or the list of members say is at this address. */
   readonly role: 'peer' | 'client' | 'metrics';
   /**
    * - `unresolved`: the host name has no address
@@ -152,20 +169,35 @@ export interface PortFacts {
   /** Undefined if it is not known. */
   readonly isTls?: boolean;
   readonly certificate?: CertificateFacts;
-  /** Tells authorities of the same name apart; empty if the certificate has none. */
+  /**
+   * Identifies the key of the certificate's issuer, which tells two authorities with the same name
+   * apart. Empty if the certificate has no such id.
+   */
   readonly authorityKeyId?: string;
-  /** What is wrong with the certificate at this address, whoever has issued it. */
+  /**
+   * What is wrong with the certificate itself, such as its dates, host names or key usage. Whether
+   * its issuer is trusted is in `trust`.
+   */
   readonly flaw?: CertificateFlaw | undefined;
-  /** The result of checking it against the authorities of the member with these settings. */
+  /**
+   * The result of checking the certificate against the authorities that one member trusts. `file`
+   * is the file with that member's settings.
+   */
   readonly trust?: { readonly file: string; readonly flaw?: CertificateFlaw | undefined };
-  /** The settings of the member whose peer certificate was presented. */
+  /**
+   * Set if the doctor presented a member's peer certificate at this port: the file with that
+   * member's settings.
+   */
   readonly askedAs?: string;
   readonly version?: string;
   readonly clusterId?: string;
   readonly members?: readonly MemberFacts[];
   /** Whether etcd serves clients at what should be a peer URL. */
   readonly isClientPort?: boolean;
-  /** `links` is the number of members to which it is connected. */
+  /**
+   * What a metrics port says. `links` is the number of other members that its member is connected
+   * to.
+   */
   readonly metrics?: {
     readonly memberId: string;
     readonly hasLeader: boolean;
@@ -213,7 +245,7 @@ export type CurrentKeys = Omit<RangeFacts, 'prefix'>;
 /** A data directory. Of one that is in use, only the members are read. */
 export interface DirectoryFacts {
   readonly path: string;
-  /** The same path from the root, for settings. */
+  /** The absolute form of `path`, for advice that writes the path into a member's settings. */
   readonly absolutePath?: string;
   /** The program that last used the directory. */
   readonly program: 'etcd' | 'etcdkit';
@@ -235,27 +267,38 @@ export interface DirectoryFacts {
   readonly damage: readonly string[];
   /** Whether the member runs etcdkit, and would repair the damage from another member. */
   readonly isRepairable?: boolean;
-  /** Whether it holds the files that a member set aside when it recovered its log. */
+  /**
+   * Whether this is no live data directory, but the copy of its old files that an etcdkit member
+   * kept when it recovered its log from the other members.
+   */
   readonly isKeptCopy?: boolean;
   /** Whether the log is among the damaged parts. */
   readonly isLogDamaged?: boolean;
-  /** Damage to history that a start does not read. */
+  /** Damage in old parts of the log, which a start does not read. */
   readonly oldDamage?: readonly string[];
-  /** Faults of files that are spare, or that a start makes again. */
+  /** Faults that do no harm, because the file is not needed or a start creates it again. */
   readonly notes?: readonly string[];
   /** The member's `--wal-dir`, if it was named. */
   readonly walDirectory?: string | undefined;
-  /** Whether there is no directory for the log, as if the member ran with `--wal-dir`. */
+  /**
+   * Whether the log is missing and no `--wal-dir` was named. The log may then just be elsewhere.
+   */
   readonly lacksWalDirectory?: boolean;
   /** The last entry of which the log or the database knows. */
   readonly lastIndex?: number;
-  /** The last entry up to which its files give the whole state. */
+  /**
+   * The index of the last entry up to which the database and the undamaged part of the log give the
+   * complete state. Of several damaged directories, the one with the highest index has the most
+   * data.
+   */
   readonly reach?: number;
   /** Whether the member has started on it, but has never heard from a leader. */
   readonly isBlank?: boolean;
   /** Whether it has neither a log nor data, as before a first start or after a failed join. */
   readonly isEmpty?: boolean;
-  /** Whether it has nothing at all that a start on it would use. */
+  /**
+   * Whether even the subdirectory `member` is missing, so that no server has ever started on it.
+   */
   readonly lacksMemberDirectory?: boolean;
   /** Whether a restore has made it, and no member has served from it since. */
   readonly isFreshlyRestored?: boolean;
@@ -265,19 +308,24 @@ export interface DirectoryFacts {
   readonly hasV2Keys?: boolean;
   /** The version at which its cluster ran, such as `3.5.0`. */
   readonly clusterVersion?: string | undefined;
-  /** How its keys differ from those in other directories, unless it is proved to be right. */
+  /**
+   * How its keys differ from those in the other examined directories. Empty if they do not differ,
+   * or if this directory is proved to be the right one.
+   */
   readonly differences?: readonly string[];
   /** The last revision in a database of etcd that its log does not confirm. */
   readonly uncheckedRevision?: number;
-  /** If there is such a revision: how many keys have each grade, and a table that names the doubtful ones. */
+  /** Set if there is such a revision: the numbers of confirmed, unchecked and doubtful keys. */
   readonly keyCounts?: Readonly<Record<string, number>> | undefined;
+  /** The same numbers as lines for the report, with the names of the doubtful keys. */
   readonly keyLines?: readonly string[] | undefined;
+  /** Who owns the directory and whether it can be renamed, for advice that moves files. */
   readonly place?: DirectoryPlace;
   /** Free space on the directory's disk; undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
 }
 
-/** A Kubernetes object with finalizers. */
+/** A Kubernetes object whose finalizers hold up the deletion of its namespace. */
 export interface HeldObject {
   readonly resource: string;
   readonly name: string;
@@ -289,13 +337,13 @@ export interface TerminatingNamespace {
   readonly name: string;
   /** Its `deletionTimestamp`. */
   readonly since: string;
-  /** Those of its `spec`. */
+  /** The finalizers in its `spec`. Those in its `metadata` are in `held`. */
   readonly finalizers: readonly string[];
   /** The messages of its conditions that are true. */
   readonly conditions: readonly string[];
   /** Number of objects in it, without events. */
   readonly objects: number;
-  /** May include the namespace itself. */
+  /** The objects with finalizers. The namespace itself is one of them if its `metadata` has any. */
   readonly held: readonly HeldObject[];
 }
 
@@ -333,6 +381,9 @@ export interface Facts {
   readonly directories: readonly DirectoryFacts[];
   /** What could not be examined, and why. */
   readonly omissions: readonly string[];
-  /** The omissions whose cause is a missing answer or a missing permission. */
+  /**
+   * The omissions whose cause is a missing answer or a missing permission. With any of these, the
+   * doctor does not call the cluster healthy.
+   */
   readonly failures?: readonly string[] | undefined;
 }

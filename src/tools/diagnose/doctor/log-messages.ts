@@ -1,6 +1,7 @@
 /**
- * The messages of etcd 3.4 to 3.7, and of what runs it, that tell of trouble. The first pattern that
- * matches a line gives its kind.
+ * Patterns for the log messages that tell of trouble, from etcd 3.4 to 3.7 and from systemd,
+ * container runtimes and the kernel. `collect/read-log.ts` gives each line of a log the kind of the
+ * first pattern that matches, and `rules/log.ts` has the advice for each kind.
  */
 export const LOG_MESSAGES = {
   'unknown-flag': /flag provided but not defined/,

@@ -1,3 +1,9 @@
+/**
+ * Matches the settings files that the user has named with the members and data directories that
+ * they belong to. A file does not contain its member's id, and the rules need the match most when
+ * the name or a URL in the file is wrong.
+ */
+
 import type { DirectoryFacts, Facts, MemberFacts } from './facts.js';
 import { textOf, urlsOf } from './settings.js';
 import type { SettingsFacts } from './start-facts.js';
@@ -9,11 +15,17 @@ export function knownMembers({ members, ports = [], directories }: Facts): reado
   return lists.find(({ length }) => length > 0) ?? [];
 }
 
+/** Returns the examined data directory that these settings name. */
 export function directoryOf(facts: Facts, settings: SettingsFacts): DirectoryFacts | undefined {
   return facts.directories.find(({ path }) => path === settings.directory);
 }
 
-/** Returns the member that settings are for. Any one of name, URL and directory may be wrong. */
+/**
+ * Returns the member that these settings are for. The name, the peer URL and the data directory in
+ * the settings each point to a member, and any one of them may be the mistake that the doctor is
+ * looking for. If name and URL agree, they decide. Otherwise the directory counts first, then the
+ * name, then the URL.
+ */
 export function memberOf(facts: Facts, settings: SettingsFacts): MemberFacts | undefined {
   const members = knownMembers(facts);
   const name = textOf(settings, 'name');

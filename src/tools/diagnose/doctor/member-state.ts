@@ -1,6 +1,48 @@
-import { answering, successorOf } from './advice.js';
+/**
+ * Small questions about members and servers that many rules ask of the facts. A member is an entry
+ * in the cluster's list of members. A server is whatever the doctor found at one endpoint.
+ */
+
+import { SILENCE } from '../../../client/diagnosis.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from './facts.js';
 import { total } from './metrics.js';
+
+/** Returns the name of a member, or its id if it has never started. */
+export function nameOf({ name, id }: Pick<MemberFacts, 'name' | 'id'>): string {
+  return name === '' ? id : name;
+}
+
+/**
+ * Whether a server that does not answer may still be running: its port is open, or packets to it
+ * are dropped.
+ */
+export function isSilent({ failure }: ServerFacts): boolean {
+  return failure?.layer === 'deadline' || failure?.problem === SILENCE;
+}
+
+/** Returns a server's name for the evidence of a verdict: its member name, or else its endpoint. */
+export function serverName(facts: Facts, { endpoint, memberId }: ServerFacts): string {
+  const member = facts.members.find(({ id }) => id === memberId);
+  return member === undefined || facts.members.length === 1 ? endpoint : nameOf(member);
+}
+
+/** Returns the servers that answer, one for each member. */
+export function answering(facts: Facts): readonly ServerFacts[] {
+  const servers = facts.servers.filter(({ status }) => status !== undefined);
+  return servers.filter(
+    ({ memberId }, at) => servers.findIndex((server) => server.memberId === memberId) === at,
+  );
+}
+
+/** Returns the member that has replaced the given member at the same peer URL, if there is one. */
+export function successorOf(
+  { members }: Facts,
+  { id, peerUrls }: MemberFacts,
+): MemberFacts | undefined {
+  return members.find((other) => {
+    return other.id !== id && other.peerUrls.some((url) => peerUrls.includes(url));
+  });
+}
 
 /**
  * Whether a member does not answer and the other members have no connection to it. Both are

@@ -1,3 +1,9 @@
+/**
+ * Reads a server's Prometheus metrics (`/metrics`): sums, increases and medians. The doctor reads
+ * the metrics at least twice, because most of them are counters, and only their increase shows what
+ * is happening now. `top` uses the parser too.
+ */
+
 /** A server's metric values, keyed by name and labels: `etcd_server_id{server_id="1"}`. */
 export type Samples = Readonly<Record<string, number>>;
 

@@ -1,3 +1,8 @@
+/**
+ * Derives the values of `--endpoints`, `--cacert`, `--cert` and `--key` from members' settings, so
+ * that `doctor --settings FILE` can connect without further flags.
+ */
+
 import { fileOf, isOn, urlsOf } from './settings.js';
 import type { SettingsFacts } from './start-facts.js';
 import { isWildcard, urlParts, urlText } from './urls.js';
@@ -10,7 +15,11 @@ interface OwnConnection {
   key?: string;
 }
 
-/** Returns how to reach members at their own machine, with those of their files that are usable. */
+/**
+ * Returns an endpoint for each member, and the TLS files of the first member that does not use
+ * `--auto-tls`. The member's server certificate serves as the client certificate. Files that are
+ * missing or invalid are left out.
+ */
 export function ownConnection(all: readonly SettingsFacts[]): OwnConnection {
   const endpoints = all.flatMap((settings) => endpointOf(settings) ?? []);
   const [first] = all.filter((settings) => !isOn(settings, 'auto-tls'));
@@ -25,7 +34,11 @@ export function ownConnection(all: readonly SettingsFacts[]): OwnConnection {
   };
 }
 
-/** Prefers a URL that names a host, because the certificate may not be valid for 127.0.0.1. */
+/**
+ * Returns the client URL at which to ask a member. It prefers a URL with a specific host to a
+ * wildcard such as 0.0.0.0, which is dialled as 127.0.0.1: the member's certificate may not be
+ * valid for that address.
+ */
 function endpointOf(settings: SettingsFacts): string | undefined {
   const listened = settings.isOfThisMachine ? urlsOf(settings, 'listen-client-urls') : [];
   const advertised = urlsOf(settings, 'advertise-client-urls');

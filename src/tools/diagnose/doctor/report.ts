@@ -1,8 +1,13 @@
+/**
+ * Formats what the doctor has found: as text for a person, as JSON for a script, and as the bundle
+ * that `--bundle` writes.
+ */
+
 import { humanizeBytes, isPrintable, quoteGo } from '../../../base/go-format.js';
 import { type Colours, NO_COLOURS } from '../../../base/platform/colours.js';
-import { answering, nameOf, OTHER_FLAGS, startCommand } from './advice.js';
+import { OTHER_FLAGS, startCommand } from './advice.js';
 import type { DirectoryFacts, Facts } from './facts.js';
-import { isReplaced } from './member-state.js';
+import { answering, isReplaced, nameOf } from './member-state.js';
 import type { Step, Verdict } from './verdict.js';
 
 /** A line of the report, with a colour if it should stand out. */
@@ -27,8 +32,8 @@ export function reportText(
     ...verdicts.flatMap((verdict, at) => [...verdictLines(verdict, at + 1), '']),
     ...(verdicts.length === 0
       ? [
-          ...healthyLines(facts),
-          ...facts.directories.flatMap((directory) => soundLines(facts, directory)),
+          ...healthyClusterLines(facts),
+          ...facts.directories.flatMap((directory) => healthyDirectoryLines(facts, directory)),
         ]
       : []),
     ...notes.map((text): Line => ({ text: `Note: ${text}.`, colour: 'yellow' })),
@@ -50,6 +55,7 @@ export function reportText(
   return `${shown.join('\n').trimEnd()}\n`;
 }
 
+/** Returns the remarks about data directories that are no reason for a verdict. */
 export function directoryNotes({ directories }: Facts): readonly string[] {
   return directories.flatMap(({ notes = [] }) => notes);
 }
@@ -74,7 +80,10 @@ function stepLines({ text, command, rule }: Step): readonly Line[] {
     : [`   ${text}:`, { text: `     ${pasted}`, colour: 'cyan' }];
 }
 
-function healthyLines(facts: Facts): readonly Line[] {
+/**
+ * Returns the line that says that no problem was found in the cluster; none if no server answers.
+ */
+function healthyClusterLines(facts: Facts): readonly Line[] {
   const servers = answering(facts);
   if (servers.length === 0) return [];
   const versions = new Set(servers.map(({ status }) => status?.version));
@@ -89,9 +98,14 @@ function healthyLines(facts: Facts): readonly Line[] {
   ];
 }
 
-function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
+/**
+ * Returns what to say about a data directory when there is no verdict at all. For a stopped member,
+ * that is the command that starts it.
+ */
+function healthyDirectoryLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
   const { path, isInUse, self, members } = directory;
   if (directory.isKeptCopy) return [];
+  // The line about the cluster already covers the directory of a member whose cluster answers.
   const isOfSettings = facts.settings?.some((settings) => settings.directory === path);
   if (isOfSettings && answering(facts).length > 0) return [];
   if (isInUse && answering(facts).some(({ memberId }) => members.some(({ id }) => id === memberId)))
@@ -108,6 +122,7 @@ function soundLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
   }
   const voters = members.filter(({ isLearner }) => !isLearner);
   const others = voters.filter(({ id }) => id !== self.id).map(nameOf);
+  // The number of other voters that must run for a majority. A learner does not count itself.
   const needed = Math.floor(voters.length / 2) + (self.isLearner ? 1 : 0);
   const waits =
     needed === 0
@@ -150,6 +165,7 @@ export function bundleJson(
   diagnose: (facts: Facts) => readonly Verdict[],
 ): string {
   const ranges = facts.ranges?.map((range) => ({ ...range, prefix: undefined }));
+  // Messages about damage end with the names of the affected keys, if they have any.
   const unnamed = (text: string) => text.replace(/\bthe keys? .*/s, 'some keys');
   const directories = facts.directories.map(
     ({ damage, differences = [], keyLines: _, ...rest }) => {

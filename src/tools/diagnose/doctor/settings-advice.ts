@@ -1,16 +1,25 @@
+/**
+ * Builds the steps that tell the user to edit a member's settings, and to stop or start the member.
+ * Each step is worded for the way in which that member is run: a kubelet's manifest, a systemd
+ * unit, a configuration file or a file of variables.
+ */
+
 import { basename } from 'node:path';
 import { shellWord } from '../../../base/shell-word.js';
 import { placeText, settingOf } from './settings.js';
 import type { Setting, SettingSyntax, SettingsFacts } from './start-facts.js';
 import type { Step } from './verdict.js';
 
-/** A member, and how it is started if that is known. */
-export interface Started {
+/** The name of a member, with its settings if the user has named them. */
+export interface ConfiguredMember {
   readonly name: string;
   readonly settings?: SettingsFacts | undefined;
 }
 
-/** A configuration file has the settings of TLS in two sections. */
+/**
+ * The flags for TLS. A configuration file has these not at the top level, but in the sections
+ * `client-transport-security` and `peer-transport-security`, without the prefix `peer-`.
+ */
 const TLS_SETTING =
   /^(peer-)?((?:client-)?(?:cert|key)-file|trusted-ca-file|client-cert-auth|auto-tls)$/;
 
@@ -32,7 +41,11 @@ function written(syntax: SettingSyntax, name: string, value: string): string {
 }
 
 /** Returns the step that gives a setting a value, or no step if it has that value. */
-export function setSteps({ name: member, settings }: Started, name: string, value: string): Step[] {
+export function setSteps(
+  { name: member, settings }: ConfiguredMember,
+  name: string,
+  value: string,
+): Step[] {
   const present = settingOf(settings, name);
   if (present?.value === value) return [];
   const file = present?.file ?? settings?.home.file;
@@ -42,7 +55,8 @@ export function setSteps({ name: member, settings }: Started, name: string, valu
   return [{ text, member, change: { setting: name, value, file, line: present?.line } }];
 }
 
-export function removeStep({ name: member }: Started, setting: Setting): Step {
+/** Returns the step that deletes a setting from the file that has it. */
+export function removeStep({ name: member }: ConfiguredMember, setting: Setting): Step {
   const { name, spelling, file, line } = setting;
   const text = `In ${placeText(setting)}, remove ${spelling}`;
   return { text, member, change: { setting: name, value: null, file, line } };
@@ -54,10 +68,13 @@ export function unitOf(settings: SettingsFacts | undefined): string | undefined 
 }
 
 /**
- * Returns the step that starts a member after its cause is removed.
- * @param action `restart` for a member that runs
+ * Returns the last step of most advice: start the member, now that the fault is corrected.
+ * @param action `restart` for a member that is still running
  */
-export function startStep({ name: member, settings }: Started, action: 'start' | 'restart'): Step {
+export function startStep(
+  { name: member, settings }: ConfiguredMember,
+  action: 'start' | 'restart',
+): Step {
   const unit = unitOf(settings);
   if (settings?.form === 'manifest') {
     const otherwise =
@@ -72,8 +89,8 @@ export function startStep({ name: member, settings }: Started, action: 'start' |
 }
 
 /** Returns the steps that stop a member, and that start it again after the steps between them. */
-export function stopAndStart(started: Started): readonly [Step, Step] {
-  const { name: member, settings } = started;
+export function stopAndStart(configured: ConfiguredMember): readonly [Step, Step] {
+  const { name: member, settings } = configured;
   const unit = unitOf(settings);
   if (settings?.form === 'manifest') {
     const away = `Stop ${member}: move ${settings.file} out of its directory, and wait until the kubelet has ended the pod`;
@@ -84,5 +101,8 @@ export function stopAndStart(started: Started): readonly [Step, Step] {
     ];
   }
   const command = unit && `systemctl stop ${shellWord(unit)}`;
-  return [{ text: `Stop ${member}`, command, member, action: 'stop' }, startStep(started, 'start')];
+  return [
+    { text: `Stop ${member}`, command, member, action: 'stop' },
+    startStep(configured, 'start'),
+  ];
 }

@@ -1,3 +1,8 @@
+/**
+ * Looks up values in a member's settings, once `collect/settings/` has read them. Settings are
+ * named like etcd's flags without the dashes (`data-dir`), however the file spells them.
+ */
+
 import type { NamedFile, Setting, SettingsFacts } from './start-facts.js';
 
 type WithSettings = Pick<SettingsFacts, 'settings'>;
@@ -10,7 +15,7 @@ export const LISTEN_SETTINGS = [
   'listen-metrics-urls',
 ] as const;
 
-/** If a setting is given twice, the last one counts. */
+/** Returns a setting by its name. If it is given twice, the last one counts, as in etcd. */
 export function settingOf(from: WithSettings | undefined, name: string): Setting | undefined {
   return from?.settings.findLast((setting) => setting.name === name);
 }
@@ -23,6 +28,7 @@ export function isOn(from: WithSettings | undefined, name: string): boolean {
   return /^(1|t|true|yes|on)$/i.test(textOf(from, name) ?? '');
 }
 
+/** Returns the items of a setting whose value is a list with commas, such as a list of URLs. */
 export function urlsOf(from: WithSettings | undefined, name: string): readonly string[] {
   return (textOf(from, name) ?? '').split(',').flatMap((url) => url.trim() || []);
 }
@@ -37,6 +43,9 @@ export function initialCluster(
   });
 }
 
+/**
+ * Returns what was found out about the file or directory that a setting such as `cert-file` names.
+ */
 export function fileOf(from: SettingsFacts | undefined, setting: string): NamedFile | undefined {
   return from?.files.find((file) => file.setting === setting);
 }

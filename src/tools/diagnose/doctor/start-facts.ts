@@ -1,8 +1,14 @@
+/**
+ * The types of the facts about how a member is started: its settings (`--settings`, `--kubeadm`)
+ * and its log (`--log`). They explain a member that does not start, and therefore cannot be asked.
+ * They are part of `Facts`, and contain no secrets.
+ */
+
 import type { Account } from '../../../base/platform/files/account-rights.js';
 import type { HostAddresses } from '../../../base/platform/network/host-addresses.js';
 import type { CertificateFacts } from '../../../protocol/tls/certificate-facts.js';
 
-/** Where something is written. */
+/** A line in a file of settings. */
 export interface Place {
   readonly file: string;
   readonly line: number;
@@ -20,7 +26,7 @@ export interface Setting extends Place {
 
 export type SettingSyntax = 'flag' | 'variable' | 'key';
 
-/** Why a member's program does not take its settings. */
+/** A reason for which etcd would refuse a member's settings, and exit at its start. */
 export type Refusal =
   | {
       readonly kind: 'unknown-flag';
@@ -30,7 +36,7 @@ export type Refusal =
         | { readonly name: string; readonly value: string | undefined }
         | undefined;
     }
-  /** `setting` is a variable that sets the same as a flag. */
+  /** `setting` is an `ETCD_*` variable for which the command line also has the flag. */
   | { readonly kind: 'shadowed'; readonly setting: Setting }
   | { readonly kind: 'invalid'; readonly setting: Setting | undefined; readonly text: string };
 
@@ -41,13 +47,17 @@ export interface NamedFile {
   /** The path on this machine, not in a container. */
   readonly path: string;
   /**
-   * `unmounted`: no volume of the pod holds it. `denied`: the member's user may not use it, because
-   * of `obstacle`. `invalid`: its content is of no use, as `reason` says.
+   * Why the member cannot use it:
+   * - `missing`: it does not exist
+   * - `unmounted`: it is in no volume of the pod, so etcd does not see it in its container
+   * - `denied`: the member's user lacks a permission on the path `obstacle`, which is the file
+   *   itself or a directory above it
+   * - `invalid`: its content is of no use, and `reason` says why
    */
   readonly fault?: 'missing' | 'unmounted' | 'denied' | 'invalid' | undefined;
   readonly obstacle?: string | undefined;
   readonly reason?: string | undefined;
-  /** The member's own certificate, or all those of its authorities. */
+  /** The first certificate of a `cert-file`, or all certificates of a `trusted-ca-file`. */
   readonly certificates?: readonly CertificateFacts[] | undefined;
 }
 
@@ -60,12 +70,12 @@ export interface Volume {
   readonly line: number;
 }
 
-/** How a member is started. Has no secret in it. */
+/** The settings of one member, and what was found out about the files and hosts that they name. */
 export interface SettingsFacts {
   /** The file that the user has named. */
   readonly file: string;
   readonly form: 'manifest' | 'unit' | 'configuration' | 'variables';
-  /** Where a further setting belongs. */
+  /** The file to which the doctor's advice adds a new setting, and the syntax that it has there. */
   readonly home: { readonly file: string; readonly syntax: SettingSyntax };
   readonly program: 'etcd' | 'etcdkit';
   /** The release of etcd, such as `3.5.21`, from the image or the log. */
@@ -85,9 +95,9 @@ export interface SettingsFacts {
   readonly isOfThisMachine: boolean;
   /** Includes the data directory, if its place is known. */
   readonly files: readonly NamedFile[];
-  /** The path of the entry in `Facts.directories` that is its data directory. */
+  /** The `path` of this member's data directory in `Facts.directories`. */
   readonly directory?: string | undefined;
-  /** The hosts in its URLs. */
+  /** The IP addresses of each host name in its URLs, and whether they belong to this machine. */
   readonly hosts: Readonly<Record<string, HostAddresses>>;
 }
 
@@ -108,7 +118,10 @@ export interface LogFacts {
   readonly memberId?: string | undefined;
   readonly name?: string | undefined;
   readonly version?: string | undefined;
-  /** Of the last run that had trouble, unless the member has served since. The newest is last. */
+  /**
+   * The trouble in the last run of the member that had any, the newest event last. Events from
+   * before the member last became ready to serve clients are left out.
+   */
   readonly events: readonly LogEvent[];
   /** Why the log was not read to its end. */
   readonly omission?: string | undefined;

@@ -1,7 +1,12 @@
-import { answering, nameOf } from './advice.js';
+/**
+ * Joins the facts by member. The facts come from separate places: the list of members, servers,
+ * ports, data directories, settings and a log. A subject holds all that concerns one member, and
+ * says whether that member runs, so that a rule can reason about one member at a time.
+ */
+
 import type { DirectoryFacts, Facts, MemberFacts, PortFacts, ServerFacts } from './facts.js';
 import { directoryOf, knownMembers, memberOf } from './member-settings.js';
-import { isDown, isLeaderless } from './member-state.js';
+import { answering, isDown, isLeaderless, nameOf } from './member-state.js';
 import { total } from './metrics.js';
 import { textOf, urlsOf } from './settings.js';
 import type { LogFacts, SettingsFacts } from './start-facts.js';
@@ -9,10 +14,11 @@ import { shareAddress } from './urls.js';
 import type { Rule, Verdict } from './verdict.js';
 
 /**
+ * How far a member works:
  * - `serving`: it has a leader
  * - `waiting`: it runs, and has no leader
  * - `running`: it runs, and nothing tells whether it has a leader
- * - `stopped`: there is no sign of it
+ * - `stopped`: there is no sign that it runs
  */
 type Condition = 'serving' | 'waiting' | 'running' | 'stopped';
 
@@ -26,13 +32,13 @@ export interface Subject {
   readonly log?: LogFacts | undefined;
   /** Undefined unless it answers at a client port. */
   readonly server: ServerFacts | undefined;
-  /** Where the others expect it, or else what it advertises. */
+  /** The URLs in the list of members, or else those that its settings advertise. */
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly condition: Condition;
 }
 
-/** Joins the facts by member. Those whose settings the user has named come first. */
+/** Returns a subject for each member. Those whose settings the user has named come first. */
 export function subjectsOf(facts: Facts): readonly Subject[] {
   const configured = (facts.settings ?? []).map((settings) =>
     subject(facts, memberOf(facts, settings), settings, directoryOf(facts, settings)),
@@ -45,13 +51,19 @@ export function subjectsOf(facts: Facts): readonly Subject[] {
   if (log === undefined) return all;
   const author = authorOf(log, all);
   if (author !== undefined) return all.map((each) => (each === author ? { ...each, log } : each));
-  // The log of an unknown member tells nothing about a cluster in which all serve.
+  // The log fits no known member, so it gets a subject of its own. That subject counts as stopped,
+  // unless the log shows no trouble and all known members serve.
   const isSound = all.length > 0 && all.every(({ condition }) => condition === 'serving');
   const unknown = subject(facts, undefined, undefined, undefined);
   const condition = isSound && log.events.at(-1)?.kind === undefined ? 'serving' : 'stopped';
   return [...all, { ...unknown, name: log.name ?? unknown.name, condition, log }];
 }
 
+/**
+ * Finds the member that wrote the log: by the id or the name in the log, or else the member whose
+ * settings the user gave with it, or else the only member that does not serve. If all members serve
+ * and the log names none, any member will do.
+ */
 function authorOf(log: LogFacts, all: readonly Subject[]): Subject | undefined {
   const troubled = all.filter(({ condition }) => condition !== 'serving');
   const isNamed = log.name !== undefined || log.memberId !== undefined;
@@ -64,7 +76,11 @@ function authorOf(log: LogFacts, all: readonly Subject[]): Subject | undefined {
   );
 }
 
-/** A directory without a log does not say whose it is, unless only one member is missing. */
+/**
+ * Finds the data directory of a member whose settings are unknown, among the directories that no
+ * settings name. An empty directory, or one that a server has locked, does not say whose it is. It
+ * is taken to be this member's if this is the only member that is down.
+ */
 function directoryFor(facts: Facts, member: MemberFacts): DirectoryFacts | undefined {
   const free = facts.directories.filter(({ path }) =>
     (facts.settings ?? []).every(({ directory }) => directory !== path),
@@ -101,33 +117,49 @@ function subject(
   return { ...known, condition: conditionOf(facts, known) };
 }
 
+/** Decides how far a member works, from the most direct evidence that there is. */
 function conditionOf(facts: Facts, known: Omit<Subject, 'condition'>): Condition {
-  const { member, settings, directory, server, peerUrls, clientUrls } = known;
-  const isClusterServing = hasLeader(facts);
+  const { member, server } = known;
   if (server !== undefined)
-    return isClusterServing && !isLeaderless(server) ? 'serving' : 'waiting';
+    return hasLeader(facts) && !isLeaderless(server) ? 'serving' : 'waiting';
+  // The member does not answer the doctor, but other members are connected to it.
   if (member !== undefined && !isDown(facts, member))
-    return isClusterServing ? 'serving' : 'waiting';
-  // Whatever answers at its ports, it is not the server of a directory that nobody has locked.
+    return hasLeader(facts) ? 'serving' : 'waiting';
+  return conditionByLockAndPorts(facts, known);
+}
+
+/** Judges a member that neither answers the doctor nor is connected to a member that does. */
+function conditionByLockAndPorts(facts: Facts, known: Omit<Subject, 'condition'>): Condition {
+  const { member, settings, directory, peerUrls, clientUrls } = known;
+  // A running member locks its data directory. If the directory that its settings name is not
+  // locked, the member is stopped, and whatever answers at its ports is another program.
   const isUnlocked = directory?.isInUse === false && !directory.lacksMemberDirectory;
   if (settings !== undefined && isUnlocked) return 'stopped';
-  const peers = portsAt(facts, 'peer', [...peerUrls, ...urlsOf(settings, 'listen-peer-urls')]);
+
   const metrics = facts.ports?.find(
     (port) => member && port.metrics?.memberId === member.id,
   )?.metrics;
-  // etcd accepts clients from its start, but up to its first leader it does not answer them.
-  const isMute = portsAt(facts, 'client', clientUrls).some(({ state }) => state === 'silent');
-  const runs =
-    directory?.isInUse ||
-    metrics !== undefined ||
-    (isMute && !isUnlocked) ||
-    peers.some((port) => isMemberPort(facts, port) && port.state !== 'silent');
-  if (!runs) return 'stopped';
   if (metrics !== undefined) return metrics.hasLeader ? 'serving' : 'waiting';
-  return isMute || (isClusterServing && member !== undefined) ? 'waiting' : 'running';
+
+  // etcd accepts connections of clients from its start, but answers them only once it has a leader.
+  const isClientPortSilent = portsAt(facts, 'client', clientUrls).some(
+    ({ state }) => state === 'silent',
+  );
+  const peerPorts = portsAt(facts, 'peer', [...peerUrls, ...urlsOf(settings, 'listen-peer-urls')]);
+  const answersPeers = peerPorts.some(
+    (port) => isMemberPort(facts, port) && port.state !== 'silent',
+  );
+  const runs = directory?.isInUse || answersPeers || (isClientPortSilent && !isUnlocked);
+  if (!runs) return 'stopped';
+  // If the cluster has a leader and no connection to this member, this member has no leader.
+  const isCutOffFromLeader = hasLeader(facts) && member !== undefined;
+  return isClientPortSilent || isCutOffFromLeader ? 'waiting' : 'running';
 }
 
-/** A learner never calls an election, so it goes on naming a leader that is gone. */
+/**
+ * Whether the cluster has a leader. A learner is believed only if no voter answers: a learner never
+ * calls an election, so it goes on naming a leader that is gone.
+ */
 export function hasLeader(facts: Facts): boolean {
   const servers = answering(facts);
   const voters = servers.filter(
@@ -136,7 +168,10 @@ export function hasLeader(facts: Facts): boolean {
   return (voters.length > 0 ? voters : servers).some((server) => !isLeaderless(server));
 }
 
-/** Returns what was found at exactly these URLs. */
+/**
+ * Returns what was found at the ports of this role that have the host and port of one of these
+ * URLs.
+ */
 export function portsAt(
   { ports = [] }: Facts,
   role: PortFacts['role'],
@@ -145,24 +180,31 @@ export function portsAt(
   return ports.filter((port) => port.role === role && shareAddress([port.url], urls));
 }
 
-/** Whether a member of the examined cluster is at a port, as far as that can be told. */
+/**
+ * Whether a member of the examined cluster seems to listen at a peer port. A TLS port that does not
+ * let the doctor in counts as a member's.
+ */
 export function isMemberPort(facts: Facts, port: PortFacts): boolean {
   const { state, clusterId, certificate, isClientPort } = port;
   if (state !== 'etcd') return state !== 'foreign' && certificate !== undefined;
   return !isClientPort && (clusterId === undefined || clusterId === (facts.clusterId ?? clusterId));
 }
 
-/** Returns the servers whose metrics show no connection to a member, at either time they were read. */
+/**
+ * Returns the other servers that have no peer connection to this member, according to both the
+ * first and the last sample of their metrics.
+ */
 export function serversWithoutLink(
   facts: Facts,
   { member, condition }: Subject,
 ): readonly ServerFacts[] {
   return answering(facts).filter((server) => {
     const { memberId, metrics } = server;
-    // Between a member that serves and one that does not, the fault is with the second.
+    // If this member serves and the other server has no leader, the missing connection is the other
+    // server's fault, and is no evidence against this member.
     if (condition === 'serving' && isLeaderless(server)) return false;
     if (member === undefined || memberId === member.id || metrics === undefined) return false;
-    // A proxy has metrics of its own.
+    // Without a member id, these are the metrics of a proxy, which has no peer connections at all.
     if (total(metrics.last, 'etcd_server_id') === undefined) return false;
     return [metrics.first, metrics.last].every(
       (samples) => !total(samples, 'etcd_network_active_peers', `Remote="${member.id}"`),
@@ -170,7 +212,7 @@ export function serversWithoutLink(
   });
 }
 
-/** Says what the other members can still do. */
+/** Returns the line of evidence that names the other members that still serve, if there are any. */
 export function othersText(facts: Facts, { member }: Subject): readonly string[] {
   const serving = subjectsOf(facts).filter((each) => {
     return each.member !== undefined && each.member !== member && each.condition === 'serving';
@@ -185,6 +227,7 @@ export function listText(words: readonly string[]): string {
   return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`;
 }
 
+/** A rule that looks at one member at a time. */
 export type SubjectRule = (subject: Subject, facts: Facts) => readonly Verdict[];
 
 /** Applies a rule to each member, and names that member in its verdicts. */
@@ -195,6 +238,7 @@ export function forEachSubject(rule: SubjectRule): Rule {
     );
 }
 
+/** Whether one of these verdicts already names the cause of this member's trouble. */
 export function isExplained({ name }: Pick<Subject, 'name'>, causes: readonly Verdict[]): boolean {
   return causes.some(({ members }) => members?.includes(name));
 }

@@ -1,3 +1,8 @@
+/**
+ * Parses and compares the URLs in members' settings. Unlike `new URL`, it accepts an address
+ * without a scheme, which is one of the mistakes that the doctor must recognize.
+ */
+
 import type { SettingsFacts } from './start-facts.js';
 
 export interface UrlParts {
@@ -34,10 +39,15 @@ function isSameAddress(one: string, other: string, hosts: Hosts = {}): boolean {
   return a.port === b.port && addresses(a.host).some((each) => addresses(b.host).includes(each));
 }
 
+/** Whether two URLs have the same scheme and lead to the same port. */
 export function isSameUrl(one: string, other: string, hosts: Hosts = {}): boolean {
   return urlParts(one)?.scheme === urlParts(other)?.scheme && isSameAddress(one, other, hosts);
 }
 
+/**
+ * Whether any URL of one list leads to the same port as any URL of the other, whatever their
+ * schemes.
+ */
 export function shareAddress(
   some: readonly string[],
   others: readonly string[],

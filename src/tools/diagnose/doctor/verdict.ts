@@ -1,3 +1,9 @@
+/**
+ * The types of the doctor's results. A rule reads the facts and returns verdicts. A verdict names
+ * one cause of trouble, with its evidence and the steps that end it. `doctor -w json` prints
+ * verdicts as they are, so the optional fields of a step let a script carry it out.
+ */
+
 import type { Facts } from './facts.js';
 
 /** A change to the settings of a member. */
@@ -19,7 +25,7 @@ export interface Step {
   readonly command?: string | undefined;
   /** A rule to paste into the limits file. */
   readonly rule?: string | undefined;
-  /** The name of the member that the following fields are about. */
+  /** The name of the member that `change`, `action`, `certificate` and `trust` apply to. */
   readonly member?: string | undefined;
   readonly change?: Change;
   /** `empty` moves the member's data directory aside. */
@@ -31,7 +37,9 @@ export interface Step {
     readonly issuer?: string | undefined;
     readonly hosts: readonly string[];
   };
-  /** An authority whose certificate belongs into the file. */
+  /**
+   * The certificate of the authority `issuer` must be put into `file`, a member's trusted CA file.
+   */
   readonly trust?: { readonly file?: string | undefined; readonly issuer: string };
   /** Whether the step has a condition, is an alternative, or only tells more. */
   readonly optional?: true;
@@ -51,5 +59,8 @@ export interface Verdict {
 /** Detects one kind of problem. The result depends only on the facts. */
 export type Rule = (facts: Facts) => readonly Verdict[];
 
-/** Reports what the user sees, as far as the causes that were found do not explain it. */
+/**
+ * A rule that reports a symptom, such as a member that is down. It also gets the verdicts of
+ * earlier rules, and stays silent about what those already explain.
+ */
 export type SymptomRule = (facts: Facts, causes: readonly Verdict[]) => readonly Verdict[];

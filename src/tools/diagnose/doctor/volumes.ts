@@ -1,3 +1,9 @@
+/**
+ * Translates paths between a pod's container and the machine. The flags in a manifest name paths in
+ * the container, such as /var/lib/etcd, but the doctor runs outside of it and must look in the
+ * `hostPath` of the volume that is mounted there.
+ */
+
 import { posix } from 'node:path';
 import type { Volume } from './start-facts.js';
 

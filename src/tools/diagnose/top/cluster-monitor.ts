@@ -11,6 +11,7 @@ import { type ConnectMember, failureText, MemberProbe } from './member-probe.js'
 
 /** Changes are grouped by this many leading parts of their keys. */
 const PREFIX_DEPTH = 2;
+/** The rate of revisions is an average over this time. */
 const RATE_MILLIS = 10_000;
 
 export interface ClusterMonitorOptions {
@@ -18,7 +19,10 @@ export interface ClusterMonitorOptions {
   readonly client: Client;
   /** The endpoints that the user named. */
   readonly endpoints: readonly string[];
-  /** Names further endpoints of the user, which serve another cluster. */
+  /**
+   * The warning about endpoints that the user named, but that serve another cluster and are left
+   * out.
+   */
   readonly strayWarning?: string | undefined;
   readonly connect: ConnectMember;
   /** Returns the options of a call that starts now. */
@@ -29,14 +33,16 @@ export interface ClusterMonitorOptions {
 }
 
 /**
- * Monitors the members of a cluster. Each member is queried at its advertised URL, or else at an
- * endpoint that the user named. Such an endpoint can be a load balancer, so different members may
- * answer there over time.
+ * Collects the state of a cluster that `top` shows: the figures of each member, and the busiest
+ * prefixes. Each member is queried at its advertised URL, or else at an endpoint that the user
+ * named. Such an endpoint can be a load balancer, so different members may answer there over time.
  */
 export class ClusterMonitor {
   readonly #options: ClusterMonitorOptions;
+  /** The probes for the endpoints that the user named. */
   readonly #named: readonly MemberProbe[];
-  readonly #others = new Map<bigint, MemberProbe>();
+  /** The probes for the URLs that members advertise, by member id. */
+  readonly #advertised = new Map<bigint, MemberProbe>();
   readonly #activity: KeyActivity;
   #members: readonly Member[] = [];
   #failure: string | undefined;
@@ -64,7 +70,7 @@ export class ClusterMonitor {
     this.#activity.next();
     const named = this.#named.filter((probe) => !this.#isReplaced(probe));
     await Promise.all([this.#listMembers(), ...named.map((probe) => probe.ask())]);
-    await Promise.all(this.#members.map((member) => this.#ownProbeOf(member)?.ask()));
+    await Promise.all(this.#members.map((member) => this.#advertisedProbeOf(member)?.ask()));
     const revision = Math.max(...this.#states().map(({ figures }) => figures.revision ?? 0));
     const millis = this.#options.clock.monotonicMillis();
     // The revision falls if the cluster was restored. No rate can be computed across that.
@@ -86,29 +92,35 @@ export class ClusterMonitor {
     }
   }
 
-  /** Whether the member that answered this probe also answers at its advertised URL. */
+  /**
+   * Whether the probe for a named endpoint is no longer needed, because the member that answered
+   * there also answers at its advertised URL.
+   */
   #isReplaced({ memberId = 0n }: MemberProbe): boolean {
-    return this.#others.get(memberId)?.isAnswering === true;
+    return this.#advertised.get(memberId)?.isAnswering === true;
   }
 
   /**
    * Returns the probe for a member's advertised URL. Returns undefined if the member has never been
    * started, or if it is known to be reachable at an endpoint that the user named.
    */
-  #ownProbeOf({ ID: id, clientURLs: [url] }: Member): MemberProbe | undefined {
+  #advertisedProbeOf({ ID: id, clientURLs: [url] }: Member): MemberProbe | undefined {
     const isNamed = this.#members.length === 1 || this.#named.some((probe) => probe.isAt(url));
     if (url === undefined || isNamed) return undefined;
-    const known = this.#others.get(id);
+    const known = this.#advertised.get(id);
     if (known?.endpoint === url) return known;
     known?.close();
     const { connect, clock, callOptions } = this.#options;
     const probe = new MemberProbe(url, connect, clock, callOptions);
-    this.#others.set(id, probe);
+    this.#advertised.set(id, probe);
     return probe;
   }
 
+  /**
+   * Returns the probe whose answers stand for a member, preferably the one at its advertised URL.
+   */
   #probeOf(member: Member): MemberProbe | undefined {
-    const own = this.#ownProbeOf(member);
+    const own = this.#advertisedProbeOf(member);
     if (own?.isAnswering === true) return own;
     const [url] = member.clientURLs;
     const atUrl = this.#named.find((probe) => probe.isAt(url));
@@ -133,7 +145,7 @@ export class ClusterMonitor {
 
   /** Returns the endpoints that now serve another cluster than most of the others do. */
   #strayEndpoints(): string[] {
-    const views = [...this.#named, ...this.#others.values()].flatMap(({ view }) => view ?? []);
+    const views = [...this.#named, ...this.#advertised.values()].flatMap(({ view }) => view ?? []);
     const [_largest, ...others] = groupByCluster(views);
     return others.flat().map(({ endpoint }) => endpoint);
   }
@@ -157,8 +169,8 @@ export class ClusterMonitor {
    * Returns why {@link state} lacks something that the cluster could have told; undefined if it is
    * complete. A member that is down while others answer is part of a complete state.
    */
-  gap(): string | undefined {
-    const probes = [...this.#named, ...this.#others.values()];
+  whyIncomplete(): string | undefined {
+    const probes = [...this.#named, ...this.#advertised.values()];
     const { failure } = this.#activity;
     return [
       this.#failure,
@@ -175,6 +187,6 @@ export class ClusterMonitor {
 
   close(): void {
     this.#activity.pause();
-    for (const probe of [...this.#named, ...this.#others.values()]) probe.close();
+    for (const probe of [...this.#named, ...this.#advertised.values()]) probe.close();
   }
 }

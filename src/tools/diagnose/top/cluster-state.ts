@@ -1,3 +1,8 @@
+/**
+ * The types of what `top` shows about a cluster. `ClusterMonitor` fills them in, and `cli/top/`
+ * draws or prints them.
+ */
+
 /** The known state of a member. Rates and latencies cover the last few seconds. */
 export interface MemberState {
   readonly id: bigint;
@@ -35,7 +40,7 @@ export interface MemberFigures {
   readonly memoryBytes?: number | undefined;
   /** Response time of the last status request. */
   readonly answerMillis?: number | undefined;
-  /** How far a member that runs with `--follow` is behind its source. */
+  /** Only for a member of a standby (`serve --follow`): how far it is behind its source cluster. */
   readonly lagRevisions?: number | undefined;
   readonly lagMillis?: number | undefined;
   /** 99th percentile of the time to write the log to disk. */

@@ -6,7 +6,7 @@ import type { SourceRange } from '../../sources/source.js';
 import type { Activity } from './cluster-state.js';
 import { failureText } from './member-probe.js';
 
-/** Number of periods that are remembered. */
+/** Rates are averages over this many periods. A period is the time between two calls of `next`. */
 const PERIODS = 15;
 /** After this many events or bytes, the watch is closed for the rest of the period. */
 const MAX_EVENTS = 1_000;
@@ -43,8 +43,9 @@ export interface KeyActivityOptions {
 }
 
 /**
- * Uses a watch to count changes to keys. On a busy cluster it watches for only part of each period,
- * so that the cluster sends at most about a thousand events or a megabyte per period.
+ * Measures how often keys change, for the rates that `top` shows per prefix. It counts the events
+ * of a watch. On a busy cluster it watches for only part of each period and extrapolates, so that
+ * the cluster sends at most about a thousand events or a megabyte per period.
  */
 export class KeyActivity {
   readonly #options: KeyActivityOptions;

@@ -31,7 +31,10 @@ export interface MemberConnection {
 
 export type ConnectMember = (endpoint: string) => Promise<MemberConnection>;
 
-/** Asks a member for its status and metrics, and keeps the samples of the last few seconds. */
+/**
+ * Asks one endpoint for its status and metrics at each refresh of `top`, and computes the member's
+ * figures from the samples of the last few seconds. An error becomes part of the member's state.
+ */
 export class MemberProbe {
   readonly endpoint: string;
   readonly #connect: ConnectMember;
@@ -67,7 +70,11 @@ export class MemberProbe {
     return this.#status !== undefined && this.#failure === undefined;
   }
 
-  /** Why metrics have been lost on the way. Undefined also if the member just has none here. */
+  /**
+   * Says why a request for metrics failed, if the endpoint should have had them: the request timed
+   * out, or an earlier one succeeded. Undefined if no request failed, or the endpoint serves no
+   * metrics.
+   */
   get lostMetrics(): string | undefined {
     const error = this.#metricsError;
     const isLost =
@@ -103,7 +110,8 @@ export class MemberProbe {
       const started = this.#clock.monotonicMillis();
       const options = { deadlineMillis: started + this.#answerMillis() };
       const { maintenance, cluster } = this.#connection.client;
-      // Without the list, the ids of the clusters are still compared.
+      // The list only helps to notice a member of another cluster. If it cannot be read, the
+      // cluster ids are still compared, so its error is ignored.
       const list = cluster.memberList(false, options).catch(() => undefined);
       this.#status = await maintenance.status(options);
       const answerMillis = this.#clock.monotonicMillis() - started;

@@ -1,3 +1,9 @@
+/**
+ * Computes rates and latencies for `top` from two readings of a server's metrics. Prometheus
+ * counters and histograms only ever grow, so what happens now is the difference between two
+ * readings.
+ */
+
 import { type Samples, total } from '../doctor/metrics.js';
 
 /** The samples of a server's `/metrics`, and when they were read. */

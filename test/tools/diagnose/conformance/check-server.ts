@@ -22,7 +22,7 @@ export async function checkServer(
   try {
     return await runChecks({
       endpoint,
-      subject: {
+      server: {
         client,
         clock: nodeClock,
         random: nodeRandom,

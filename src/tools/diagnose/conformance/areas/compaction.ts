@@ -10,7 +10,10 @@ async function writeAndCompact(trial: Trial): Promise<readonly [number, number]>
   return [old, current];
 }
 
-/** These checks remove the history of all keys, not only the keys that they wrote. */
+/**
+ * The checks of `conformance` for compaction. A compaction removes the history of all keys, not
+ * only of those that the checks wrote, so they run only with `--allow-compaction`.
+ */
 export const COMPACTION: Area = {
   name: 'compaction',
   checks: [

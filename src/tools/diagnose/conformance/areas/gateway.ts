@@ -1,3 +1,8 @@
+/**
+ * The checks of `conformance` for etcd's JSON API, the gateway that offers the gRPC methods as HTTP
+ * POST requests below /v3/.
+ */
+
 import { isPlainObject, type PlainObject, type PlainValue } from '../../../../base/plain-value.js';
 import { etcdErrorByMessage, GrpcCode, RpcError } from '../../../../protocol/proto/errors.js';
 import { type Area, isInconclusive, isRefusal, NotCheckable } from '../check.js';
@@ -29,6 +34,7 @@ async function post(
   request: PlainObject,
   headers: Readonly<Record<string, string>> = {},
 ): Promise<JsonAnswer> {
+  // The client does not expose its login token, but a stream that it has opened does.
   const { token } = await WatchProbe.open(trial);
   const authorization: Record<string, string> = token === undefined ? {} : { authorization: token };
   const call = {
@@ -36,7 +42,7 @@ async function post(
     body: JSON.stringify(request),
     headers: { ...authorization, ...headers },
   };
-  const { status, body } = await trial.subject
+  const { status, body } = await trial.server
     .http(call, trial.options.signal)
     .catch((error: unknown) => {
       // A server that speaks only gRPC closes the connection.

@@ -4,6 +4,7 @@ import { expectEqual, expectRefusal, expectThat } from '../expect.js';
 /** Size of a large value that still fits into etcd's default request limit of 1.5 MiB. */
 const LARGE_VALUE_BYTES = 1024 * 1024;
 
+/** The checks of `conformance` for writing, reading and deleting keys. */
 export const KEYS: Area = {
   name: 'keys',
   checks: [

@@ -7,7 +7,9 @@ import { WatchProbe } from '../watch-probe.js';
 const SHORT_TTL = 1;
 /** The server may delete the keys of a lease this long after its TTL has run out. */
 const EXPIRY_MILLIS = 5_000;
-/** The remaining time of a lease must be two seconds less after this time. */
+/**
+ * Within this time, the remaining TTL of a lease must fall by two seconds, so that a renewal shows.
+ */
 const COUNTDOWN_MILLIS = 4_000;
 const POLL_MILLIS = 200;
 
@@ -15,13 +17,14 @@ async function remaining(trial: Trial, ID: bigint): Promise<number> {
   return (await trial.client.lease.timeToLive({ ID }, trial.options)).TTL;
 }
 
+/** The checks of `conformance` for leases: expiry, renewal, revocation and listing. */
 export const LEASES: Area = {
   name: 'leases',
   checks: [
     {
       name: 'keys disappear when their lease expires',
       async run(trial) {
-        const { clock } = trial.subject;
+        const { clock } = trial.server;
         const started = clock.monotonicMillis();
         const { ID, TTL } = await trial.grantLease({ TTL: SHORT_TTL });
         trial.extend(TTL * 1000 + EXPIRY_MILLIS);
@@ -100,7 +103,7 @@ export const LEASES: Area = {
       name: 'a client can choose the id of a lease',
       async run(trial) {
         // Use a random id. Servers assign ids themselves, so the next id may be taken.
-        const chosen = BigInt(trial.subject.random.integer(Number.MAX_SAFE_INTEGER)) + 1n;
+        const chosen = BigInt(trial.server.random.integer(Number.MAX_SAFE_INTEGER)) + 1n;
         const { ID } = await trial.grantLease({ ID: chosen, TTL: 60 });
         expectEqual('the id', ID, chosen);
         await expectRefusal(trial.grantLease({ ID, TTL: 60 }), 'LeaseExist');

@@ -4,6 +4,7 @@ import { expectEqual, expectThat } from '../expect.js';
 
 const { lock: LOCK, election: ELECTION } = SERVICES;
 
+/** The checks of `conformance` for the server's Lock and Election services. */
 export const LOCKS: Area = {
   name: 'locks',
   checks: [

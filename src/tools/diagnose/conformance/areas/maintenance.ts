@@ -9,7 +9,10 @@ import { expectEqual, expectThat } from '../expect.js';
 const BBOLT_MAGIC = 0xed0cdaed;
 const BBOLT_MAGIC_OFFSET = 16;
 
-/** These checks change nothing but their own keys. */
+/**
+ * The checks of `conformance` for the calls that operators use: status, members, alarms, hashes,
+ * snapshots and health. They change nothing but their own keys.
+ */
 export const MAINTENANCE: Area = {
   name: 'maintenance',
   checks: [
@@ -73,8 +76,8 @@ export const MAINTENANCE: Area = {
     {
       name: 'a downgrade can be validated',
       since: '3.5',
-      async run({ client, options, subject }) {
-        const [major, minor] = (subject.version ?? '').split('.').map(Number);
+      async run({ client, options, server }) {
+        const [major, minor] = (server.version ?? '').split('.').map(Number);
         if (major === undefined || minor === undefined) throw new NotCheckable('unknown version');
         const request = { action: Action.VALIDATE, version: `${major}.${minor - 1}` };
         await client.maintenance.downgrade(request, options).catch((error: unknown) => {

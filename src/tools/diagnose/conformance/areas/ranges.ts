@@ -36,6 +36,7 @@ const SORT_CHECKS: readonly Check[] = SORTED.map(([property, sortTarget, expecte
   },
 }));
 
+/** The checks of `conformance` for reading ranges of keys: limits, order, filters and revisions. */
 export const RANGES: Area = {
   name: 'ranges',
   checks: [

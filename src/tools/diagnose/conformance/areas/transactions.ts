@@ -61,6 +61,7 @@ function comparisonCheck<Property extends keyof ComparedProperties>(
   };
 }
 
+/** The checks of `conformance` for transactions, beginning with those that Kubernetes sends. */
 export const TRANSACTIONS: Area = {
   name: 'transactions',
   checks: [

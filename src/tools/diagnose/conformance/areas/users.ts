@@ -1,3 +1,9 @@
+/**
+ * The checks of `conformance` for users, roles and permissions. Some of them add users and turn
+ * authentication on for a moment. Those run only with `--allow-auth`, and undo each change
+ * afterwards.
+ */
+
 import { AuthClient } from '../../../../client/auth-client.js';
 import type { CallOptions } from '../../../../client/caller.js';
 import { KvClient } from '../../../../client/kv-client.js';
@@ -35,8 +41,8 @@ async function undoing(trial: Trial, work: (undo: UndoSteps) => Promise<void>): 
 
 /** Adds a user with a role that may read the key `readable`. Returns the password. */
 async function addReader(trial: Trial, name: string, undo: UndoSteps): Promise<string> {
-  const { client, options, subject } = trial;
-  const password = subject.random.bytes(16).toString('hex');
+  const { client, options, server } = trial;
+  const password = server.random.bytes(16).toString('hex');
   undo.push((own) => client.auth.roleDelete(name, own));
   await client.auth.roleAdd(name, options);
   const fields = { permType: Permission_Type.READ, key: trial.key('readable') };
@@ -72,7 +78,7 @@ async function turnOn(trial: Trial, undo: UndoSteps): Promise<void> {
   if (users.includes(ROOT)) {
     throw new NotCheckable('there is a user root already: turn authentication on and log in');
   }
-  const password = trial.subject.random.bytes(16).toString('hex');
+  const password = trial.server.random.bytes(16).toString('hex');
   undo.push((own) => auth.userDelete(ROOT, own));
   await auth.userAdd({ name: ROOT, password }, trial.options);
   const { roles } = await auth.roleList(trial.options);

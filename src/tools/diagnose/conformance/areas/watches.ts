@@ -19,6 +19,9 @@ async function eventTexts(trial: Trial, probe: WatchProbe, count: number): Promi
   return (await probe.events(count)).map((event) => eventText(trial, event));
 }
 
+/**
+ * The checks of `conformance` for watches: order of events, filters, ids, progress and fragments.
+ */
 export const WATCHES: Area = {
   name: 'watches',
   checks: [

@@ -1,10 +1,16 @@
-import { execFile } from 'node:child_process';
+/**
+ * Finds the clients with the most traffic to a server on this machine. etcd's metrics show that
+ * some client is busy, but not which, so the doctor reads the kernel's byte counters of the TCP
+ * connections twice, with the program `ss`.
+ */
+
 import { hostname, networkInterfaces } from 'node:os';
 import type { ClientTraffic } from '../facts.js';
 
 /** Number of clients that are reported for each server. */
 const MAX_CLIENTS = 5;
 const SS_TIMEOUT_MILLIS = 2000;
+const MAX_SS_OUTPUT_BYTES = 64 * 1024 * 1024;
 
 /** Traffic per connection, keyed by server port and client address: `2379 10.0.0.1:40512`. */
 type Connections = ReadonlyMap<string, ClientTraffic>;
@@ -27,13 +33,16 @@ export function localPort(endpoint: string): string | undefined {
 export async function connectionsTo(ports: readonly string[]): Promise<Connections> {
   if (ports.length === 0) return new Map();
   const filter = ports.flatMap((port) => [`sport = :${port}`, `dport = :${port}`]).join(' or ');
-  const text = await new Promise<string>((resolve) => {
-    const options = { timeout: SS_TIMEOUT_MILLIS, maxBuffer: 64 * 1024 * 1024 };
-    execFile('ss', ['-Htnpi', 'state', 'established', `( ${filter} )`], options, (_, stdout) =>
-      resolve(stdout),
-    );
+  const { execa } = await import('execa');
+  const { stdout } = await execa('ss', ['-Htnpi', 'state', 'established', `( ${filter} )`], {
+    timeout: SS_TIMEOUT_MILLIS,
+    maxBuffer: MAX_SS_OUTPUT_BYTES,
+    // The counters only add detail to a verdict, so use whatever `ss` has printed, if anything.
+    reject: false,
+    // `ss` ends by itself. execa's clean-up would add signal handlers beside the command's own.
+    cleanup: false,
   });
-  return parseConnections(text, ports);
+  return parseConnections(stdout, ports);
 }
 
 /**

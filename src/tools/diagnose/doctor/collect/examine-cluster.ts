@@ -1,3 +1,8 @@
+/**
+ * Observes the running members of a cluster for a few seconds. It samples their metrics at the
+ * start and at the end, and in between compares the hashes of their keys and tries a read at each.
+ */
+
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
 import type { CallOptions } from '../../../../client/caller.js';
 import { errorText } from '../../../../client/errors.js';
@@ -9,7 +14,7 @@ import { hasTooManyWatches, mayReadMore } from '../rules/clients.js';
 import { formerlySlowSeconds } from '../rules/disk.js';
 import { busiestClients, connectionsTo, localPort } from './client-traffic.js';
 import type { ClusterAccess, ExaminedServer } from './examined-server.js';
-import { findMembers } from './find-members.js';
+import { type FoundCluster, findMembers } from './find-members.js';
 import type { Omissions } from './omissions.js';
 import type { PortSurvey } from './port-survey.js';
 
@@ -23,9 +28,12 @@ const MAX_HASHED_BYTES = 256 * 1024 * 1024;
 const WINDOW_MILLIS = 1000;
 /** Time before each further sample, if the first two samples are inconclusive. */
 const LONG_WINDOW_MILLIS = 3000;
-const MAX_LOOKS = 2;
+const MAX_FURTHER_SAMPLES = 2;
 
-type ClusterFacts = Pick<Facts, 'servers' | 'members' | 'clusterId' | 'hashes'>;
+interface ExaminedCluster extends Pick<Facts, 'servers' | 'members' | 'clusterId' | 'hashes'> {
+  /** The servers with their open clients, for further requests. */
+  readonly examined: readonly ExaminedServer[];
+}
 
 /**
  * Examines the servers at the given endpoints and the other members of their cluster.
@@ -38,26 +46,10 @@ export async function examineCluster(
   formerMembers: readonly MemberFacts[],
   survey: PortSurvey,
   omissions: Omissions,
-): Promise<ClusterFacts & { readonly examined: readonly ExaminedServer[] }> {
+): Promise<ExaminedCluster> {
   const found = await findMembers({ endpoints, access, formerMembers, survey, omissions });
-  const { named, examined, members, clusterId } = found;
-  const idAt = (server: ExaminedServer) =>
-    members.find(({ clientUrls }) => server.isAt(clientUrls))?.id;
-  if (examined.every(({ status }) => status === undefined)) {
-    const servers = examined.map((server) => server.facts(idAt(server), undefined));
-    // A member that rejects our connection or call is running, and a member known only from a data
-    // directory may be running. In both cases, do not report the members as stopped.
-    const isUnclear =
-      (named.length === 0 && clusterId === undefined) ||
-      servers.some(({ failure, stranger }) => {
-        return stranger === undefined && ['tls', 'http2', 'call'].includes(failure?.layer ?? '');
-      });
-    if (!isUnclear) return { examined, servers, members, clusterId, hashes: undefined };
-    const own = named.map((server) => server.facts(undefined, undefined));
-    // A member in repair is no source for the others, which the advice for them depends on.
-    const repairing = servers.filter(({ isNamed, isRepairing }) => !isNamed && isRepairing);
-    return { examined: named, servers: [...own, ...repairing], members: [], hashes: undefined };
-  }
+  const { examined, members, clusterId } = found;
+  if (examined.every(({ status }) => status === undefined)) return factsWithoutAnswers(found);
   const answering = distinct(examined.filter(({ status }) => status !== undefined));
 
   const ports = answering.flatMap(({ endpoint }) => localPort(endpoint) ?? []);
@@ -67,37 +59,22 @@ export async function examineCluster(
   const voters = answering.filter(({ status }) => !learners.includes(status?.memberId ?? ''));
   const [[hashes]] = await Promise.all([
     Promise.all([
-      compare(voters, access, omissions),
+      compareHashes(voters, access, omissions),
       ...voters.map((server) => tryReading(server, access, omissions)),
     ]).finally(() => observeRefusals(answering)),
     window,
   ]);
   await Promise.all(answering.map((server) => server.sample()));
-  await lookAgain(answering);
+  await sampleAgainIfUnclear(answering);
   const connectionsNow = await connectionsTo(ports);
-  for (const server of answering) {
-    const { endpoint, metricsProblem } = server;
-    if (metricsProblem !== undefined) {
-      omissions.add(`metrics of ${endpoint}: ${metricsProblem}`, server.hasLostMetrics);
-    }
-    const { clientListError: error } = server;
-    // A user without the role root still gets a verdict on everything else.
-    if (error !== undefined) {
-      omissions.add(`clients of ${endpoint}: ${errorText(error)}`, isUnanswered(error));
-    }
-    const seconds = formerlySlowSeconds(factsSoFar(server));
-    if (seconds === undefined) continue;
-    omissions.add(
-      `disk of ${endpoint}: hardly anything was written meanwhile; before, half of the syncs took over ${Math.round(1000 * seconds)} ms`,
-    );
-  }
+  for (const server of answering) addOmissionsOf(server, omissions);
   return {
     examined,
     servers: examined.map((server) => {
       const port = localPort(server.endpoint);
       const clients =
         port === undefined ? undefined : busiestClients(port, connections, connectionsNow);
-      return server.facts(idAt(server), clients);
+      return server.facts(memberIdAt(server, members), clients);
     }),
     members,
     clusterId,
@@ -105,28 +82,81 @@ export async function examineCluster(
   };
 }
 
-/** Gives the rules of limits files a window without any request of the doctor that they limit. */
+/** Returns the id of the member that advertises a server's endpoint. */
+function memberIdAt(server: ExaminedServer, members: readonly MemberFacts[]): string | undefined {
+  return members.find(({ clientUrls }) => server.isAt(clientUrls))?.id;
+}
+
+/** Returns the facts about a cluster in which no server has told its status. */
+function factsWithoutAnswers({
+  named,
+  examined,
+  members,
+  clusterId,
+}: FoundCluster): ExaminedCluster {
+  const servers = examined.map((server) => server.facts(memberIdAt(server, members), undefined));
+  // A member that rejects our connection or call is running, and a member known only from a data
+  // directory may be running. In both cases the list of members is withheld from the rules, which
+  // would otherwise report the members as stopped.
+  const isKnownOnlyFromDirectories = named.length === 0 && clusterId === undefined;
+  const isRejected = servers.some(({ failure, stranger }) => {
+    return stranger === undefined && ['tls', 'http2', 'call'].includes(failure?.layer ?? '');
+  });
+  if (!isKnownOnlyFromDirectories && !isRejected)
+    return { examined, servers, members, clusterId, hashes: undefined };
+  // Members that are repairing themselves stay in the facts. They cannot supply the state to a
+  // damaged member, and the advice for that member depends on whether any other can.
+  const repairing = servers.filter(({ isNamed, isRepairing }) => !isNamed && isRepairing);
+  const kept = [...named.map(factsSoFar), ...repairing];
+  return { examined: named, servers: kept, members: [], hashes: undefined };
+}
+
+/** Records what could not be found out about a server that answers. */
+function addOmissionsOf(server: ExaminedServer, omissions: Omissions): void {
+  const { endpoint, metricsProblem, clientListError: error } = server;
+  if (metricsProblem !== undefined) {
+    omissions.add(`metrics of ${endpoint}: ${metricsProblem}`, server.hasLostMetrics);
+  }
+  // Listing the clients needs the role root. A refusal is no failure of the examination, so that
+  // other users still get a verdict on everything else.
+  if (error !== undefined) {
+    omissions.add(`clients of ${endpoint}: ${errorText(error)}`, isUnanswered(error));
+  }
+  const seconds = formerlySlowSeconds(factsSoFar(server));
+  if (seconds === undefined) return;
+  omissions.add(
+    `disk of ${endpoint}: hardly anything was written meanwhile; before, half of the syncs took over ${Math.round(1000 * seconds)} ms`,
+  );
+}
+
+/**
+ * If a member has a limits file, waits once more while the doctor sends no requests. Refusals
+ * during this time are of other clients' requests, and not caused by the examination itself.
+ */
 async function observeRefusals(answering: readonly ExaminedServer[]): Promise<void> {
   const hasRules = await Promise.all(answering.map((server) => server.restartRefusals()));
   if (hasRules.includes(true)) await sleep(WINDOW_MILLIS);
 }
 
 /** Samples the metrics again, at most twice, if the samples so far are inconclusive. */
-async function lookAgain(answering: readonly ExaminedServer[]): Promise<void> {
+async function sampleAgainIfUnclear(answering: readonly ExaminedServer[]): Promise<void> {
   const isUnclear = (facts: ServerFacts) =>
     isLeaderless(facts) || mayReadMore(facts) || formerlySlowSeconds(facts) !== undefined;
-  for (let look = 0; look < MAX_LOOKS; look++) {
+  for (let look = 0; look < MAX_FURTHER_SAMPLES; look++) {
     const known = answering.map(factsSoFar);
     // After a restart, clients open all their watches at once, so a burst may be temporary.
-    const isRushed = known.some(hasTooManyWatches);
-    if (!isRushed && (look > 0 || !known.some(isUnclear))) return;
-    if (isRushed) for (const server of answering) server.restartWindow();
+    const hasWatchBurst = known.some(hasTooManyWatches);
+    if (!hasWatchBurst && (look > 0 || !known.some(isUnclear))) return;
+    if (hasWatchBurst) for (const server of answering) server.restartWindow();
     await sleep(LONG_WINDOW_MILLIS);
     await Promise.all(answering.map((server) => server.sample()));
   }
 }
 
-/** A member can know a leader and still serve nothing, as when its disk or the leader's hangs. */
+/**
+ * Tries a linearizable read, and records a failure if it gets no answer. A member can know a leader
+ * and still serve nothing, for example when its disk or the leader's disk hangs.
+ */
 async function tryReading(
   { client, status, endpoint }: ExaminedServer,
   { callOptions }: ClusterAccess,
@@ -136,7 +166,7 @@ async function tryReading(
   try {
     await client?.kv.range({ key: 'health', countOnly: true }, callOptions());
   } catch (error) {
-    // A refusal is an answer too, and the other requests report those that matter.
+    // A refusal, such as a missing permission, still shows that the member answers.
     if (isUnanswered(error)) omissions.addError(`a linearizable read at ${endpoint}`, error);
   }
 }
@@ -154,7 +184,7 @@ function distinct(servers: readonly ExaminedServer[]): readonly ExaminedServer[]
  * Compares the keys of the members. A difference must be seen twice, because a running compaction
  * can make the hashes of healthy members differ for a moment.
  */
-async function compare(
+async function compareHashes(
   servers: readonly ExaminedServer[],
   { callOptions }: ClusterAccess,
   omissions: Omissions,

@@ -1,5 +1,11 @@
+/**
+ * Turns the examination of data directories (`replay/examination/`) into the doctor's facts: whose
+ * directory each is, what is damaged in it, and whether its keys differ from those in the others.
+ */
+
 import { basename, join, resolve } from 'node:path';
 import type { Fs } from '../../../../base/platform/files/fs.js';
+import { ToolError } from '../../../../base/tool-error.js';
 import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../../member/bootstrap/take-over.js';
 import { formatId, type Member } from '../../../../member/membership/member.js';
 import { MAX_REPAIRS, recentRepairs } from '../../../../member/repair/damaged-file.js';
@@ -11,7 +17,10 @@ import {
   pairText,
   reachOf,
 } from '../../../replay/examination/compare-members.js';
-import { directoryPlace } from '../../../replay/examination/directory-place.js';
+import {
+  type DirectoryPlace,
+  directoryPlace,
+} from '../../../replay/examination/directory-place.js';
 import {
   attempt,
   glanceAtDatabase,
@@ -39,6 +48,29 @@ export async function examineDirectory(
   return (await examineDirectories(fs, [place], onProgress))[0] as DirectoryFacts;
 }
 
+/**
+ * Checks that a path which the user has named is the data directory of a member.
+ * @param mayBeEmpty whether to accept an empty directory too. That is of use if the cluster is
+ *   examined as well, because the running members can tell whether one of them has lost its data.
+ * @throws ToolError
+ */
+export async function requireDataDirectory(
+  fs: Fs,
+  path: string,
+  mayBeEmpty: boolean,
+): Promise<void> {
+  if ((await fs.stat(path))?.isDirectory !== true) {
+    const message = `${path}: no such directory, and no endpoint like 127.0.0.1:2379`;
+    throw new ToolError('invalid-argument', message);
+  }
+  // The root of a new ext4 file system has the directory lost+found.
+  const isEmpty = (await fs.readDirectory(path)).every((name) => name === 'lost+found');
+  if ((await fs.stat(join(path, 'member'))) === undefined && !(isEmpty && mayBeEmpty)) {
+    const message = `${path}: this is not the data directory of a member: it has no directory "member"`;
+    throw new ToolError('invalid-argument', message);
+  }
+}
+
 /** Examines several directories, and compares the keys of those that belong to one cluster. */
 export async function examineDirectories(
   fs: Fs,
@@ -46,36 +78,54 @@ export async function examineDirectories(
   onProgress?: Progress,
 ): Promise<DirectoryFacts[]> {
   const found: DirectoryFacts[] = [];
-  for (const place of places) found.push(await unreadFacts(fs, place));
+  for (const place of places) found.push(await basicFacts(fs, place));
   const stopped = places.filter((_, at) => {
     const { isInUse, isKeptCopy, isEmpty } = found[at] as DirectoryFacts;
     return !isInUse && !isKeptCopy && !isEmpty;
   });
   return withMembers(fs, stopped, onProgress, async (members) => {
-    const clusterOf = ({ reader }: OpenMember) => reader?.outline.identity.clusterId ?? 0n;
-    for (const id of new Set(members.map(clusterOf))) {
-      const group = members.filter((member) => clusterOf(member) === id);
-      const mismatch = await mismatchOf(group);
-      const { differences, disputed } = await compareMembers(fs, mismatch ? [] : group);
-      for (const member of group) {
-        const path = member.files.dataDirectory;
+    for (const cluster of groupedByCluster(members)) {
+      // Keys are not compared if the directories have different histories, as across a restore.
+      const mismatch = await mismatchOf(cluster);
+      const comparison = await compareMembers(fs, mismatch ? [] : cluster);
+      for (const member of cluster) {
         const at = places.indexOf(stopped[members.indexOf(member)] as MemberPlace);
-        const facts = await readFacts(fs, member, found[at] as DirectoryFacts);
-        const own = differences.filter(({ sides }) => sides.some(({ name }) => name === path));
+        const facts = await factsOfStopped(fs, member, found[at] as DirectoryFacts);
+        // The note concerns all directories, so only the first one gets it.
         const note = member === members[0] ? (mismatch ?? (await mismatchOf(members))) : undefined;
-        const notes = [...(facts.notes ?? []), ...(note ? [note] : [])];
-        found[at] = {
-          ...facts,
-          notes,
-          differences: disputed.includes(path) ? own.map(pairText) : [],
-        };
+        found[at] = withComparison(facts, member.files.dataDirectory, comparison, note);
       }
     }
     return found;
   });
 }
 
-async function unreadFacts(fs: Fs, place: MemberPlace): Promise<DirectoryFacts> {
+function groupedByCluster(members: readonly OpenMember[]): OpenMember[][] {
+  const clusterOf = ({ reader }: OpenMember) => reader?.outline.identity.clusterId ?? 0n;
+  const ids = [...new Set(members.map(clusterOf))];
+  return ids.map((id) => members.filter((member) => clusterOf(member) === id));
+}
+
+/** Adds what the comparison with the other directories has shown about the directory at `path`. */
+function withComparison(
+  facts: DirectoryFacts,
+  path: string,
+  { differences, disputed }: Awaited<ReturnType<typeof compareMembers>>,
+  note: string | undefined,
+): DirectoryFacts {
+  const own = differences.filter(({ sides }) => sides.some(({ name }) => name === path));
+  return {
+    ...facts,
+    notes: [...(facts.notes ?? []), ...(note ? [note] : [])],
+    differences: disputed.includes(path) ? own.map(pairText) : [],
+  };
+}
+
+/**
+ * Returns what can be said about a directory without examining its log and its keys. That is all
+ * that is said about one that is in use, is empty, or is a copy that a repair has kept.
+ */
+async function basicFacts(fs: Fs, place: MemberPlace): Promise<DirectoryFacts> {
   const { dataDirectory: path } = place;
   const files = await memberFiles(fs, place);
   const { program, isInUse } = files;
@@ -97,7 +147,10 @@ async function unreadFacts(fs: Fs, place: MemberPlace): Promise<DirectoryFacts> 
   return { ...unread, freeBytes: undefined, isKeptCopy: true, notes: [note] };
 }
 
-/** The database of a running member still names the others when its client port does not answer. */
+/**
+ * Reads the list of members from the database of a running member. The doctor can then find the
+ * other members even if this member's client port does not answer.
+ */
 async function storedMembers(fs: Fs, files: MemberFiles): Promise<readonly MemberFacts[]> {
   const name = files.program === 'etcd' ? FOREIGN_DATABASE : OWN_DATABASE;
   if (!files.snapNames?.includes(name)) return [];
@@ -105,7 +158,8 @@ async function storedMembers(fs: Fs, files: MemberFiles): Promise<readonly Membe
     const { cluster } = await glanceAtDatabase(fs, join(files.snapDirectory, name));
     return cluster?.members.map(memberFacts) ?? [];
   } catch (error) {
-    // A member that writes has a leader, and lists the members itself.
+    // The database changed during the read, so the member has a leader and can be asked for the
+    // list.
     if (error instanceof DatabaseChangedError) return [];
     throw error;
   }
@@ -118,7 +172,11 @@ async function clusterVersionIn(fs: Fs, { database }: OpenMember): Promise<strin
   return rows?.find(([key]) => key.toString('latin1') === 'clusterVersion')?.[1].toString('latin1');
 }
 
-/** etcd makes the database before it asks the others for the cluster, and the log after that. */
+/**
+ * Whether a directory has only what a first start leaves when it fails to join. etcd creates an
+ * empty database, then asks the other members for the cluster, and only then creates the log. Such
+ * a directory must not be reported as one that has lost its log.
+ */
 async function isLeftByFailedStart(fs: Fs, { files, database }: OpenMember): Promise<boolean> {
   const logs = files.hasWalDirectory ? await fs.readDirectory(files.walDirectory) : [];
   const hasSnapshot = files.snapNames?.some((name) => name.includes('.snap'));
@@ -130,7 +188,8 @@ async function isLeftByFailedStart(fs: Fs, { files, database }: OpenMember): Pro
   return position?.appliedIndex === 0 && cluster?.members.length === 0 && !hasKeys;
 }
 
-async function readFacts(
+/** Adds to `base` what the log and the database of a stopped member show. */
+async function factsOfStopped(
   fs: Fs,
   examination: OpenMember,
   base: DirectoryFacts,
@@ -138,16 +197,6 @@ async function readFacts(
   const { program, snapDirectory, hasWalDirectory } = examination.files;
   const place = await directoryPlace(fs, examination.files);
   if (await isLeftByFailedStart(fs, examination)) return { ...base, place, isEmpty: true };
-  const copies = examination.reader?.files.brokenCopies ?? [];
-  const notes = copies.map(
-    (path) =>
-      `a start has cut off the log and kept ${path}; \`etcdkit salvage\` tells whether that has acknowledged writes`,
-  );
-  if (!place.isOwnerCertain && place.foreignFiles.length > 0) {
-    notes.push(
-      `root owns the files in ${base.path}, but not that directory; if the member does not run as root, give them to its user with chown`,
-    );
-  }
   const { log, database, findings, self, members } = examination;
   const withEffect = (wanted: Finding['effect']) =>
     findings.filter(({ effect }) => effect === wanted);
@@ -156,10 +205,10 @@ async function readFacts(
   const repairs = (await recentRepairs(fs, snapDirectory, Date.now())).length;
   const isFailing = fatal.length > 0 && repairs >= MAX_REPAIRS;
   const failing = `it was repaired ${repairs} times within a day: the disk or the memory is probably failing`;
-  const isMixed =
-    examination.isDatabaseForeign ||
-    (!(log instanceof Error) && log.outline.damage.some(({ kind }) => kind === 'foreign'));
   const outline = log instanceof Error ? undefined : log.outline;
+  // A member does not repair itself if its directory has files of another member or cluster.
+  const hasForeignFiles =
+    examination.isDatabaseForeign || outline?.damage.some(({ kind }) => kind === 'foreign');
   const { memberId = 0n, clusterId = 0n } = outline?.identity ?? {};
   return {
     ...base,
@@ -171,9 +220,10 @@ async function readFacts(
     alarms: database?.cluster?.alarms ?? [],
     damage: [...fatal.map(({ text }) => text), ...(isFailing ? [failing] : [])],
     oldDamage: withEffect('passed').map(({ text }) => text),
-    notes: [...withEffect('none').map(noteOf), ...notes],
+    notes: [...withEffect('none').map(noteOf), ...fileNotes(examination, base.path, place)],
     place,
     isBlank: isBlank(examination),
+    // A restore writes its entries in term 1, and the first election begins term 2.
     isFreshlyRestored: outline?.lastTerm === 1 && !isBlank(examination),
     revision: database?.verdict?.isSound ? database.verdict.checked.revision : undefined,
     hasV2Keys: examination.hasV2Keys,
@@ -181,12 +231,26 @@ async function readFacts(
     uncheckedRevision: database?.agreement?.uncheckedRevision ?? 0,
     keyCounts: grades && keyCountsOf(grades),
     keyLines: grades && storedKeyLines(grades),
-    isRepairable: program === 'etcdkit' && !isFailing && fatal.length > 0 && !isMixed,
+    isRepairable: program === 'etcdkit' && !isFailing && fatal.length > 0 && !hasForeignFiles,
     isLogDamaged: !fatal.every(isOfDatabase),
     lacksWalDirectory: !hasWalDirectory && base.walDirectory === undefined,
     lastIndex: lastIndexOf(examination),
     reach: reachOf(examination),
   };
+}
+
+/** Returns the remarks about files that do not keep the member from starting. */
+function fileNotes({ reader }: OpenMember, path: string, place: DirectoryPlace): string[] {
+  const notes = (reader?.files.brokenCopies ?? []).map(
+    (copy) =>
+      `a start has cut off the log and kept ${copy}; \`etcdkit salvage\` tells whether that has acknowledged writes`,
+  );
+  if (!place.isOwnerCertain && place.foreignFiles.length > 0) {
+    notes.push(
+      `root owns the files in ${path}, but not that directory; if the member does not run as root, give them to its user with chown`,
+    );
+  }
+  return notes;
 }
 
 function memberFacts({ id, name, peerUrls, clientUrls, isLearner }: Member): MemberFacts {

@@ -1,3 +1,8 @@
+/**
+ * The first part of the doctor's examination: members' settings and a log. It comes first because
+ * the settings name the data directories, endpoints and certificates that the later parts need.
+ */
+
 import { basename, dirname } from 'node:path';
 import { isErrno } from '../../../../base/platform/errno.js';
 import { goErrorText } from '../../../../base/platform/files/file-error-text.js';
@@ -17,6 +22,7 @@ import {
 } from './settings/read-settings.js';
 
 export interface StartInputs {
+  /** The settings of each member, as its files have them. */
   readonly written: readonly WrittenSettings[];
   readonly knowledge: SettingKnowledge;
   readonly log: { readonly source: string; readonly tail: LogTail } | undefined;
@@ -29,6 +35,9 @@ export interface ExaminedStart {
   readonly log: LogFacts | undefined;
   /** The named data directories, followed by those of the settings. */
   readonly places: readonly MemberPlace[];
+  /**
+   * The peer certificate of a member on this machine, with which the doctor may ask at peer ports.
+   */
   readonly peerIdentity: PeerIdentity | undefined;
   readonly omissions: Omissions;
 }
@@ -43,6 +52,7 @@ export async function examineStart(fs: Fs, inputs: StartInputs): Promise<Examine
   if (log?.isOfEtcd === false) {
     omissions.add(`${log.source === '-' ? 'the log' : log.source}: its end has no line of etcd`);
   }
+  // With the settings of several members, it is unknown which of them the logged version is of.
   const loggedVersion = written.length === 1 ? log?.version : undefined;
   const places = [...inputs.places];
   const settings: SettingsFacts[] = [];
@@ -60,7 +70,11 @@ export async function examineStart(fs: Fs, inputs: StartInputs): Promise<Examine
   };
 }
 
-/** Adds a member's data directory to `places` unless it is there, and returns its path in them. */
+/**
+ * Adds the data directory that a member's settings name to `places`, the directories to examine,
+ * unless the user has named it already. Returns the path under which it is listed there, or
+ * undefined if the directory is unknown or cannot be read.
+ */
 async function addDirectory(
   fs: Fs,
   places: MemberPlace[],
@@ -69,30 +83,42 @@ async function addDirectory(
 ): Promise<string | undefined> {
   const [data, log] = [fileOf(settings, 'data-dir'), fileOf(settings, 'wal-dir')];
   if (data === undefined || data.fault === 'unmounted') return undefined;
-  // --data-dir may name the directory `member` in place of the one that holds it.
-  const parent = dirname(data.path);
+  // A common mistake is --data-dir=/var/lib/etcd/member for /var/lib/etcd. Examine the parent too,
+  // so that a rule can point to the data in it.
   if (basename(data.path) === 'member' && data.fault === undefined) {
-    const known = await Promise.all(places.map((place) => realPathOf(place.dataDirectory)));
-    const isNew = !known.includes(await realPathOf(parent));
+    const parent = dirname(data.path);
+    const isNew = (await positionOf(parent, places)) < 0;
     if (isNew && (await hasLog(fs, walDirectoryOf(parent)))) places.push({ dataDirectory: parent });
   }
-  const real = await Promise.all(places.map(({ dataDirectory }) => realPathOf(dataDirectory)));
-  const at = real.indexOf(await realPathOf(data.path));
-  try {
-    if (at < 0) await fs.readDirectory(data.path);
-  } catch (error) {
-    if (!isErrno(error, 'ENOENT', 'ENOTDIR', 'EACCES', 'EPERM')) throw error;
-    if (!isErrno(error, 'ENOENT')) {
-      omissions.add(goErrorText(error));
-      return undefined;
-    }
-  }
+  const at = await positionOf(data.path, places);
+  if (at < 0 && !(await canExamine(fs, data.path, omissions))) return undefined;
+  // If --wal-dir has no log but the data directory has one, examine that log. A rule then reports
+  // the wrong --wal-dir, and not a lost log.
   const isLogInData =
     log && !(await hasLog(fs, log.path)) && (await hasLog(fs, walDirectoryOf(data.path)));
   const { dataDirectory = data.path, walDirectory = isLogInData ? undefined : log?.path } =
     places[at] ?? {};
   places[at < 0 ? places.length : at] = { dataDirectory, walDirectory };
   return dataDirectory;
+}
+
+/** Returns the index of a directory in `places`, or -1. Symbolic links are resolved. */
+async function positionOf(path: string, places: readonly MemberPlace[]): Promise<number> {
+  const realPaths = await Promise.all(places.map(({ dataDirectory }) => realPathOf(dataDirectory)));
+  return realPaths.indexOf(await realPathOf(path));
+}
+
+/** Whether a directory can be listed, or does not exist yet. Otherwise records why it cannot. */
+async function canExamine(fs: Fs, path: string, omissions: Omissions): Promise<boolean> {
+  try {
+    await fs.readDirectory(path);
+    return true;
+  } catch (error) {
+    if (isErrno(error, 'ENOENT')) return true;
+    if (!isErrno(error, 'ENOTDIR', 'EACCES', 'EPERM')) throw error;
+    omissions.add(goErrorText(error));
+    return false;
+  }
 }
 
 async function hasLog(fs: Fs, directory: string): Promise<boolean> {

@@ -1,3 +1,9 @@
+/**
+ * Collects the complete facts for the doctor's rules; `doctor` and the health view of `ui` call it.
+ * Settings, the log and data directories have been examined before. This file adds what needs the
+ * network: the members, their ports, stuck Kubernetes namespaces, and the largest key ranges.
+ */
+
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
 import type { Client } from '../../../../client/client.js';
 import { isUnanswered } from '../../../../client/unanswered.js';
@@ -5,9 +11,8 @@ import { RpcError } from '../../../../protocol/proto/errors.js';
 import { certificateFacts } from '../../../../protocol/tls/certificate-facts.js';
 import { parseCertificates } from '../../../../protocol/tls/key-pair.js';
 import { ClusterSource } from '../../../sources/cluster-source.js';
-import { nameOf } from '../advice.js';
 import type { DirectoryFacts, Facts, PortFacts } from '../facts.js';
-import { isDown } from '../member-state.js';
+import { isDown, nameOf } from '../member-state.js';
 import { diagnose } from '../rules/diagnose.js';
 import { mayHideHistory } from '../rules/space.js';
 import { initialCluster, urlsOf } from '../settings.js';
@@ -44,7 +49,7 @@ const ABOUT_RANGES: ReadonlySet<string> = new Set([
 export async function examine(options: ExamineOptions): Promise<Facts> {
   const { endpoints, directories, connectionFlags, access } = options;
   const { settings = [], log, omissions = new Omissions() } = options;
-  const former = directories.find(({ members }) => members.length > 1)?.members ?? [];
+  const formerMembers = directories.find(({ members }) => members.length > 1)?.members ?? [];
   const survey = new PortSurvey({
     timeoutMillis: access.connectMillis,
     environment: access.environment,
@@ -55,12 +60,13 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
   const { examined, ...cluster } = await examineCluster(
     endpoints,
     access,
-    former,
+    formerMembers,
     survey,
     omissions,
   );
   const ports = await survey.results();
   const { client, status } = examined.find((server) => server.client !== undefined) ?? {};
+  // A standby that is still making its first copy does not have all keys yet.
   const hasKeys = client !== undefined && status?.follow?.phase !== 'copying';
   const terminating = hasKeys ? await readNamespaces(client, access, omissions) : undefined;
   const facts: Facts = {
@@ -81,6 +87,7 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
     failures: omissions.failures,
   };
   omitUnreachable(facts, omissions);
+  // Measuring the ranges puts load on the member, so it is done only if a verdict can use them.
   const isWanted = mayHideHistory(facts) || diagnose(facts).some(({ id }) => ABOUT_RANGES.has(id));
   if (client === undefined || status === undefined || !isWanted) return facts;
   try {
@@ -100,13 +107,17 @@ export async function examine(options: ExamineOptions): Promise<Facts> {
   }
 }
 
-/** Asks at the addresses that are known before any server has answered. */
+/**
+ * Starts to probe the addresses that settings and data directories name. The probes run while the
+ * doctor waits for the servers, and tell something about members that do not answer.
+ */
 function surveyNamedPorts(survey: PortSurvey, options: ExamineOptions): void {
   const { endpoints, directories, settings = [], access } = options;
   const ask = (urls: readonly string[], role: PortFacts['role']) => {
     for (const url of urls) void survey.ask(url, role);
   };
-  // The directory of a lone member may be a copy, whose addresses mean nothing on this machine.
+  // If only the directory of a single-member cluster is examined, it may be a copy from another
+  // machine. Its addresses, such as localhost:2380, would lead to unrelated servers here.
   for (const { members } of directories) {
     if (members.length > 1 || endpoints.length > 0) survey.askPeers(members);
   }
@@ -131,6 +142,9 @@ function clientCertificateOf({ tls }: ClusterAccess): Facts['clientCertificate']
   return own && certificateFacts(own, nodeClock.wallMillis());
 }
 
+/**
+ * Looks for Kubernetes namespaces that are being deleted. Returns undefined if they cannot be read.
+ */
 async function readNamespaces(
   client: Client,
   { callOptions }: ClusterAccess,
@@ -140,7 +154,8 @@ async function readNamespaces(
     const source = new ClusterSource({ client, name: '', callOptions, serializable: true });
     return await terminatingNamespaces(source);
   } catch (error) {
-    // Most members that refuse to show these keys, to this user or to all, have no Kubernetes.
+    // A member that refuses to show Kubernetes' keys most likely does not store any, so a refusal
+    // is not worth a line in the report.
     const isRefusal = error instanceof RpcError && !isUnanswered(error);
     if (!isRefusal) omissions.addError('Kubernetes namespaces', error);
     return undefined;

@@ -1,3 +1,9 @@
+/**
+ * Gathers the facts about the server at one endpoint: its status, its list of members, its
+ * certificate, its clock, and repeated samples of its metrics and its clients. An error does not
+ * end the examination, but is recorded as a fact about the server.
+ */
+
 import { errorMessage } from '../../../../base/errors.js';
 import { listenersBeside } from '../../../../base/platform/network/local-listeners.js';
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
@@ -53,13 +59,16 @@ export interface ClusterAccess {
 }
 
 /** Interval at which to check whether a connection attempt has failed. */
-const LOOK_MILLIS = 250;
+const POLL_MILLIS = 250;
 /** A port that has not answered after this time is probed, while the wait goes on. */
 const PROBE_AFTER_MILLIS = 500;
 /** Resolution of the HTTP Date header: one second. */
 const DATE_MILLIS = 1000;
 
-/** Only a process that runs a member is asked at its other ports. */
+/**
+ * Matches the names of programs that run a member. In its search for metrics, the doctor tries the
+ * other ports of a process only if it is one of these.
+ */
 const SERVER_COMMAND = /etcd|k3s|rke2/;
 const MAX_OTHER_PORTS = 16;
 
@@ -78,7 +87,7 @@ export class ExaminedServer {
   /** Undefined if the server does not answer, refuses the login, or is not the expected member. */
   client: Client | undefined;
   status: ServerStatus | undefined;
-  /** The members as this server lists them; undefined if it does not, as a learner. */
+  /** The members as this server lists them. Undefined if it refuses to, as a learner does. */
   members: readonly MemberFacts[] | undefined;
   membersError: unknown;
   /** Whether a proxy answers, which lists itself in place of the members. */
@@ -99,7 +108,7 @@ export class ExaminedServer {
   /** Why the clients could not be listed. A server that has no such list is no error. */
   clientListError: unknown;
   #hasClientList = true;
-  /** The counters of the rules after the doctor's own requests. */
+  /** The counters of the limits file's rules, as they were after the doctor's own requests. */
   #rulesBefore: ClientList['rules'] | undefined;
 
   private constructor(endpoint: string, access: ClusterAccess, expectedId: string | undefined) {
@@ -128,7 +137,8 @@ export class ExaminedServer {
     await Promise.all([server.#ask(), server.#readCertificate()]);
     timer.cancel();
     const port = server.#failure === undefined ? undefined : await probe();
-    // A second wait for a port that answers nothing would double the time of the examination.
+    // Do not ask a silent port for metrics and members. Waiting for a second timeout would double
+    // the duration of the examination.
     const isMute = port?.state === 'silent' || port?.state === 'unreachable';
     const layer = server.#failure?.layer ?? 'call';
     if (layer === 'http2' || layer === 'tls') await server.#askForRepair();
@@ -166,10 +176,11 @@ export class ExaminedServer {
   }
 
   /**
-   * Leaves a server out of the examination that is not the member that should be at its endpoint.
-   * @param isStranger whether it belongs to another cluster
+   * Drops this server's answers from the facts, because it is not the member that should be at its
+   * endpoint.
+   * @param isStranger whether it belongs to another cluster; its status is then kept as evidence
    */
-  disown(isStranger: boolean): void {
+  exclude(isStranger: boolean): void {
     const { status, members = [] } = this;
     if (isStranger && status !== undefined) this.#stranger = { status, members };
     this.#failure = { layer: 'call', problem: 'another server answers', hint: undefined };
@@ -177,7 +188,10 @@ export class ExaminedServer {
     this.#samples.length = 0;
   }
 
-  /** A member in repair closes gRPC connections, as a server with other TLS settings does. */
+  /**
+   * Finds out from `/readyz` whether the server is an etcdkit member that is repairing its files.
+   * Such a member closes gRPC connections, which looks the same as a mismatch of TLS settings.
+   */
   async #askForRepair(): Promise<void> {
     const { tls, environment, connectMillis } = this.#access;
     const server = { endpoint: this.endpoint, tls, environment };
@@ -222,8 +236,9 @@ export class ExaminedServer {
   }
 
   /**
-   * Counts the refusals of rules only from now on, because the member's counters include the
-   * doctor's own requests. Returns false if the member has no rule that refuses requests.
+   * Takes the present counters of the limits file's rules as the baseline, so that refusals of the
+   * doctor's own earlier requests are not reported. Returns false if the member has no rule that
+   * refuses requests.
    */
   async restartRefusals(): Promise<boolean> {
     const rules = this.#clientLists.at(-1)?.rules ?? [];
@@ -272,8 +287,10 @@ export class ExaminedServer {
   }
 
   /**
-   * With `--listen-client-http-urls` the endpoint serves only gRPC, and the member advertises no
-   * other URL. Tries those that the user has named, and the other ports of the member's process.
+   * Searches for a member's metrics when its endpoint has none. With `--listen-client-http-urls`
+   * the endpoint serves only gRPC, and the member does not advertise its HTTP port. So this tries
+   * the URLs of `--metrics-urls`, and the other ports of the member's process if that is on this
+   * machine.
    */
   async #otherMetricsUrl(memberId: string): Promise<string | undefined> {
     const { tls, metricsUrls = [] } = this.#access;
@@ -336,6 +353,11 @@ export class ExaminedServer {
     return urls.some((url) => addressOf(url) === address);
   }
 
+  /**
+   * Returns what is known about the server so far.
+   * @param memberId the member that advertises this endpoint, in case the server does not tell its
+   *   id
+   */
   facts(memberId: string | undefined, clients: ServerFacts['clients']): ServerFacts {
     const first = this.#samples[0];
     const last = this.#samples.at(-1);
@@ -367,7 +389,7 @@ export class ExaminedServer {
 async function untilReady(client: Client, millis: number): Promise<void> {
   const end = client.deadlineIn(millis);
   for (;;) {
-    const deadlineMillis = Math.min(end, client.deadlineIn(LOOK_MILLIS));
+    const deadlineMillis = Math.min(end, client.deadlineIn(POLL_MILLIS));
     try {
       return await client.ready({ deadlineMillis });
     } catch (error) {

@@ -1,3 +1,10 @@
+/**
+ * Decides which cluster the doctor examines, and finds its members. On a bad day the servers
+ * disagree: a member that was restored alone, or started without its data, runs as a cluster of its
+ * own. So each running member's view of its cluster is collected, and the view that most members
+ * share wins.
+ */
+
 import { errorText } from '../../../../client/errors.js';
 import { groupByCluster } from '../../../../client/one-cluster.js';
 import type { MemberFacts, PortFacts } from '../facts.js';
@@ -16,7 +23,7 @@ export interface Search {
   readonly omissions: Omissions;
 }
 
-interface FoundCluster {
+export interface FoundCluster {
   /** The servers at the endpoints that the user has named. */
   readonly named: readonly ExaminedServer[];
   readonly examined: readonly ExaminedServer[];
@@ -44,12 +51,15 @@ export async function findMembers(search: Search): Promise<FoundCluster> {
   const named = await Promise.all(
     [...new Set(endpoints)].map((endpoint) => ExaminedServer.ask(endpoint, access, survey)),
   );
-  const own = named.flatMap((server) => viewOf(server) ?? []);
-  // A member without a leader may be the one that is in the wrong cluster.
-  if (own.every(({ leaderId }) => leaderId === ''))
-    for (const view of own) survey.askPeers(view.members ?? []);
-  let main = mainView([...own, ...relevantViews(own, await survey.results())]);
-  const known = main?.members ?? (formerMembers.length > 0 ? formerMembers : membersOf(named));
+  const namedViews = named.flatMap((server) => viewOf(server) ?? []);
+  // If no named server has a leader, they may be the ones that are in the wrong cluster. Get the
+  // views of the other members from their peer ports before choosing.
+  if (namedViews.every(({ leaderId }) => leaderId === '')) {
+    for (const view of namedViews) survey.askPeers(view.members ?? []);
+  }
+  let chosen = majorityView([...namedViews, ...relevantViews(namedViews, await survey.results())]);
+
+  const known = chosen?.members ?? (formerMembers.length > 0 ? formerMembers : membersOf(named));
   survey.askPeers(known);
   // In a single-member cluster, the server that answered must be that member, so skip its URLs.
   const unnamed = known.filter(({ clientUrls }) => {
@@ -57,37 +67,58 @@ export async function findMembers(search: Search): Promise<FoundCluster> {
   });
   const asked = await Promise.all(unnamed.map((member) => askMember(member, search)));
   const others = asked.flat();
-  if (main?.members === undefined) {
+  // No running member has listed the members so far. One of those that were just asked may have.
+  if (chosen?.members === undefined) {
     const views = others.flatMap((server) => viewOf(server) ?? []);
     const fitting = views.filter((view) => unnamed.some(({ id }) => id === view.memberId));
-    main = mainView([...own, ...fitting]);
+    chosen = majorityView([...namedViews, ...fitting]);
   }
+
   for (const server of [...named, ...others]) {
-    const view = viewOf(server);
     const expected = unnamed[asked.findIndex((servers) => servers.includes(server))];
-    if (view === undefined) continue;
-    if (main !== undefined && areApart(main, view)) server.disown(true);
-    else if (expected !== undefined && expected.id !== view.memberId) server.disown(false);
+    excludeIfUnexpected(server, chosen, expected);
   }
-  const refusal = [...named, ...others].findLast(({ membersError }) => membersError)?.membersError;
-  // Whatever the reason, the other members were not examined.
-  if (main?.members === undefined && refusal !== undefined) {
-    omissions.add(`list of members: ${errorText(refusal)}`, true);
-  }
-  const proxy = main?.members === undefined ? named.find(({ isProxy }) => isProxy) : undefined;
-  if (proxy !== undefined) omissions.add(`the other members: ${proxy.endpoint} is a proxy`);
-  const members = main?.members ?? known;
+  if (chosen?.members === undefined) explainMissingList(named, others, omissions);
+  const members = chosen?.members ?? known;
   survey.askPeers(members);
   // Prefer a member's advertised URL. An address that no member advertises may belong to a load
   // balancer, which forwards to a different member each time.
-  const better = others.flatMap(({ status }) => status?.memberId ?? []);
-  const kept = named.filter(({ status }) => !better.includes(status?.memberId ?? ''));
+  const reachedAtOwnUrl = others.flatMap(({ status }) => status?.memberId ?? []);
+  const kept = named.filter(({ status }) => !reachedAtOwnUrl.includes(status?.memberId ?? ''));
   return {
     named,
     examined: [...kept, ...others],
     members,
-    clusterId: main?.clusterId || undefined,
+    clusterId: chosen?.clusterId || undefined,
   };
+}
+
+/**
+ * Excludes a server that is of another cluster than the chosen one, or is another member than the
+ * `expected` one, which advertises its endpoint.
+ */
+function excludeIfUnexpected(
+  server: ExaminedServer,
+  chosen: View | undefined,
+  expected: MemberFacts | undefined,
+): void {
+  const view = viewOf(server);
+  if (view === undefined) return;
+  if (chosen !== undefined && areOfDifferentClusters(chosen, view)) server.exclude(true);
+  else if (expected !== undefined && expected.id !== view.memberId) server.exclude(false);
+}
+
+/** Records why no server has listed the members, so that some of them may not be examined. */
+function explainMissingList(
+  named: readonly ExaminedServer[],
+  others: readonly ExaminedServer[],
+  omissions: Omissions,
+): void {
+  const refusal = [...named, ...others].findLast(({ membersError }) => membersError)?.membersError;
+  // Any error counts as a failure of the examination here, because whole members are missing.
+  if (refusal !== undefined) omissions.add(`list of members: ${errorText(refusal)}`, true);
+  const proxy = named.find(({ isProxy }) => isProxy);
+  if (proxy !== undefined) omissions.add(`the other members: ${proxy.endpoint} is a proxy`);
 }
 
 function viewOf({ status, members }: ExaminedServer): View | undefined {
@@ -95,8 +126,10 @@ function viewOf({ status, members }: ExaminedServer): View | undefined {
 }
 
 /**
- * Returns the views of the peer ports. Old settings may name hosts that now serve another cluster,
- * so beside a named server that has a leader, only a cluster that expects that server counts.
+ * Returns the views that the peer ports gave. Outdated settings may name hosts that now serve an
+ * unrelated cluster. So if a server that the user has named has a leader, a port counts only if its
+ * list of members has the peer URL of a named server.
+ * @param own the views of the servers that the user has named
  */
 function relevantViews(own: readonly View[], ports: readonly PortFacts[]): View[] {
   const ownUrls = own.flatMap(({ members, memberId }) => {
@@ -111,8 +144,8 @@ function relevantViews(own: readonly View[], ports: readonly PortFacts[]): View[
   });
 }
 
-function areApart(one: View, other: View): boolean {
-  // Metrics do not tell the cluster's id.
+function areOfDifferentClusters(one: View, other: View): boolean {
+  // A view that was derived from metrics has no cluster id. Assume that it has the other view's.
   const clusterId = one.clusterId || other.clusterId;
   const views = [one, other].map((view) => ({
     clusterId: view.clusterId || clusterId,
@@ -123,10 +156,13 @@ function areApart(one: View, other: View): boolean {
   return groupByCluster(views).length > 1;
 }
 
-/** Returns a view of the cluster that has the most running members, with a list if one has it. */
-function mainView(views: readonly View[]): View | undefined {
+/**
+ * Returns a view of the cluster that has the most running members. Among the views of that cluster,
+ * it prefers one with a list of members.
+ */
+function majorityView(views: readonly View[]): View | undefined {
   const running = (view: View) => {
-    const fellows = views.filter((other) => !areApart(view, other));
+    const fellows = views.filter((other) => !areOfDifferentClusters(view, other));
     const isListed = ({ memberId }: View) =>
       view.members?.some(({ id }) => id === memberId) ?? true;
     return new Set(fellows.filter(isListed).map(({ memberId }) => memberId)).size;
@@ -135,13 +171,17 @@ function mainView(views: readonly View[]): View | undefined {
   const [best] = views.toSorted(
     (a, b) =>
       running(b) - running(a) ||
-      // A member that came back alone has a leader sooner than what is left of its old cluster.
-      (areApart(a, b) ? size(b) - size(a) : 0) ||
+      // In a tie, prefer the cluster with more members to the one with a leader. A member that
+      // restarts as a cluster of its own elects itself at once, while the rest of its old cluster
+      // may have no leader.
+      (areOfDifferentClusters(a, b) ? size(b) - size(a) : 0) ||
       Number(Boolean(b.leaderId)) - Number(Boolean(a.leaderId)) ||
       (b.revision ?? -1) - (a.revision ?? -1),
   );
   if (best === undefined || best.members !== undefined) return best;
-  return views.find((view) => view.members !== undefined && !areApart(best, view)) ?? best;
+  return (
+    views.find((view) => view.members !== undefined && !areOfDifferentClusters(best, view)) ?? best
+  );
 }
 
 /**
@@ -154,6 +194,7 @@ async function askMember(
 ): Promise<readonly ExaminedServer[]> {
   const isPlain = (url: string) => url.startsWith('http://');
   const isSecure = (url: string) => url.startsWith('https://') || (access.tls && !isPlain(url));
+  // If the user connects only with TLS, do not send the password to an advertised http:// URL.
   const wantsTls = access.hasLogin && endpoints.length > 0 && endpoints.every(isSecure);
   const urls = wantsTls ? clientUrls.filter((url) => !isPlain(url)) : clientUrls;
   if (urls.length === 0 && clientUrls.length > 0) {

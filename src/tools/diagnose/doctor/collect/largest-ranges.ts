@@ -1,3 +1,9 @@
+/**
+ * Estimates which key prefixes take the most space, so that a verdict about a full database or
+ * about large reads can name them. It reads only a bounded sample of the keys, because the member
+ * is already in trouble; `data du` reads them all.
+ */
+
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
 import { shownKey } from '../../../../base/shown-key.js';
 import type { CallOptions } from '../../../../client/caller.js';
@@ -10,7 +16,11 @@ import type { CurrentKeys, RangeFacts } from '../facts.js';
 const MAX_PREFIXES = 100;
 const MAX_SAMPLED_BYTES = 16 * 1024 * 1024;
 const MAX_SAMPLED_KEYS = 4096;
-/** Pages begin small and double, as long as the keys read so far suggest at most these bytes. */
+/**
+ * The size of the values is unknown at first, so the first page of a prefix is tiny. Each further
+ * page doubles the number of keys read, up to `MAX_PAGE_KEYS`, and up to as many keys of the average
+ * size so far as fit into `PAGE_BYTES`.
+ */
 const FIRST_PAGE_KEYS = 2;
 const MAX_PAGE_KEYS = 64;
 const PAGE_BYTES = 1024 * 1024;
@@ -52,7 +62,10 @@ class Sample {
     return this.#sizes.length;
   }
 
-  /** Assumes the median size for the other keys, so that one huge value does not multiply. */
+  /**
+   * Estimates the size of the keys that were not read. It uses the median size and not the mean, so
+   * that one huge value in the sample does not inflate the estimate.
+   */
   get unreadBytes(): number {
     const median = this.#sizes.toSorted((a, b) => a - b)[(this.sampledKeys - 1) >> 1] ?? 0;
     return median * (this.keys - this.sampledKeys);
@@ -89,6 +102,7 @@ export async function largestRanges(search: RangeSearch): Promise<FoundRanges> {
   const mayRead = (): boolean =>
     nodeClock.monotonicMillis() < deadline && sum(({ bytes }) => bytes) < MAX_SAMPLED_BYTES;
 
+  // First pass: jump from prefix to prefix, and read one page of each.
   let from: Buffer | undefined = ALL_KEYS.key;
   while (from !== undefined && samples.length < MAX_PREFIXES && mayRead()) {
     const prefix = await firstPrefix(from, search);
@@ -103,21 +117,17 @@ export async function largestRanges(search: RangeSearch): Promise<FoundRanges> {
     if (!rangeEnd.equals(ALL_KEYS.rangeEnd)) from = rangeEnd;
   }
 
+  // Second pass: read more pages of all prefixes in turn, as long as the bounds allow.
   const isOpen = ({ keys, sampledKeys }: Sample) => sampledKeys < Math.min(keys, MAX_SAMPLED_KEYS);
   while (mayRead() && samples.some(isOpen)) {
     for (const sample of samples.filter(isOpen)) if (mayRead()) await sample.readPage(search);
   }
 
+  // Scale the estimates down if together they exceed what the database can hold.
   const room = Math.max(0, search.usedBytes - sum(({ bytes }) => bytes));
-  const possible = Math.min(
-    1,
-    room /
-      Math.max(
-        1,
-        sum(({ unreadBytes }) => unreadBytes),
-      ),
-  );
-  const bytesOf = ({ bytes, unreadBytes }: Sample) => bytes + Math.floor(possible * unreadBytes);
+  const estimatedBytes = sum(({ unreadBytes }) => unreadBytes);
+  const scale = Math.min(1, room / Math.max(1, estimatedBytes));
+  const bytesOf = ({ bytes, unreadBytes }: Sample) => bytes + Math.floor(scale * unreadBytes);
   const ranges = samples.map((sample): RangeFacts => {
     const { prefix, keys, sampledKeys } = sample;
     return { prefix: shownKey(prefix), keys, bytes: bytesOf(sample), sampledKeys };

@@ -2,10 +2,16 @@ import { errorText } from '../../../../client/errors.js';
 import { isUnanswered } from '../../../../client/unanswered.js';
 import { isEtcdError } from '../../../../protocol/proto/errors.js';
 
-/** Collects what could not be examined. */
+/**
+ * Collects what the doctor could not examine. The report lists these as "Not examined", so that "No
+ * problem found" does not claim more than was checked.
+ */
 export class Omissions {
   readonly all: string[] = [];
-  /** Those that the server could have told: the answer did not arrive, or the user may not ask. */
+  /**
+   * The omissions that make the examination incomplete: an answer did not arrive, or the user lacks
+   * a permission. The others are expected, such as the hashes of a large database.
+   */
   readonly failures: string[] = [];
 
   add(text: string, isFailure = false): void {

@@ -1,3 +1,9 @@
+/**
+ * Probes the peer, client and metrics ports of members with plain HTTP requests, without a login.
+ * This works where a gRPC client gets nothing, and tells a closed port from a firewall, another
+ * program, a certificate that is refused, or a member of another cluster.
+ */
+
 import type { X509Certificate } from 'node:crypto';
 import { errorMessage } from '../../../../base/errors.js';
 import { hostAddresses } from '../../../../base/platform/network/host-addresses.js';
@@ -22,7 +28,10 @@ import { memberIdOf, parseMetrics, total } from '../metrics.js';
 import { isWildcard, urlParts, urlText } from '../urls.js';
 import type { PeerIdentity } from './settings/examine-settings.js';
 
-/** A list of members comes from an unverified server, and must not make the doctor a scanner. */
+/**
+ * The most addresses that one examination probes. Lists of members come from servers that are not
+ * verified, and a long list must not turn the doctor into a port scanner.
+ */
 const MAX_PORTS = 128;
 const MAX_BANNER_CHARACTERS = 60;
 
@@ -31,7 +40,10 @@ export interface SurveyOptions {
   readonly environment: Environment;
   /** Whether an address without a scheme is expected to speak TLS. */
   readonly expectsTls: boolean;
-  /** Presented at peer ports only. The user's own certificate and password go to no port from here. */
+  /**
+   * A member's peer certificate, which is presented at peer ports only. The survey never sends the
+   * user's own certificate or password.
+   */
   readonly identity: PeerIdentity | undefined;
 }
 
@@ -75,14 +87,7 @@ export class PortSurvey {
       probePort(endpoint, path, { cert: identity?.cert, key: identity?.key }, remaining());
 
     const path = role === 'metrics' ? '/metrics' : '/version';
-    let [endpoint, probe] = [named, await get(named, path)];
-    if (mayUseOtherProtocol(probe, named)) {
-      const other = { ...named, secure: !named.secure };
-      const second = await get(other, path);
-      if (second.chain.length > 0 || (named.secure && (second.response || bannerOf(second)))) {
-        [endpoint, probe] = [other, second];
-      }
-    }
+    const { endpoint, probe } = await probeWithOrWithoutTls(named, (each) => get(each, path));
     const facts: PortFacts = {
       url,
       role,
@@ -100,7 +105,27 @@ export class PortSurvey {
   }
 }
 
-/** Each side ends the connection when the other one uses TLS and it does not. */
+/**
+ * Probes a port with the protocol that its URL names. If the result suggests that the port speaks
+ * the other one, TLS in place of plain HTTP or the reverse, probes it again with that.
+ */
+async function probeWithOrWithoutTls(
+  endpoint: Endpoint,
+  get: (endpoint: Endpoint) => Promise<Probe>,
+): Promise<{ readonly endpoint: Endpoint; readonly probe: Probe }> {
+  const probe = await get(endpoint);
+  if (!mayUseOtherProtocol(probe, endpoint)) return { endpoint, probe };
+  const other = { ...endpoint, secure: !endpoint.secure };
+  const second = await get(other);
+  const speaksTls = second.chain.length > 0;
+  const speaksPlain = endpoint.secure && (second.response || bannerOf(second));
+  return speaksTls || speaksPlain ? { endpoint: other, probe: second } : { endpoint, probe };
+}
+
+/**
+ * Whether a probe may have failed because only one side used TLS. The server then either ends the
+ * connection without a certificate or a greeting, or answers the plain request with status 400.
+ */
 function mayUseOtherProtocol(probe: Probe, { secure }: Endpoint): boolean {
   const { isAccepted, error, chain, response } = probe;
   if (!secure && response?.status === 400) return true;
@@ -113,20 +138,28 @@ function bannerOf({ error }: Probe): string | undefined {
   return /^[ -~]{3,}$/.test(line) ? line.slice(0, MAX_BANNER_CHARACTERS) : undefined;
 }
 
-function answerOf(probe: Probe, role: PortFacts['role']): Omit<PortFacts, 'url' | 'role'> {
+type PortAnswer = Omit<PortFacts, 'url' | 'role'>;
+
+/** Decides from a probe what is behind a port. */
+function answerOf(probe: Probe, role: PortFacts['role']): PortAnswer {
   const { isAccepted, response, error } = probe;
-  if (!isAccepted) {
-    if (error?.code === 'ECONNREFUSED' || error?.code === 'ENOENT') return { state: 'closed' };
-    const isName = error?.code === 'ENOTFOUND' || error?.code === 'EAI_AGAIN';
-    return { state: isName ? 'unresolved' : 'unreachable' };
-  }
-  if (response === undefined) {
-    if (error === undefined) return { state: 'silent' };
-    const banner = bannerOf(probe);
-    if (banner !== undefined) return { state: 'foreign', detail: banner };
-    const alert = isTlsAlert(error) ? /_ALERT_(.*)/.exec(error.code ?? '')?.[1] : undefined;
-    return { state: 'open', detail: alert?.toLowerCase().replaceAll('_', ' ') };
-  }
+  if (!isAccepted) return { state: stateOfFailedConnection(error?.code) };
+  if (response !== undefined) return answerOfResponse(response, role);
+  if (error === undefined) return { state: 'silent' };
+  const banner = bannerOf(probe);
+  if (banner !== undefined) return { state: 'foreign', detail: banner };
+  const alert = isTlsAlert(error) ? /_ALERT_(.*)/.exec(error.code ?? '')?.[1] : undefined;
+  return { state: 'open', detail: alert?.toLowerCase().replaceAll('_', ' ') };
+}
+
+function stateOfFailedConnection(code: string | undefined): PortFacts['state'] {
+  if (code === 'ECONNREFUSED' || code === 'ENOENT') return 'closed';
+  if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') return 'unresolved';
+  return 'unreachable';
+}
+
+/** Recognizes etcd by its answer to `/version` or `/metrics`. */
+function answerOfResponse(response: ProbeResponse, role: PortFacts['role']): PortAnswer {
   const { status, headers, body } = response;
   const version = /"etcdserver": ?"([\w.+-]{1,40})"/.exec(body)?.[1];
   if (version !== undefined) return { state: 'etcd', version };
@@ -143,12 +176,16 @@ function answerOf(probe: Probe, role: PortFacts['role']): Omit<PortFacts, 'url' 
   return { state: 'foreign', detail: server ?? `HTTP status ${status}` };
 }
 
+/**
+ * Reads the answer to `/members`, which etcd serves at its peer ports but not at its client ports.
+ */
 function membershipIn(response: ProbeResponse | undefined): Partial<PortFacts> {
   if (response?.status === 404) return { isClientPort: true };
   const clusterId = response?.headers['x-etcd-cluster-id'];
   if (response?.status !== 200 || typeof clusterId !== 'string') return {};
   try {
-    // A member's object has no other object in it, and `decodeMember` keeps the 64 bits of its id.
+    // `JSON.parse` would round the 64-bit ids. So cut the list into the text of each member, which
+    // has no nested objects, and let `decodeMember` parse that.
     const members = (response.body.match(/\{(?:[^{}"]|"(?:[^"\\]|\\.)*")*\}/g) ?? []).map(
       (text) => {
         const { id, name, peerUrls, clientUrls, isLearner } = decodeMember(text);
@@ -163,6 +200,7 @@ function membershipIn(response: ProbeResponse | undefined): Partial<PortFacts> {
   }
 }
 
+/** Describes and verifies the certificate that a port has presented. */
 function certificateOf(
   { chain }: Probe,
   { target }: Endpoint,
@@ -180,6 +218,7 @@ function certificateOf(
         verifyCertificate(leaf, others, { ...demands, nowMillis: nodeClock.wallMillis() }),
       );
     };
+    // Trusting the certificate itself leaves only the flaws that do not depend on its issuer.
     const itself = new CertificatePool([leaf]);
     const roots = identity?.ca && parseTrustedCertificates(identity.ca).pool;
     return {

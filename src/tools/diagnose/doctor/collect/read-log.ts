@@ -1,3 +1,9 @@
+/**
+ * Reads the end of a member's log (`doctor --log`), and picks out the lines that tell of trouble,
+ * and the member's name, id and version. The log may be in any of etcd's formats, and may have
+ * passed through the journal, Docker or a container runtime.
+ */
+
 import type { Readable } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
@@ -7,20 +13,30 @@ import { withoutSecrets } from './settings/secrets.js';
 
 /** Only this much of the end of a log is read. */
 export const LOG_TAIL_BYTES = 2 * 1024 * 1024;
-/** A pipe that has not ended by then, such as that of `journalctl -f`, is judged as far as it came. */
+/**
+ * A pipe such as that of `journalctl -f` never ends. After this time, the doctor uses what it has
+ * read.
+ */
 const MAX_READ_MILLIS = 10_000;
-/** etcd's line with its whole configuration has about 3 kB. */
+/** Longer lines are cut. etcd's line with its whole configuration has about 3 kB, and fits. */
 const MAX_LINE_CHARACTERS = 16 * 1024;
-/** Only this much of a message is searched, and only the first part of it is shown. */
+/** How much of a message is compared with the patterns. */
 const MAX_SEARCHED_CHARACTERS = 2000;
+/** How much of a message the report shows. */
 const MAX_SHOWN_CHARACTERS = 300;
 
 const START = /^Running: ?$|etcd Version: |^starting an etcd server/;
 const READY = /ready to serve client requests/;
 const FATAL = /\bpanic: |\bfatal error: |\d [CF] \| /;
-/** The line of a library or of systemd, or etcd 3.4's plain format. */
+/**
+ * Recognizes a line that is not JSON as one about etcd: from Raft, systemd or etcd 3.4's text
+ * format.
+ */
 const PLAIN_ETCD = /\betcd|\braft\b|\d [A-Z] \| /;
-/** These lines quote settings or requests, in which any text may stand. */
+/**
+ * Matches lines that quote settings or requests. A key or a value in them could look like any error
+ * message, so these lines are not searched for trouble.
+ */
 const QUOTING = /environment variable (?!is shadowed)|took too long|^trace\[|request stats/;
 
 export interface LogTail {
@@ -42,7 +58,7 @@ export async function tailOf(stream: Readable): Promise<LogTail> {
       chunks.push(Buffer.from(chunk));
       bytes += chunk.length;
       if (bytes > 4 * LOG_TAIL_BYTES) [chunks, bytes] = [[tail()], LOG_TAIL_BYTES];
-      // A stream that always has data at hand would keep the timer waiting.
+      // Check the time here too: a stream that always has data can keep the timer from firing.
       if (nodeClock.monotonicMillis() > end) resolve(false);
     });
   }).finally(() => {
@@ -52,7 +68,10 @@ export async function tailOf(stream: Readable): Promise<LogTail> {
   return { text: textOf(tail()), hasEnded };
 }
 
-/** A tail has no byte order mark, so the UTF-16 of PowerShell is recognized by its zeros. */
+/**
+ * Decodes the end of a log. PowerShell writes redirected output in UTF-16, and the byte order mark
+ * is not in the tail, so that encoding is recognized by the zero byte of the last character.
+ */
 function textOf(bytes: Buffer): string {
   const isWide = bytes.length % 2 === 0 && bytes.at(-1) === 0 && bytes.at(-2) !== 0;
   return bytes.toString(isWide ? 'utf16le' : 'utf8');
@@ -84,7 +103,8 @@ export function logFacts(source: string, tail: LogTail, secrets: readonly string
     if (READY.test(text)) events.clear();
     const kind = kindOf(text, line);
     if (kind === undefined) continue;
-    // The trouble of an earlier run counts only as long as the last one has had none.
+    // This is the first trouble since a restart, and it replaces that of the earlier run. Until now
+    // the earlier trouble was kept, because a log may end just after a start.
     if (hasRestarted) events.clear();
     hasRestarted = false;
     const shown = withoutSecrets(text, secrets);
@@ -103,7 +123,7 @@ function kindOf(text: string, { isFatal, fields }: LogLine): string | undefined 
     return undefined;
   }
   const known = Object.entries(LOG_MESSAGES).find(([, pattern]) => pattern.test(text))?.[0];
-  // etcd looks for files that need not exist, and says so.
+  // etcd also logs missing files that are optional, but only at the level "info".
   const isChatter = known === 'missing-file' && (fields.level === 'info' || / I \| /.test(text));
   return isChatter ? undefined : (known ?? (isFatal ? 'fatal' : undefined));
 }
@@ -138,6 +158,7 @@ function objectIn(text: string): LogLine['fields'] | undefined {
   }
 }
 
+/** Returns the member's id, name and version, as far as a line has them in a plausible form. */
 function identityIn({ text, fields }: LogLine) {
   const valid = (value: unknown, pattern: RegExp) =>
     typeof value === 'string' && pattern.test(value) ? value : undefined;

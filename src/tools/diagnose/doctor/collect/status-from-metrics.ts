@@ -1,3 +1,8 @@
+/**
+ * Derives a member's status and the list of members from its metrics, which need no login. The
+ * doctor falls back on this when the gRPC calls for them fail.
+ */
+
 import type { MemberFacts, ServerStatus } from '../facts.js';
 import { labelOf, memberIdOf, type Samples, total } from '../metrics.js';
 

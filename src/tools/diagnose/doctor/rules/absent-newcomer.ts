@@ -4,7 +4,11 @@ import { setSteps, startStep } from '../settings-advice.js';
 import { hasLeader, isExplained, listText, type Subject, subjectsOf } from '../subjects.js';
 import type { Step, SymptomRule } from '../verdict.js';
 
-/** Reports a cluster that `member add` has cost its majority, because the new member never came. */
+/**
+ * Reports a cluster that lost its majority through `member add`, because the new member never
+ * started. For example, adding a second member to a cluster of one makes both necessary for a
+ * majority. The mistake cannot be undone with `member remove`, which needs that majority too.
+ */
 export const absentNewcomer: SymptomRule = (facts, causes) => {
   const voters = subjectsOf(facts).filter(({ member }) => member?.isLearner === false);
   const absent = voters.filter(({ member, condition }) => {
@@ -13,6 +17,7 @@ export const absentNewcomer: SymptomRule = (facts, causes) => {
   const started = voters.filter((each) => !absent.includes(each));
   const survivor = started.find(({ settings, directory }) => settings ?? directory) ?? started[0];
   if (absent.length === 0 || survivor?.member === undefined) return [];
+  // The members that have started are a majority by themselves, so the new one is not needed.
   if (2 * started.length > voters.length || hasLeader(facts)) return [];
   if (absent.some((each) => isExplained(each, causes)) || survivor.directory?.damage.length)
     return [];
@@ -44,6 +49,10 @@ export const absentNewcomer: SymptomRule = (facts, causes) => {
   ];
 };
 
+/**
+ * Returns the steps that restart `survivor` with `--force-new-cluster`, which drops all other
+ * members from its list, and that take the flag out again afterwards.
+ */
 function forceSteps(survivor: Subject, member: MemberFacts): readonly Step[] {
   const { name, settings, directory, condition } = survivor;
   const [force] = setSteps(survivor, 'force-new-cluster', 'true');

@@ -1,6 +1,13 @@
-import { clusterCommand, serverName } from '../advice.js';
+/**
+ * The doctor's rules for a member that runs, but cannot be reached at its URLs: it listens at
+ * another address or with another scheme, its machine has a new address, or a firewall or DNS is in
+ * the way.
+ */
+
+import { clusterCommand } from '../advice.js';
 import type { Facts, PortFacts } from '../facts.js';
 import { knownMembers } from '../member-settings.js';
+import { serverName } from '../member-state.js';
 import { initialCluster, settingOf, settingText, urlsOf } from '../settings.js';
 import { setSteps, startStep } from '../settings-advice.js';
 import type { SettingsFacts } from '../start-facts.js';
@@ -19,7 +26,10 @@ import type { Step, Verdict } from '../verdict.js';
 
 const DEFAULT_LISTEN_URLS = { peer: 'http://localhost:2380', client: 'http://localhost:2379' };
 
-/** Whether a member runs, and is not in touch with all others that run. */
+/**
+ * Whether a member of a cluster of several runs, but has no leader or lacks a connection to another
+ * running member.
+ */
 export function isCutOff(facts: Facts, subject: Subject): boolean {
   const { condition, settings } = subject;
   const size = knownMembers(facts).length || initialCluster(settings).length;
@@ -27,6 +37,7 @@ export function isCutOff(facts: Facts, subject: Subject): boolean {
   return condition !== 'serving' || serversWithoutLink(facts, subject).length > 0;
 }
 
+/** Returns the line of evidence that names the members without a connection to this one, if any. */
 export function linkTexts(facts: Facts, subject: Subject): readonly string[] {
   const names = serversWithoutLink(facts, subject).map((server) => serverName(facts, server));
   if (names.length === 0) return [];
@@ -46,14 +57,17 @@ export const wrongPeerAddress: SubjectRule = (subject, facts) => {
   if (port === undefined || ports.some(isRight)) return [];
   if (isMemberPort(facts, port)) return [otherScheme(subject, port, facts)];
   const { settings } = subject;
-  const misplaced = settings?.isOfThisMachine && elsewhere(subject, settings, port, facts);
-  return misplaced ? [misplaced] : unreachable(subject, port, facts);
+  const misplaced = settings?.isOfThisMachine && wrongListenAddress(subject, settings, port, facts);
+  return misplaced ? [misplaced] : blockedPeerPort(subject, port, facts);
 };
 
 function hasOtherScheme({ url, isTls }: PortFacts): boolean {
   return isTls !== undefined && isTls !== /^(https|unixs):/.test(url);
 }
 
+/**
+ * Returns the step that changes a member's peer URLs in the cluster, through members with a leader.
+ */
 function updateSteps(subject: Subject, urls: readonly string[], facts: Facts): readonly Step[] {
   const words = ['member', 'update', subject.member?.id ?? 'ID', `--peer-urls=${urls.join()}`];
   const others = facts.servers.filter(
@@ -63,12 +77,16 @@ function updateSteps(subject: Subject, urls: readonly string[], facts: Facts): r
   return [{ text: `Tell the cluster the new URL of ${subject.name}`, command }];
 }
 
+/**
+ * Returns the verdict for a member that speaks TLS at an `http://` peer URL, or plain HTTP at an
+ * `https://` one. The advice either changes the URL in the cluster, or changes the member back.
+ */
 function otherScheme(subject: Subject, { url, isTls }: PortFacts, facts: Facts): Verdict {
   const { name, settings } = subject;
   const withScheme = (text: string, scheme: string) => text.replace(/\bhttps?:/g, `${scheme}:`);
   const listened = settingOf(settings, 'listen-peer-urls');
   const expected = isTls ? 'http' : 'https';
-  const back = [
+  const changeBack = [
     ...setSteps(subject, 'listen-peer-urls', withScheme(listened?.value ?? url, expected)),
     ...setSteps(subject, 'initial-advertise-peer-urls', subject.peerUrls.join()),
     ...(isTls || settingOf(settings, 'peer-cert-file') || settingOf(settings, 'peer-auto-tls')
@@ -80,7 +98,7 @@ function otherScheme(subject: Subject, { url, isTls }: PortFacts, facts: Facts):
         ]),
     startStep(subject, 'restart'),
   ];
-  // The others can only dial it with TLS if they have certificates themselves.
+  // The other members can switch to an https:// URL only if they have peer certificates themselves.
   const othersUseTls = knownMembers(facts).some(({ peerUrls }) =>
     peerUrls.some((each) => each.startsWith('https:')),
   );
@@ -89,10 +107,11 @@ function otherScheme(subject: Subject, { url, isTls }: PortFacts, facts: Facts):
     id: 'scheme-differs',
     title: `${name} ${isTls ? 'speaks TLS (https)' : 'speaks plain HTTP without TLS'} at its peer port, but the other members dial ${url}`,
     evidence: [...(listened ? [settingText(listened)] : []), ...linkTexts(facts, subject)],
-    next: mayUpdate ? updateSteps(subject, [withScheme(url, 'https')], facts) : back,
+    next: mayUpdate ? updateSteps(subject, [withScheme(url, 'https')], facts) : changeBack,
   };
 }
 
+/** Returns the URLs at which a member listens; undefined if they are known only at its start. */
 function listenedUrls(
   settings: SettingsFacts,
   side: 'peer' | 'client',
@@ -110,6 +129,7 @@ function listenUrlFor(url: string, { hosts }: SettingsFacts): string {
   return urlText({ ...parts, host: (isLocal && addresses[0]) || '0.0.0.0' });
 }
 
+/** Returns the verdict for a member whose `--listen-*-urls` do not include the address of `url`. */
 function listenVerdict(
   subject: Subject,
   settings: SettingsFacts,
@@ -120,7 +140,7 @@ function listenVerdict(
   const setting = settingOf(settings, name);
   const listened = listenedUrls(settings, side) ?? [];
   const wanted = listenUrlFor(url, settings);
-  // Clients on the machine may rely on the present addresses.
+  // Keep the present client addresses, because clients on the same machine may use them.
   const kept =
     side === 'client' && setting ? listened.filter((each) => !receives(wanted, each, {})) : [];
   return {
@@ -131,48 +151,73 @@ function listenVerdict(
   };
 }
 
-function elsewhere(
+/**
+ * Looks in a member's settings for the reason why it is not at `url`, the peer URL that the cluster
+ * has for it. Returns undefined if the settings show none.
+ */
+function wrongListenAddress(
   subject: Subject,
   settings: SettingsFacts,
   { url }: PortFacts,
   facts: Facts,
 ): Verdict | undefined {
-  const listened = listenedUrls(settings, 'peer');
-  const isReceived = (each: string) =>
-    listened?.some((own) => receives(own, each, settings.hosts)) ?? true;
+  return movedMember(subject, settings, url, facts) ?? notListening(subject, settings, url, facts);
+}
+
+/** Reports a member that runs at a new peer URL, of which the cluster was never told. */
+function movedMember(
+  subject: Subject,
+  settings: SettingsFacts,
+  url: string,
+  facts: Facts,
+): Verdict | undefined {
   const advertised = urlsOf(settings, 'initial-advertise-peer-urls');
   const hasMoved =
     advertised.length > 0 &&
     advertised.every((own) => !isSameUrl(own, url, settings.hosts)) &&
     portsAt(facts, 'peer', advertised).some((port) => isMemberPort(facts, port));
-  if (
-    hasMoved &&
-    (hasLeader(facts) || settings.hosts[urlParts(url)?.host ?? '']?.isLocal === false)
-  ) {
-    const written = settingOf(settings, 'initial-advertise-peer-urls');
-    const text = `That needs a majority. If it has none, give the members their old addresses back, or restore a snapshot on all with their new URLs`;
-    return {
-      id: 'peer-url-differs',
-      title: `${subject.name} has moved to ${advertised.join()}, but the other members still dial its old peer URL, ${url}`,
-      evidence: [
-        ...(written ? [settingText(written)] : []),
-        'that setting counts only at the first start',
-        ...linkTexts(facts, subject),
-      ],
-      next: [...updateSteps(subject, advertised, facts), ...(hasLeader(facts) ? [] : [{ text }])],
-    };
-  }
-  if (isReceived(url)) return undefined;
-  // Behind NAT the two addresses differ by design, and with nobody to connect, nothing shows more.
-  const isLoopback = listened?.every((own) =>
+  // Changing the URL in the cluster needs a leader. Without one it is easier to listen at the old
+  // address again, unless the machine no longer has that address.
+  const isOldAddressGone = settings.hosts[urlParts(url)?.host ?? '']?.isLocal === false;
+  if (!hasMoved || !(hasLeader(facts) || isOldAddressGone)) return undefined;
+  const written = settingOf(settings, 'initial-advertise-peer-urls');
+  const text = `That needs a majority. If it has none, give the members their old addresses back, or restore a snapshot on all with their new URLs`;
+  return {
+    id: 'peer-url-differs',
+    title: `${subject.name} has moved to ${advertised.join()}, but the other members still dial its old peer URL, ${url}`,
+    evidence: [
+      ...(written ? [settingText(written)] : []),
+      'that setting counts only at the first start',
+      ...linkTexts(facts, subject),
+    ],
+    next: [...updateSteps(subject, advertised, facts), ...(hasLeader(facts) ? [] : [{ text }])],
+  };
+}
+
+/** Reports a member whose `--listen-peer-urls` do not receive the connections to its peer URL. */
+function notListening(
+  subject: Subject,
+  settings: SettingsFacts,
+  url: string,
+  facts: Facts,
+): Verdict | undefined {
+  const listened = listenedUrls(settings, 'peer');
+  if (listened === undefined || listened.some((own) => receives(own, url, settings.hosts)))
+    return undefined;
+  // Behind NAT, a member rightly listens at another address than it advertises. If no other member
+  // runs, no failed connection shows that the difference is a fault, so it is not reported.
+  const listensAtLoopback = listened.every((own) =>
     /^(127\.|localhost$|::1$)/.test(urlParts(own)?.host ?? ''),
   );
-  const isAlone = subjectsOf(facts).every(
+  const mayBeBehindNat =
+    !listensAtLoopback && settings.hosts[urlParts(url)?.host ?? '']?.isLocal !== true;
+  const runsAlone = subjectsOf(facts).every(
     (each) => each.name === subject.name || each.condition === 'stopped',
   );
-  if (isAlone && !isLoopback && settings.hosts[urlParts(url)?.host ?? '']?.isLocal !== true)
-    return undefined;
+  if (runsAlone && mayBeBehindNat) return undefined;
+
   const verdict = listenVerdict(subject, settings, 'peer', url);
+  // Members are usually set up alike, so others with closed peer ports probably have the same fault.
   const alike = subjectsOf(facts).filter((each) => {
     const ports = portsAt(facts, 'peer', each.peerUrls);
     const isClosed = ports.length > 0 && ports.every(({ state }) => state === 'closed');
@@ -191,63 +236,79 @@ function elsewhere(
   };
 }
 
-function unreachable(subject: Subject, port: PortFacts, facts: Facts): readonly Verdict[] {
-  const { name, condition } = subject;
-  const { url, state, detail, isClientPort } = port;
-  const others = subjectsOf(facts).filter(
-    (each) => each.name !== name && each.condition !== 'stopped',
-  );
-  // If a member that the others reach looks the same from here, the view from here says nothing.
-  const isViewBlocked = others.some((each) => {
-    const looksSame = portsAt(facts, 'peer', each.peerUrls).some((other) => other.state === state);
-    return looksSame && !isCutOff(facts, each);
-  });
-  const isConfirmed =
-    condition === 'waiting' ? others.length > 0 : serversWithoutLink(facts, subject).length > 0;
-  const isReached =
-    condition === 'waiting' &&
-    serversWithoutLink(facts, subject).length === 0 &&
-    others.some(({ server }) => server?.metrics);
-  if (!isConfirmed || isReached || (isViewBlocked && !isClientPort)) return [];
-  const { host = url, port: number } = urlParts(url) ?? {};
-  const listen = `Let ${name} listen there (--listen-peer-urls), and open the port ${number} in firewalls between the members`;
-  const [problem, text] = isClientPort
-    ? [`${url} is a client port`, 'Correct the peer URL with `etcdkit member update`']
-    : state === 'closed'
-      ? [`nothing listens at ${url}, or a firewall refuses it`, listen]
-      : state === 'unreachable'
-        ? [
-            `packets to ${url} are dropped, as by a firewall`,
-            `Open the port ${number} of ${host} for the other members`,
-          ]
-        : state === 'unresolved'
-          ? [
-              `the name ${host} does not resolve`,
-              `Let ${host} resolve on all members' machines, by DNS or /etc/hosts`,
-            ]
-          : state === 'foreign'
-            ? [`another program answers at ${url}, as ${detail}`, listen]
-            : [];
-  if (problem === undefined || text === undefined) return [];
+/** Reports what the doctor found at a member's peer URL in place of the member. */
+function blockedPeerPort(subject: Subject, port: PortFacts, facts: Facts): readonly Verdict[] {
+  const obstacle = obstacleAt(port, subject.name);
+  if (obstacle === undefined || !isBlockedForMembersToo(subject, port, facts)) return [];
+  const withSettings: Step = {
+    text: 'With its settings, on its machine, the doctor names the line to change',
+    command: 'etcdkit doctor --settings=FILE',
+    optional: true,
+  };
   return [
     {
       id: 'peer-unreachable',
-      title: `${name} runs, but the other members cannot reach it: ${problem}`,
+      title: `${subject.name} runs, but the other members cannot reach it: ${obstacle.problem}`,
       evidence: linkTexts(facts, subject),
-      next: [
-        { text },
-        ...(subject.settings
-          ? []
-          : [
-              {
-                text: `With its settings, on its machine, the doctor names the line to change`,
-                command: 'etcdkit doctor --settings=FILE',
-                optional: true as const,
-              },
-            ]),
-      ],
+      next: [{ text: obstacle.remedy }, ...(subject.settings ? [] : [withSettings])],
     },
   ];
+}
+
+/**
+ * Whether the other members fail to reach a peer port as the doctor does. A firewall often lets only
+ * members through, so the doctor's own failure proves nothing.
+ */
+function isBlockedForMembersToo(subject: Subject, port: PortFacts, facts: Facts): boolean {
+  const others = subjectsOf(facts).filter(
+    (each) => each.name !== subject.name && each.condition !== 'stopped',
+  );
+  // If the port of a well-connected member looks the same from here, the fault is on the way from
+  // this machine. That does not apply to a port that has answered as a client port.
+  const isDoctorBlocked = others.some((each) => {
+    const looksSame = portsAt(facts, 'peer', each.peerUrls).some(
+      ({ state }) => state === port.state,
+    );
+    return looksSame && !isCutOff(facts, each);
+  });
+  if (isDoctorBlocked && !port.isClientPort) return false;
+  const lacksLinks = serversWithoutLink(facts, subject).length > 0;
+  if (subject.condition !== 'waiting') return lacksLinks;
+  // The member has no leader although others run. That is evidence enough, unless the metrics of
+  // the others show that they are connected to it.
+  const isConnected = !lacksLinks && others.some(({ server }) => server?.metrics);
+  return others.length > 0 && !isConnected;
+}
+
+/** Says what is in the way at a peer port; undefined if the port's state shows no obstacle. */
+function obstacleAt(
+  { url, state, detail, isClientPort }: PortFacts,
+  name: string,
+): { readonly problem: string; readonly remedy: string } | undefined {
+  if (isClientPort) {
+    const remedy = 'Correct the peer URL with `etcdkit member update`';
+    return { problem: `${url} is a client port`, remedy };
+  }
+  const { host = url, port } = urlParts(url) ?? {};
+  const listen = `Let ${name} listen there (--listen-peer-urls), and open the port ${port} in firewalls between the members`;
+  switch (state) {
+    case 'closed':
+      return { problem: `nothing listens at ${url}, or a firewall refuses it`, remedy: listen };
+    case 'unreachable':
+      return {
+        problem: `packets to ${url} are dropped, as by a firewall`,
+        remedy: `Open the port ${port} of ${host} for the other members`,
+      };
+    case 'unresolved':
+      return {
+        problem: `the name ${host} does not resolve`,
+        remedy: `Let ${host} resolve on all members' machines, by DNS or /etc/hosts`,
+      };
+    case 'foreign':
+      return { problem: `another program answers at ${url}, as ${detail}`, remedy: listen };
+    default:
+      return undefined;
+  }
 }
 
 /** Reports a running member that does not listen at the client URL that it advertises. */

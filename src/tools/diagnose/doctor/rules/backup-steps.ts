@@ -1,17 +1,26 @@
+/**
+ * Shared by the rules for damaged members (`recovery.ts`, `repairs.ts`): decides whether any other
+ * member can still supply the data, and builds the steps that restore a backup if none can.
+ */
+
 import { addressOf } from '../../../../client/endpoint.js';
-import { answering, commandLine, initialClusterOf, nameOf } from '../advice.js';
+import { commandLine, initialClusterOf } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts, ServerFacts } from '../facts.js';
+import { answering, nameOf } from '../member-state.js';
 import type { Step } from '../verdict.js';
 
-/** Who could give a damaged member the state. Learners count, because they send it too. */
-export interface Sources {
+/**
+ * The members that could send a damaged member the state. Learners count, because they can send it
+ * too.
+ */
+export interface Donors {
   /** `none` if every member is known to be damaged; `intact` if one is known not to be. */
   readonly state: 'intact' | 'unknown' | 'none';
-  /** Empty if they are not known. */
+  /** All members of the cluster; empty if they are not known. */
   readonly members: readonly MemberFacts[];
 }
 
-/** Follows advice that needs another member, unless one is known to be intact. */
+/** The step to add after advice that needs an intact member, when none is known to be intact. */
 export const LAST_RESORT: Step = {
   text: 'If no other member is intact, none of this helps: run the doctor on the data directories of all members, to salvage one or restore a backup',
   optional: true,
@@ -19,8 +28,11 @@ export const LAST_RESORT: Step = {
 
 export const ALL_DAMAGED = 'every member of the cluster is damaged, so none can supply the state';
 
-/** @param clusterId undefined if no data directory of the cluster was read */
-export function sourcesIn(facts: Facts, clusterId: string | undefined): Sources {
+/**
+ * Finds out whether a cluster has an intact member.
+ * @param clusterId undefined if no data directory of the cluster was read
+ */
+export function donorsIn(facts: Facts, clusterId: string | undefined): Donors {
   const directories = facts.directories.filter((each) => each.clusterId === clusterId);
   // Members that stopped at different times may know different members.
   const listed = [...facts.members, ...directories.flatMap(({ members }) => members)];
@@ -62,7 +74,7 @@ export function restoreClusterStep(
   own: MemberFacts,
   members: readonly MemberFacts[],
 ): Step {
-  // A restore makes a voter of every member that it names.
+  // A restore makes a voter of every member that it names, so learners must be added afterwards.
   if (own.isLearner) {
     return { text: `Restore a backup on the voters, and add ${nameOf(own)} again as a learner` };
   }

@@ -1,7 +1,13 @@
+/**
+ * The doctor's rules for certificates that have expired or will soon, and the commands that renew
+ * them. Certificates that are refused for other reasons are in `peer-certificates.ts`.
+ */
+
 import { shellWord } from '../../../../base/shell-word.js';
 import type { CertificateFacts } from '../../../../protocol/tls/certificate-facts.js';
-import { answering, commandLine } from '../advice.js';
+import { commandLine } from '../advice.js';
 import type { Facts, ServerFacts } from '../facts.js';
+import { answering } from '../member-state.js';
 import { fileOf } from '../settings.js';
 import { forEachSubject, type Subject, subjectsOf } from '../subjects.js';
 import { shareAddress } from '../urls.js';
@@ -28,7 +34,9 @@ export const expiredCertificates: Rule = (facts) => {
   ];
 };
 
+/** Returns the verdict for the client certificate with which the doctor itself has connected. */
 function expiredLogin(certificate: CertificateFacts): Verdict {
+  // kubeadm always gives its authority for etcd this name.
   const kubeadm = certificate.issuer === 'CN=etcd-ca' ? 'kubeadm certs renew all' : undefined;
   return {
     id: 'certificate-expired',
@@ -44,6 +52,7 @@ function expiredLogin(certificate: CertificateFacts): Verdict {
   };
 }
 
+/** Reports a member whose file of trusted authorities has only expired certificates. */
 const expiredAuthorities: Rule = forEachSubject(({ name, settings }) => {
   const files = (settings?.files ?? []).filter(({ setting, certificates }) => {
     return setting.endsWith('ca-file') && certificates?.every(({ daysLeft }) => daysLeft < 0);
@@ -66,6 +75,7 @@ function certificateTexts({ subject, issuer, notAfter }: CertificateFacts): stri
   return [`valid until ${notAfter}`, `issued for ${subject} by ${issuer}`];
 }
 
+/** Reports certificates that expire within {@link WARNING_DAYS} days. */
 export const expiringCertificates: Rule = (facts) =>
   usedCertificates(facts).flatMap((used) => {
     const { daysLeft } = used.certificate;
@@ -111,7 +121,7 @@ function usedCertificates(facts: Facts): readonly UsedCertificate[] {
   };
   servers.forEach(add(false));
   peers.forEach(add(true));
-  // The files of a member that does not answer show what its ports would.
+  // A member that does not answer shows no certificate at its ports, so add those from its files.
   for (const subject of subjects) {
     for (const { setting, path, certificates: [certificate] = [] } of subject.settings?.files ??
       []) {
@@ -138,6 +148,7 @@ function expired(used: UsedCertificate): readonly Verdict[] {
 
 function verdict(id: string, title: string, used: UsedCertificate): readonly Verdict[] {
   const members = used.users.map(({ name }) => name);
+  // Only an expired certificate explains the trouble of the members that use it.
   const isCause = id === 'certificate-expired' && members.length > 0;
   const evidence = certificateTexts(used.certificate);
   return [{ id, title, evidence, next: renewal(used), ...(isCause && { members }) }];

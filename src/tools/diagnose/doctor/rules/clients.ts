@@ -1,6 +1,12 @@
+/**
+ * The doctor's rules for two kinds of clients that overload a server: one that reads huge ranges,
+ * and one that keeps opening watches. They need only metrics, and therefore work with etcd too.
+ * `noisy-client.ts` has the rules that need etcdkit's list of clients.
+ */
+
 import { humanizeBytes } from '../../../../base/go-format.js';
-import { answering, serverName } from '../advice.js';
 import type { ClientTraffic, ServerFacts } from '../facts.js';
+import { answering, serverName } from '../member-state.js';
 import { increase, type MetricsWindow, total } from '../metrics.js';
 import type { Rule, Step } from '../verdict.js';
 import { limitSteps } from './limit-steps.js';
@@ -50,8 +56,8 @@ export function mayReadMore({ metrics }: ServerFacts): boolean {
 }
 
 /**
- * Returns the number and size of the read responses. During a backup, the size of the read
- * responses is unknown and counts as 0.
+ * Returns the number, the total size and the average size of the responses to reads. The metric for
+ * bytes also counts a snapshot that is being sent, so during a backup the sizes are given as 0.
  */
 function reads(metrics: MetricsWindow): {
   readonly bytes: number;

@@ -1,5 +1,5 @@
-import { answering, serverName } from '../advice.js';
 import type { ClockOffset, Facts } from '../facts.js';
+import { answering, serverName } from '../member-state.js';
 import type { Rule } from '../verdict.js';
 
 /**
@@ -51,6 +51,7 @@ function clocksOf(facts: Facts): { readonly name: string; readonly offset: Clock
   return [{ name: 'this machine', offset: { min: 0, max: 0 } }, ...servers];
 }
 
+/** Returns the least difference that two clocks can have, given the bounds of their offsets. */
 function distance(one: ClockOffset, other: ClockOffset): number {
   return Math.max(one.min - other.max, other.min - one.max, 0);
 }

@@ -1,6 +1,12 @@
-import { answering, nameOf, rejoinSteps } from '../advice.js';
-import type { Facts, MemberFacts, ServerFacts } from '../facts.js';
-import { isDown } from '../member-state.js';
+/**
+ * The doctor's rules for members whose data does not belong to the cluster: a member that has
+ * become a cluster of its own, one that got a copy of another member's directory, and one that was
+ * restored from a snapshot while the others went on.
+ */
+
+import type { Facts, MemberFacts, PortFacts, ServerFacts } from '../facts.js';
+import { answering, isDown, nameOf } from '../member-state.js';
+import { rejoinSteps } from '../rejoin-steps.js';
 import {
   forEachSubject,
   hasLeader,
@@ -16,7 +22,7 @@ import { replacementSteps } from './recovery.js';
 
 /** Reports members and endpoints that belong to another cluster than most of those that run. */
 export const otherClusters: Rule = (facts) => {
-  const members = forEachSubject(astrayMember)(facts);
+  const members = forEachSubject(memberOfOtherCluster)(facts);
   const subjects = subjectsOf(facts).filter(({ name }) =>
     members.some((each) => each.members?.includes(name)),
   );
@@ -29,6 +35,7 @@ export const otherClusters: Rule = (facts) => {
   ];
 };
 
+/** Returns a server of another cluster as that cluster lists it. */
 function selfOf({ stranger }: ServerFacts): MemberFacts | undefined {
   return stranger?.members.find(({ id }) => id === stranger.status.memberId);
 }
@@ -51,33 +58,35 @@ function strangerText(server: ServerFacts): string {
   return `${server.endpoint} serves the cluster ${status?.clusterId} at revision ${status?.revision}${list}`;
 }
 
-function mainText(facts: Facts): string {
+function examinedClusterText(facts: Facts): string {
   const [server] = answering(facts);
   const names = facts.members.map(nameOf).join(', ');
   const revision = server === undefined ? '' : ` at revision ${server.status?.revision}`;
   return `the cluster of ${names} is ${facts.clusterId}${revision}`;
 }
 
-const astrayMember: SubjectRule = (subject, facts) => {
-  const { name, member, directory, peerUrls } = subject;
+/** The evidence that a member belongs to another cluster. At least one of the three is set. */
+interface OtherClusterSigns {
+  /** A server of another cluster that answers at the member's address. */
+  readonly server: ServerFacts | undefined;
+  /** The member's peer port, if it answers with the id of another cluster. */
+  readonly port: PortFacts | undefined;
+  /**
+   * What the member's data directory shows. `other-id`: it has the id of another cluster.
+   * `single-member`: it lists only this member, although the cluster has several.
+   */
+  readonly stored: 'other-id' | 'single-member' | undefined;
+}
+
+/** Reports a listed member that runs as another cluster, or has the data of another cluster. */
+const memberOfOtherCluster: SubjectRule = (subject, facts) => {
+  const { name, member, directory } = subject;
   if (member === undefined || facts.clusterId === undefined || subject.server) return [];
-  const isOther = (id: string | undefined) => Boolean(id) && id !== facts.clusterId;
-  const server = facts.servers.find((each) => each.stranger && isAt(subject, each));
-  const port = portsAt(facts, 'peer', peerUrls).find(({ clusterId }) => isOther(clusterId));
-  // The first member of a cluster gets the same ids again if it starts anew with its first settings.
-  const isAlone =
-    directory?.members.length === 1 &&
-    shareAddress(directory.members[0]?.peerUrls ?? [], peerUrls) &&
-    facts.members.length > 1 &&
-    !directory.isRemoved &&
-    directory.damage.length === 0;
-  const isStored = isOther(directory?.clusterId) || isAlone;
-  // An advertised URL such as localhost:2379 may lead to any server from here.
-  if (!isDown(facts, member) && !server?.isNamed && !isStored) return [];
-  // Beside the member's own sound directory, the other cluster is another server at its ports.
-  if (subject.settings && directory?.clusterId === facts.clusterId && !isAlone) return [];
-  if (server === undefined && port === undefined && !isStored) return [];
-  const revision = server?.stranger?.status.revision ?? directory?.revision ?? 0;
+  const signs = otherClusterSigns(subject, member, facts);
+  if (signs === undefined) return [];
+  const { server, stored } = signs;
+  // An empty store is at revision 1.
+  const hasOwnWrites = (server?.stranger?.status.revision ?? directory?.revision ?? 0) > 1;
   const cause = directory?.isFreshlyRestored
     ? 'a restore makes a new cluster, which the other members refuse'
     : 'this follows a start without data that did not join, a restore of one member, or --force-new-cluster';
@@ -85,41 +94,97 @@ const astrayMember: SubjectRule = (subject, facts) => {
     text: `If the data of ${name} is the one to keep, save a snapshot of it and restore that on all members, instead of the next steps`,
     optional: true,
   };
+  const mismatch = isOtherCluster(directory?.clusterId, facts) ? ' (cluster ID mismatch)' : '';
   return [
     {
       id: 'other-cluster',
       title:
-        isStored && !server
-          ? `${directory?.path} belongs to another cluster, so the other members refuse ${name}${isOther(directory?.clusterId) ? ' (cluster ID mismatch)' : ''}`
+        stored && !server
+          ? `${directory?.path} belongs to another cluster, so the other members refuse ${name}${mismatch}`
           : `${name} runs as a different cluster, so it has other keys than the other members`,
       evidence: [
-        ...(server ? [strangerText(server)] : []),
-        ...(port && !server ? [`${port.url} answers for the cluster ${port.clusterId}`] : []),
-        ...(isStored
-          ? [
-              `${directory?.path} is of ${isAlone ? `a cluster that has only ${name}` : `the cluster ${directory?.clusterId}`}`,
-            ]
-          : []),
-        mainText(facts),
+        ...signTexts(subject, signs),
+        examinedClusterText(facts),
         cause,
-        ...(revision > 1
+        ...(hasOwnWrites
           ? [`what was written to ${name} alone stays only in its old data, which is kept`]
           : []),
         ...othersText(facts, subject),
       ],
       next: [
-        ...(revision > 1 ? [wholeRestore] : []),
+        ...(hasOwnWrites ? [wholeRestore] : []),
         ...replacementSteps(facts, member, directory),
       ],
     },
   ];
 };
 
+function isOtherCluster(clusterId: string | undefined, facts: Facts): boolean {
+  return Boolean(clusterId) && clusterId !== facts.clusterId;
+}
+
+/** Returns undefined if there is no sign, or if the signs have a harmless explanation. */
+function otherClusterSigns(
+  subject: Subject,
+  member: MemberFacts,
+  facts: Facts,
+): OtherClusterSigns | undefined {
+  const { settings, directory, peerUrls } = subject;
+  const server = facts.servers.find((each) => each.stranger && isAt(subject, each));
+  const port = portsAt(facts, 'peer', peerUrls).find(({ clusterId }) =>
+    isOtherCluster(clusterId, facts),
+  );
+  const stored = signInDirectory(subject, facts);
+  if (stored !== undefined) return { server, port, stored };
+  // The other members are connected to the member, so the doctor has reached some other server: an
+  // advertised URL such as localhost:2379 may lead anywhere from this machine.
+  if (!isDown(facts, member) && !server?.isNamed) return undefined;
+  // The directory in the member's settings is of the right cluster, so what answers at its ports is
+  // another server. The rule for ports that are in use reports that.
+  if (settings && directory?.clusterId === facts.clusterId) return undefined;
+  return server === undefined && port === undefined ? undefined : { server, port, stored };
+}
+
+function signInDirectory(
+  { directory, peerUrls }: Subject,
+  facts: Facts,
+): OtherClusterSigns['stored'] {
+  // Ids are computed from the settings. If the founder of a cluster loses its data and starts with
+  // its original settings, its new cluster has the same id as the real one, but only one member.
+  const listsOnlyItself =
+    directory?.members.length === 1 &&
+    shareAddress(directory.members[0]?.peerUrls ?? [], peerUrls) &&
+    facts.members.length > 1 &&
+    !directory.isRemoved &&
+    directory.damage.length === 0;
+  if (listsOnlyItself) return 'single-member';
+  return isOtherCluster(directory?.clusterId, facts) ? 'other-id' : undefined;
+}
+
+function signTexts(
+  { name, directory }: Subject,
+  { server, port, stored }: OtherClusterSigns,
+): string[] {
+  const texts: string[] = [];
+  if (server) texts.push(strangerText(server));
+  else if (port) texts.push(`${port.url} answers for the cluster ${port.clusterId}`);
+  if (stored === 'single-member')
+    texts.push(`${directory?.path} is of a cluster that has only ${name}`);
+  if (stored === 'other-id')
+    texts.push(`${directory?.path} is of the cluster ${directory?.clusterId}`);
+  return texts;
+}
+
+/**
+ * Returns the verdict for endpoints that the user has named, and that serve another cluster without
+ * being at the address of any member.
+ */
 function foreignEndpoints(facts: Facts, first: ServerFacts, all: readonly ServerFacts[]): Verdict {
   const self = selfOf(first);
   const endpoints = all.map(({ endpoint }) => endpoint).join(', ');
   const directory = subjectsOf(facts).find((each) => each.settings && isAt(each, first))?.directory;
-  // Joining is only offered to a server that is alone, and takes no other cluster apart.
+  // Advise joining only for a server that is a cluster of one, so that no real cluster is broken
+  // up.
   const mayJoin = self !== undefined && first.stranger?.members.length === 1 && hasLeader(facts);
   const leave = `If ${endpoints} ${all.length === 1 ? 'is' : 'are'} meant to be separate, leave ${all.length === 1 ? 'it' : 'them'} out of the endpoints, here and in all clients`;
   const join = mayJoin ? rejoinSteps(facts, { ...self, id: '' }, directory) : [];
@@ -127,7 +192,7 @@ function foreignEndpoints(facts: Facts, first: ServerFacts, all: readonly Server
     id: 'other-cluster',
     members: all.flatMap((server) => selfOf(server)?.name ?? []),
     title: 'The endpoints serve different clusters, so clients see other keys at each',
-    evidence: [mainText(facts), ...all.map(strangerText)],
+    evidence: [examinedClusterText(facts), ...all.map(strangerText)],
     next: [
       mayJoin
         ? {
@@ -168,8 +233,11 @@ export const copiedDirectory: SubjectRule = (subject, facts) => {
 };
 
 /**
- * Reports a member that was restored while the others went on. Its ids are computed from the flags,
- * so they may be the same as before. A cluster that was restored with it would not know it yet.
+ * Reports a member that was restored from a snapshot while the other members went on. A restore
+ * computes the ids from its flags, so the cluster id may be unchanged and show nothing. The sign is
+ * that the cluster has the member's client URLs, so the member has run in it, while the member's
+ * own data has never been served from. If all members had been restored, none would have its URLs
+ * yet.
  */
 export const restoredAlone: SubjectRule = (subject, facts) => {
   const { name, member, directory, condition, peerUrls } = subject;

@@ -1,7 +1,12 @@
+/**
+ * The doctor's rule for an endpoint that does not answer or refuses the doctor. It runs after the
+ * rules that find causes, and says what is known about the endpoint when none of them has.
+ */
+
 import { addressOf } from '../../../../client/endpoint.js';
-import { answering, clusterCommand, commandLine, isSilent } from '../advice.js';
-import type { Facts, ServerFacts } from '../facts.js';
-import { isDown } from '../member-state.js';
+import { clusterCommand, commandLine } from '../advice.js';
+import type { Facts, PortFacts, ServerFacts } from '../facts.js';
+import { answering, isDown, isSilent } from '../member-state.js';
 import { hasLeader, isExplained, portsAt, type Subject, subjectsOf } from '../subjects.js';
 import { receives, shareAddress } from '../urls.js';
 import type { Step, SymptomRule, Verdict } from '../verdict.js';
@@ -10,27 +15,42 @@ import { checkedTexts, firstStartSteps, moreEvidenceSteps } from './unexplained.
 
 /** Reports the endpoints given by the user that do not answer, unless another rule says why. */
 export const connection: SymptomRule = (facts, causes) =>
-  facts.servers.flatMap((server) => {
-    const { failure, memberId, isRepairing, stranger, status } = server;
-    if (failure === undefined || isRepairing || stranger || hasExpired(server)) return [];
-    const subject = subjectAt(facts, server);
-    if (subject !== undefined && isExplained(subject, causes)) return [];
-    if (memberId !== undefined) {
-      // The rules for members report those that are down. This one runs, and turns the doctor away.
-      const isTurnedAway =
-        subject?.condition === 'running' ||
-        (failure.layer === 'tls' && subject?.condition === 'serving');
-      return server.isNamed && status === undefined && isTurnedAway
-        ? unreachable(facts, server, subject)
-        : [];
-    }
-    if (mayBeDown(facts, server)) return [];
-    const isForeign = facts.members.length > 0 && (hasLeader(facts) || answering(facts).length > 0);
-    return isForeign && failure.layer !== 'tls'
-      ? foreign(facts, server)
-      : unreachable(facts, server, subject);
-  });
+  facts.servers.flatMap((server) => verdictOnEndpoint(facts, server, causes) ?? []);
 
+function verdictOnEndpoint(
+  facts: Facts,
+  server: ServerFacts,
+  causes: readonly Verdict[],
+): Verdict | undefined {
+  const { failure, memberId, isRepairing, stranger } = server;
+  // Repairs, other clusters and expired certificates have rules of their own.
+  if (failure === undefined || isRepairing || stranger || hasExpired(server)) return undefined;
+  const subject = subjectAt(facts, server);
+  if (subject !== undefined && isExplained(subject, causes)) return undefined;
+  if (memberId !== undefined) {
+    // `quorum.ts` reports members that are down. That leaves one that runs, but rejects the doctor.
+    return rejectsDoctor(server, subject) ? noAnswer(facts, server, subject) : undefined;
+  }
+  if (mayBeDown(facts, server)) return undefined;
+  const hasCurrentMembers =
+    facts.members.length > 0 && (hasLeader(facts) || answering(facts).length > 0);
+  // After a TLS error some server does run there, and it may be a member under another address.
+  return hasCurrentMembers && failure.layer !== 'tls'
+    ? notAMember(facts, server)
+    : noAnswer(facts, server, subject);
+}
+
+/** Whether a member runs, but does not tell its status at an endpoint that the user has named. */
+function rejectsDoctor(
+  { isNamed, status, failure }: ServerFacts,
+  subject: Subject | undefined,
+): boolean {
+  if (!isNamed || status !== undefined) return false;
+  if (subject?.condition === 'running') return true;
+  return subject?.condition === 'serving' && failure?.layer === 'tls';
+}
+
+/** Returns the member that should answer at a server's endpoint, if the facts show one. */
 function subjectAt(facts: Facts, { endpoint, memberId }: ServerFacts): Subject | undefined {
   const subjects = subjectsOf(facts);
   const [only] = subjects.length === 1 && facts.members.length === 0 ? subjects : [];
@@ -72,70 +92,76 @@ const FORGOTTEN_PASSWORD: readonly Step[] = [
   },
 ];
 
-function unreachable(facts: Facts, server: ServerFacts, subject: Subject | undefined): Verdict {
+/** Returns the verdict for an endpoint that did not tell its status, by how the attempt failed. */
+function noAnswer(facts: Facts, server: ServerFacts, subject: Subject | undefined): Verdict {
   const { endpoint, failure } = server;
   const problem = failure?.problem ?? 'no answer';
-  if (failure?.layer === 'call') {
-    const flags = facts.connectionFlags.filter((flag) => !flag.startsWith('--user='));
-    const login = commandLine(['etcdkit', 'doctor', endpoint, ...flags, '--user=root']);
-    return {
-      id: 'refused',
-      title: `${endpoint} refuses to tell its status: ${problem}`,
-      evidence: [],
-      next: NEEDS_LOGIN.test(problem)
-        ? [{ text: 'Log in as root', command: login }]
-        : WRONG_LOGIN.test(problem)
-          ? FORGOTTEN_PASSWORD
-          : [],
-    };
-  }
+  if (failure?.layer === 'call') return refusedCall(facts, endpoint, problem);
   const [port] = portsAt(facts, 'client', [endpoint]);
-  const hints = failure?.hint === undefined ? [] : [failure.hint];
-  if (port?.state === 'foreign') {
-    const process = port.process
-      ? [`${port.process.name} (process ${port.process.id}) listens there`]
-      : [];
-    return {
-      id: 'no-answer',
-      title: `${endpoint} is not etcd: another program answers there, as ${port.detail}`,
-      evidence: process,
-      next: [
-        {
-          text: "Correct the endpoint. If it is a member's address, stop that program, which keeps the member from starting",
-        },
-      ],
-    };
-  }
+  if (port?.state === 'foreign') return otherProgram(endpoint, port);
+
   const isStopped =
     failure?.layer === 'tcp' &&
     !isSilent(server) &&
     (subject?.condition ?? 'stopped') === 'stopped';
+  const verdict: Verdict = {
+    id: 'no-answer',
+    title: `${endpoint} does not answer: ${problem}`,
+    evidence: [
+      ...(failure?.hint === undefined ? [] : [failure.hint]),
+      ...(subject?.condition === 'running' ? [`${subject.name} runs`] : []),
+    ],
+    next: [],
+  };
+  if (!isStopped)
+    return isSilent(server) ? { ...verdict, next: silentSteps(facts, server, subject) } : verdict;
+
   const last = subject?.log?.events.at(-1);
-  if (isStopped && subject !== undefined && last?.kind === 'stopped') {
+  if (subject !== undefined && last?.kind === 'stopped') {
     return {
-      id: 'no-answer',
+      ...verdict,
       title: `${subject.name} was stopped by a signal`,
       evidence: [`${endpoint}: ${problem}`, `its log ends with: ${last.text}`],
       next: firstStartSteps(subject),
     };
   }
-  const isExamined = isStopped && Boolean(subject?.settings ?? subject?.directory ?? subject?.log);
-  const title = `${endpoint} does not answer: ${problem}`;
+  const next = stoppedSteps(facts, subject);
+  const wasExamined = Boolean(subject?.settings ?? subject?.directory ?? subject?.log);
+  if (!wasExamined) return { ...verdict, next };
+  const title = `The cause was not found: ${verdict.title}`;
+  return { ...verdict, title, evidence: checkedTexts(facts, subject), next };
+}
+
+/** Returns the verdict for a server that accepts the connection, but refuses the Status call. */
+function refusedCall(facts: Facts, endpoint: string, problem: string): Verdict {
+  const verdict = {
+    id: 'refused',
+    title: `${endpoint} refuses to tell its status: ${problem}`,
+    evidence: [],
+  };
+  if (NEEDS_LOGIN.test(problem)) {
+    const flags = facts.connectionFlags.filter((flag) => !flag.startsWith('--user='));
+    const command = commandLine(['etcdkit', 'doctor', endpoint, ...flags, '--user=root']);
+    return { ...verdict, next: [{ text: 'Log in as root', command }] };
+  }
+  return { ...verdict, next: WRONG_LOGIN.test(problem) ? FORGOTTEN_PASSWORD : [] };
+}
+
+function otherProgram(endpoint: string, { process, detail }: PortFacts): Verdict {
   return {
     id: 'no-answer',
-    title: isExamined ? `The cause was not found: ${title}` : title,
-    evidence: isExamined
-      ? checkedTexts(facts, subject)
-      : [...hints, ...(subject?.condition === 'running' ? [`${subject.name} runs`] : [])],
-    next: isStopped
-      ? stoppedSteps(facts, subject)
-      : isSilent(server)
-        ? silentSteps(facts, server, subject)
-        : [],
+    title: `${endpoint} is not etcd: another program answers there, as ${detail}`,
+    evidence: process ? [`${process.name} (process ${process.id}) listens there`] : [],
+    next: [
+      {
+        text: "Correct the endpoint. If it is a member's address, stop that program, which keeps the member from starting",
+      },
+    ],
   };
 }
 
 function stoppedSteps(facts: Facts, subject: Subject | undefined): readonly Step[] {
+  // The rule for damaged directories gives the advice in this case.
   if (subject?.directory?.damage.length) return [];
   const start = subject
     ? firstStartSteps(subject)
@@ -143,6 +169,10 @@ function stoppedSteps(facts: Facts, subject: Subject | undefined): readonly Step
   return [...start, ...moreEvidenceSteps(facts, subject)];
 }
 
+/**
+ * Returns the steps for a server that accepts connections but does not answer, as etcd does until
+ * it has a leader.
+ */
 function silentSteps(
   facts: Facts,
   { endpoint }: ServerFacts,
@@ -159,7 +189,7 @@ function silentSteps(
  * Returns the verdict for an endpoint that belongs to no member. The endpoint may be the address of
  * a removed member: such a member stops running, and the cluster forgets its address.
  */
-function foreign(facts: Facts, { endpoint, failure }: ServerFacts): Verdict {
+function notAMember(facts: Facts, { endpoint, failure }: ServerFacts): Verdict {
   const host = /^(.*):\d+/.exec(addressOf(endpoint))?.[1] ?? 'HOST';
   const urls = facts.members.flatMap(({ clientUrls }) => clientUrls);
   const [peer = 'http://HOST:2380'] = facts.members.flatMap(({ peerUrls }) => peerUrls);

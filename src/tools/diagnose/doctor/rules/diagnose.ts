@@ -1,3 +1,9 @@
+/**
+ * Runs all of the doctor's rules on the facts, and orders their verdicts. Rules that find a cause
+ * run first. Rules that report a symptom, such as a member that is down, run later and leave out
+ * what a cause already explains. No rule touches a file or the network.
+ */
+
 import type { Facts } from '../facts.js';
 import { forEachSubject, isExplained, subjectsOf } from '../subjects.js';
 import type { Rule, SymptomRule, Verdict } from '../verdict.js';
@@ -21,21 +27,25 @@ import { lostQuorum, missingMembers } from './quorum.js';
 import { repairs } from './repairs.js';
 import { laggingApply, serverErrors } from './server-errors.js';
 import { fragmentation, fullDatabase, missingCompaction, nearlyFull } from './space.js';
-import { laggingCopy, lateWrites, savedCopies } from './standby.js';
+import { laggingStandby, lateWrites, savedCopies } from './standby.js';
 import { unusableFiles, unusablePorts } from './start-resources.js';
 import { leftForce, refusedSettings, wrongSelf } from './start-settings.js';
 import { unusedDirectories, unusedLog } from './unused-directories.js';
 import { v2Keys, versionStep, versions } from './versions.js';
 
 /**
- * The rules that find why a member does not start or is cut off, in the order in which etcd meets
- * these faults. Of a member's faults in the second list only the first is reported, because it often
- * brings the others about.
+ * The rules for faults in a member's own certificates, settings and files. These faults are
+ * independent of each other, so all of them are reported.
  */
 const LOCAL_CAUSES: readonly Rule[] = [
   expiredCertificates,
   ...[refusedSettings, unusableFiles, leftForce].map(forEachSubject),
 ];
+/**
+ * The further rules that find why a member does not start or is cut off, in the order in which etcd
+ * meets these faults. Only the first verdict about each member is reported, because that fault
+ * often brings the later ones about.
+ */
 const CLUSTER_CAUSES: readonly Rule[] = [
   forEachSubject(unusedDirectories),
   otherClusters,
@@ -58,7 +68,7 @@ const CLUSTER_CAUSES: readonly Rule[] = [
  * The other rules, ordered by the importance of the problem that they detect: writes are refused;
  * the cluster is slow; a problem is imminent.
  */
-const RULES: readonly SymptomRule[] = [
+const OTHER_RULES: readonly SymptomRule[] = [
   differentKeys,
   lateWrites,
   fullDatabase,
@@ -66,7 +76,7 @@ const RULES: readonly SymptomRule[] = [
   serverErrors,
   laggingApply,
   connection,
-  laggingCopy,
+  laggingStandby,
   savedCopies,
   slowDisk,
   frequentElections,
@@ -86,33 +96,43 @@ const RULES: readonly SymptomRule[] = [
 
 /** Returns the causes of trouble, the most important one first. */
 export function diagnose(facts: Facts): readonly Verdict[] {
-  const found = LOCAL_CAUSES.flatMap((rule) => rule(facts));
-  const inCluster: Verdict[] = [];
-  for (const verdict of CLUSTER_CAUSES.flatMap((rule) => rule(facts))) {
-    const [name = ''] = verdict.members ?? [];
-    if (!isExplained({ name }, inCluster)) inCluster.push(verdict);
-  }
-  found.push(...inCluster);
-  const stored = [...removedMembers(facts), ...damagedDirectories(facts)];
-  found.push(...loggedTrouble(facts, [...found, ...stored]));
-  found.push(...absentNewcomer(facts, [...found, ...stored]));
-  const causes = [...found, ...stored];
-  const missing = [lostQuorum, repairs, emptyDirectories, missingMembers].flatMap((rule) =>
+  const memberCauses = [...LOCAL_CAUSES.flatMap((rule) => rule(facts)), ...clusterCauses(facts)];
+  const directoryCauses = [...removedMembers(facts), ...damagedDirectories(facts)];
+  // These two name a cause only for members that nothing has explained so far.
+  memberCauses.push(...loggedTrouble(facts, [...memberCauses, ...directoryCauses]));
+  memberCauses.push(...absentNewcomer(facts, [...memberCauses, ...directoryCauses]));
+  const causes = [...memberCauses, ...directoryCauses];
+
+  const absences = [lostQuorum, repairs, emptyDirectories, missingMembers].flatMap((rule) =>
     rule(facts, causes),
   );
-  // A member whose absence nothing explains must be back before another one is replaced.
-  const isAbsent = subjectsOf(facts).some(
+  // The advice for a damaged directory is to replace its member, which needs a majority. So if
+  // another member is just stopped, the advice to start that one comes first.
+  const hasUnexplainedStop = subjectsOf(facts).some(
     (each) => each.condition === 'stopped' && !isExplained(each, causes),
   );
   const verdicts = [
-    ...found.map((verdict) => withLogLine(facts, verdict)),
-    ...(isAbsent ? [...missing, ...stored] : [...stored, ...missing]),
-    ...RULES.flatMap((rule) => rule(facts, [...causes, ...missing])),
+    ...memberCauses.map((verdict) => withLogLine(facts, verdict)),
+    ...(hasUnexplainedStop ? [...absences, ...directoryCauses] : [...directoryCauses, ...absences]),
+    ...OTHER_RULES.flatMap((rule) => rule(facts, [...causes, ...absences])),
   ];
   return verdicts.length > 0 ? verdicts : incomplete(facts);
 }
 
-/** An examination that broke off must not pass for a clean result. */
+/** Returns the first verdict of {@link CLUSTER_CAUSES} about each member. */
+function clusterCauses(facts: Facts): readonly Verdict[] {
+  const found: Verdict[] = [];
+  for (const verdict of CLUSTER_CAUSES.flatMap((rule) => rule(facts))) {
+    const [name = ''] = verdict.members ?? [];
+    if (!isExplained({ name }, found)) found.push(verdict);
+  }
+  return found;
+}
+
+/**
+ * Reports an examination in which some requests failed, so that it does not pass for a clean
+ * result.
+ */
 const incomplete: Rule = ({ failures = [] }) => {
   if (failures.length === 0) return [];
   const text =

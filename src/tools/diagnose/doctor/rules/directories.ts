@@ -1,14 +1,14 @@
+/**
+ * The doctor's rules for what is in the data directories of stopped members: a member that was
+ * removed, files that are damaged, emptied or different from the others', wrong owners, and a full
+ * disk or database. `recovery.ts` chooses the remedy for damage.
+ */
+
 import { humanizeBytes } from '../../../../base/go-format.js';
-import {
-  answering,
-  besideOf,
-  commandLine,
-  nameOf,
-  rejoinSteps,
-  salvageCommand,
-} from '../advice.js';
+import { besideOf, commandLine, salvageCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
-import { isDown, isReplaced } from '../member-state.js';
+import { answering, isDown, isReplaced, nameOf } from '../member-state.js';
+import { rejoinSteps } from '../rejoin-steps.js';
 import { subjectsOf } from '../subjects.js';
 import type { Rule, Verdict } from '../verdict.js';
 import { oldDamage, recovery, salvageable } from './recovery.js';
@@ -36,6 +36,10 @@ export const removedMembers: Rule = (facts) =>
       };
     });
 
+/**
+ * Whether the member that owns a directory was removed from its cluster, and has not joined again.
+ * A member that was stopped at the time does not know it, so the cluster's list is checked too.
+ */
 export function isRemoved(facts: Facts, directory: DirectoryFacts): boolean {
   if (isReplaced(facts, directory)) return false;
   const { isRemoved, memberId, clusterId } = directory;
@@ -50,29 +54,28 @@ function unknownMember(id: string): MemberFacts {
   return { id, name: 'NAME', peerUrls: ['PEER_URL'], clientUrls: [], isLearner: false };
 }
 
-/** Reports damaged files that prevent a member from starting. */
+/** Reports the faults of each data directory: in its data, in the owners of its files, and on its disk. */
 export const damagedDirectories: Rule = (facts) =>
-  facts.directories.flatMap((directory) => {
-    const {
-      path,
-      damage,
-      place,
-      differences = [],
-      freeBytes = Number.POSITIVE_INFINITY,
-    } = directory;
-    const found: Verdict[] = [];
-    if (isReplaced(facts, directory)) return found;
-    const emptied = emptiedMember(facts, directory);
-    if (damage.length > 0) {
-      const verdict = recovery(facts, directory, isRemoved(facts, directory));
-      found.push({
-        id: 'data-damaged',
-        ...verdict,
-        evidence: [...verdict.evidence, ...differences],
-      });
-    } else if (emptied !== undefined) {
-      const members = knownMembers(facts, directory);
-      found.push({
+  facts.directories
+    .filter((directory) => !isReplaced(facts, directory))
+    .flatMap((directory) =>
+      [...faultOfData(facts, directory), ...wrongOwner(directory), ...fullDisk(directory)].map(
+        (verdict) => ({ ...verdict, ...ownerIn(facts, directory) }),
+      ),
+    );
+
+/** Reports the gravest fault of the data in a directory, if it has any. */
+function faultOfData(facts: Facts, directory: DirectoryFacts): readonly Verdict[] {
+  const { path, damage, differences = [] } = directory;
+  if (damage.length > 0) {
+    const verdict = recovery(facts, directory, isRemoved(facts, directory));
+    return [{ id: 'data-damaged', ...verdict, evidence: [...verdict.evidence, ...differences] }];
+  }
+  const emptied = emptiedMember(facts, directory);
+  if (emptied !== undefined) {
+    const members = membersOfCluster(facts, directory);
+    return [
+      {
         id: 'data-emptied',
         title: `${nameOf(emptied)} has lost its data, so it must be replaced`,
         evidence: [
@@ -80,41 +83,43 @@ export const damagedDirectories: Rule = (facts) =>
           'it has forgotten its votes, and etcd stops with "tocommit is out of range"',
         ],
         next: rejoinSteps({ ...facts, members }, emptied, directory),
-      });
-    } else if (differences.length > 0) found.push(divergence(facts, directory, differences));
-    else found.push(...oldDamage(directory));
-    if (place?.isOwnerCertain && place.foreignFiles.length > 0) {
-      const { user, foreignFiles } = place;
-      const command = commandLine(['chown', '-h', user, ...foreignFiles]);
-      found.push({
-        id: 'wrong-owner',
-        title: `The owner of ${path} cannot open some of its files`,
-        evidence: foreignFiles.map((file) => `${file} belongs to another user than ${user}`),
-        next: [
-          {
-            text: 'Unless the member runs as root, give them to that user and start it again',
-            command,
-          },
-        ],
-      });
-    }
-    if (freeBytes < SEGMENT_BYTES) {
-      found.push({
-        id: 'disk-full',
-        title: `The disk of ${path} is full or almost full`,
-        evidence: [
-          `${humanizeBytes(freeBytes)} are free; a member needs ${humanizeBytes(SEGMENT_BYTES)} for each file of its log`,
-        ],
-        next: [
-          {
-            text: 'See what takes the space',
-            command: commandLine(['du', '-xh', '--max-depth=2', path]),
-          },
-        ],
-      });
-    }
-    return found.map((verdict) => ({ ...verdict, ...ownerIn(facts, directory) }));
-  });
+      },
+    ];
+  }
+  if (differences.length > 0) return [divergence(facts, directory, differences)];
+  return oldDamage(directory);
+}
+
+/** Reports files that the member cannot open, as after it was started once as root. */
+function wrongOwner({ path, place }: DirectoryFacts): readonly Verdict[] {
+  if (!place?.isOwnerCertain || place.foreignFiles.length === 0) return [];
+  const { user, foreignFiles } = place;
+  const text = 'Unless the member runs as root, give them to that user and start it again';
+  return [
+    {
+      id: 'wrong-owner',
+      title: `The owner of ${path} cannot open some of its files`,
+      evidence: foreignFiles.map((file) => `${file} belongs to another user than ${user}`),
+      next: [{ text, command: commandLine(['chown', '-h', user, ...foreignFiles]) }],
+    },
+  ];
+}
+
+/** Reports a disk that has no room for another segment of the log. */
+function fullDisk({ path, freeBytes }: DirectoryFacts): readonly Verdict[] {
+  if (freeBytes === undefined || freeBytes >= SEGMENT_BYTES) return [];
+  const command = commandLine(['du', '-xh', '--max-depth=2', path]);
+  return [
+    {
+      id: 'disk-full',
+      title: `The disk of ${path} is full or almost full`,
+      evidence: [
+        `${humanizeBytes(freeBytes)} are free; a member needs ${humanizeBytes(SEGMENT_BYTES)} for each file of its log`,
+      ],
+      next: [{ text: 'See what takes the space', command }],
+    },
+  ];
+}
 
 /** Names the member whose directory it is, for a verdict. */
 function ownerIn(facts: Facts, directory: DirectoryFacts): Pick<Verdict, 'members'> {
@@ -122,14 +127,22 @@ function ownerIn(facts: Facts, directory: DirectoryFacts): Pick<Verdict, 'member
   return owner === undefined ? {} : { members: [owner.name] };
 }
 
-function knownMembers(facts: Facts, directory: DirectoryFacts): readonly MemberFacts[] {
+/**
+ * Returns the cluster's list of members, or else the list in the best directory of the same
+ * cluster.
+ */
+function membersOfCluster(facts: Facts, directory: DirectoryFacts): readonly MemberFacts[] {
   if (facts.members.length > 0) return facts.members;
   return salvageable(facts, directory).find(({ isBlank }) => !isBlank)?.members ?? [];
 }
 
-/** A member publishes its client URLs through a leader, so its log cannot be blank afterwards. */
+/**
+ * Returns the member of a directory if that member has lost its data and started anew. The cluster
+ * has a member's client URLs only after a leader has committed them. So if it has them, and the
+ * member's log has no entry from any leader, the log is not the one that the member had.
+ */
 export function emptiedMember(facts: Facts, directory: DirectoryFacts): MemberFacts | undefined {
-  const members = knownMembers(facts, directory);
+  const members = membersOfCluster(facts, directory);
   const own = members.find(
     ({ id, clientUrls }) => id === directory.memberId && clientUrls.length > 0,
   );
@@ -137,16 +150,21 @@ export function emptiedMember(facts: Facts, directory: DirectoryFacts): MemberFa
   return directory.isBlank && members.length > 1 && own && isDown(facts, own) ? own : undefined;
 }
 
+/**
+ * Returns the verdict for a directory whose keys differ from those of other members. If a majority
+ * of the members is undisputed, this member is replaced. Otherwise `salvage` must decide key by
+ * key.
+ */
 function divergence(facts: Facts, directory: DirectoryFacts, evidence: readonly string[]): Verdict {
   const { path, self } = directory;
   const all = salvageable(facts, directory);
-  const right = all.filter(
+  const undisputed = all.filter(
     ({ damage, differences = [] }) => damage.length + differences.length === 0,
   );
   const text =
     'Stop all members, and build a cluster of one from them. This lists the keys in doubt';
   const next =
-    self !== undefined && 2 * right.length > directory.members.length
+    self !== undefined && 2 * undisputed.length > directory.members.length
       ? [{ text: 'Start the other members' }, ...rejoinSteps(facts, self, directory)]
       : [{ text, command: salvageCommand(all, besideOf(all[0]?.path ?? path, 'new')) }];
   return {

@@ -1,6 +1,12 @@
-import { answering, moveLeaderSteps, serverName } from '../advice.js';
+/**
+ * The doctor's rule for a slow disk. A member confirms a write only after it has synced its log, so
+ * the rule judges by the histogram of those syncs in the member's metrics.
+ */
+
 import type { Facts, ServerFacts } from '../facts.js';
+import { answering, serverName } from '../member-state.js';
 import { observations } from '../metrics.js';
+import { moveLeaderSteps } from '../rejoin-steps.js';
 import type { Rule, Verdict } from '../verdict.js';
 
 /**

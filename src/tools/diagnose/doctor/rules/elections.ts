@@ -1,23 +1,37 @@
+/**
+ * The doctor's rule for a cluster whose leader keeps changing. It counts the changes in the
+ * members' metrics, without those that starts and restarts explain.
+ */
+
 import { formatGoMillis } from '../../../../base/go-format.js';
-import { answering, commandLine, serverName } from '../advice.js';
+import { commandLine } from '../advice.js';
 import type { Facts, ServerFacts } from '../facts.js';
+import { answering, serverName } from '../member-state.js';
 import { observations, total } from '../metrics.js';
 import type { Rule } from '../verdict.js';
 
-/** Elections are a problem from this number on, if they also come at this rate. */
+/**
+ * Changes of leader get a verdict if there are at least this many, at this rate or a higher one.
+ */
 const MANY = { changes: 5, perHour: 10 };
-/** They are mentioned from here on. */
+/** With fewer changes than {@link MANY} but at least these, the report has a note. */
 const NOTABLE = { changes: 3, perHour: 1 };
 /** Members that start within this time count as started together. */
 const TOGETHER_SECONDS = 5;
 
 interface Elections {
   readonly server: ServerFacts;
-  /** Without the first leader, and without one for each later start of another member. */
+  /**
+   * The changes of leader that the server has seen. Its first leader does not count, and one change
+   * is subtracted for each member that started later, because restarting a leader causes an
+   * election.
+   */
   readonly changes: number;
+  /** How long the server has been running. */
   readonly seconds: number;
 }
 
+/** Returns the server that has seen the most changes of leader, among those that reach `least`. */
 function mostElections(facts: Facts, least: typeof MANY): Elections | undefined {
   const startOf = ({ metrics }: ServerFacts) => metrics?.last.process_start_time_seconds;
   const servers = answering(facts);

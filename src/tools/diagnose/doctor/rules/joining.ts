@@ -1,6 +1,14 @@
-import { clusterCommand, commandLine, initialClusterOf, nameOf, rejoinSteps } from '../advice.js';
+/**
+ * The doctor's rules for a member with an empty data directory that does not get into its cluster:
+ * it was never added, its `--initial-cluster` is wrong, nobody is there to join, or it has lost the
+ * data that it once had.
+ */
+
+import { clusterCommand, commandLine, initialClusterOf } from '../advice.js';
 import type { Facts, MemberFacts } from '../facts.js';
 import { knownMembers } from '../member-settings.js';
+import { nameOf } from '../member-state.js';
+import { rejoinSteps } from '../rejoin-steps.js';
 import { initialCluster, settingOf, settingText, textOf, urlsOf } from '../settings.js';
 import { setSteps, startStep } from '../settings-advice.js';
 import type { SettingsFacts } from '../start-facts.js';
@@ -23,7 +31,8 @@ export const failedJoin: SubjectRule = (subject, facts) => {
   const { member, settings, directory, condition } = subject;
   if (condition !== 'stopped' || directory?.isEmpty !== true) return [];
   if (facts.clusterId === undefined) return settings ? nobodyToJoin(subject, settings, facts) : [];
-  // etcdkit adds or replaces itself with --join, and refills an emptied directory.
+  // An empty directory is no fault for etcdkit if it has `--join`, with which it adds itself, or if
+  // it has run before, because it then fetches the data again from the other members.
   if (
     settings?.program === 'etcdkit' &&
     (member?.clientUrls.length || settingOf(settings, 'join'))
@@ -31,6 +40,7 @@ export const failedJoin: SubjectRule = (subject, facts) => {
     return [];
   }
   if (member === undefined) return settings ? notAdded(subject, settings, facts) : [];
+  // A listed member without client URLs was added, but has never started.
   if (member.clientUrls.length === 0)
     return settings ? wrongMembers(subject, member, settings, facts) : [];
   return [
@@ -53,6 +63,11 @@ export const failedJoin: SubjectRule = (subject, facts) => {
   ];
 };
 
+/**
+ * Reports a server that is to join, but whose peer URL is not in the list of members. If exactly
+ * one added member is waiting to start, and the server's settings do not know that member's URL,
+ * the user probably made a typing error in `member add`.
+ */
 function notAdded(subject: Subject, settings: SettingsFacts, facts: Facts): readonly Verdict[] {
   const { name, peerUrls, directory } = subject;
   if (peerUrls.length === 0) return [];
@@ -63,7 +78,7 @@ function notAdded(subject: Subject, settings: SettingsFacts, facts: Facts): read
     (member) => member.name === '' && !shareAddress(member.peerUrls, listed, settings.hosts),
   );
   if (added !== undefined && more.length === 0) {
-    // The other members cannot change their list without a majority; another rule has that case.
+    // `member update` needs a majority. Without one, `absent-newcomer.ts` gives the advice.
     if (!hasLeader(facts)) return [];
     const words = ['member', 'update', added.id, `--peer-urls=${peerUrls.join()}`];
     const corrected = members.map((member) =>
@@ -98,6 +113,7 @@ function memberText(member: MemberFacts): string {
   return `${nameOf(member)} at ${member.peerUrls.join()}`;
 }
 
+/** Returns the steps that give a member the settings with which it joins these members. */
 function joinSettings(subject: Subject, members: readonly MemberFacts[]): readonly Step[] {
   return [
     ...setSteps(subject, 'initial-cluster', initialClusterOf(members)),
@@ -105,7 +121,10 @@ function joinSettings(subject: Subject, members: readonly MemberFacts[]): readon
   ];
 }
 
-/** A member that joins compares its `--initial-cluster` with the list of the running members. */
+/**
+ * Reports an added member whose settings do not fit the cluster. When etcd joins, it compares its
+ * `--initial-cluster` with the list of the running members, and exits if they differ.
+ */
 function wrongMembers(
   subject: Subject,
   own: MemberFacts,
@@ -142,7 +161,8 @@ function wrongMembers(
     ...(isOwnEntry || lacking.includes(own)
       ? []
       : [`its --initial-cluster does not have its --name, ${name}, with its URL`]),
-    // Only a member of the first --initial-cluster has a name before it has started.
+    // A member that `member add` created has no name yet, and must start with the state "existing".
+    // A founding member has its name from the beginning, and rightly starts with "new".
     ...(own.name === '' && state?.value !== 'existing'
       ? ['its --initial-cluster-state is not "existing", so it would form a cluster of its own']
       : []),
@@ -165,6 +185,9 @@ function wrongMembers(
   ];
 }
 
+/**
+ * Reports a member with `--initial-cluster-state=existing` when none of the other members answers.
+ */
 function nobodyToJoin(subject: Subject, settings: SettingsFacts, facts: Facts): readonly Verdict[] {
   const state = settingOf(settings, 'initial-cluster-state');
   if (state?.value !== 'existing') return [];

@@ -1,5 +1,12 @@
-import { answering, clusterCommand, nameOf, rejoinSteps } from '../advice.js';
+/**
+ * The doctor's rule for members whose keys differ, judged by the hashes that the doctor has
+ * compared, or else by etcd's own alarm CORRUPT.
+ */
+
+import { clusterCommand } from '../advice.js';
 import type { Facts, HashFacts } from '../facts.js';
+import { answering, nameOf } from '../member-state.js';
+import { rejoinSteps } from '../rejoin-steps.js';
 import type { Rule, Verdict } from '../verdict.js';
 
 /** Reports members whose keys differ from the other members' keys. */

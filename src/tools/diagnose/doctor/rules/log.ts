@@ -1,7 +1,14 @@
-import { commandLine, initialClusterOf, rejoinSteps } from '../advice.js';
+/**
+ * The doctor's rule that reads causes from a member's log. It has a table with the meaning and the
+ * remedy for each kind of message in `log-messages.ts`. A log tells of the past, so the rule speaks
+ * only when the doctor's own observations have found no cause, and do not contradict the message.
+ */
+
+import { commandLine, initialClusterOf } from '../advice.js';
 import type { Facts } from '../facts.js';
 import type { LogKind } from '../log-messages.js';
 import { knownMembers } from '../member-settings.js';
+import { rejoinSteps } from '../rejoin-steps.js';
 import { removeStep, setSteps, startStep } from '../settings-advice.js';
 import type { LogEvent } from '../start-facts.js';
 import { isExplained, othersText, type Subject, subjectsOf } from '../subjects.js';
@@ -9,12 +16,16 @@ import { urlParts } from '../urls.js';
 import type { Step, SymptomRule, Verdict } from '../verdict.js';
 import { replacementSteps } from './recovery.js';
 
-/** What a message means, and what ends it. */
+/** What a kind of log message means, and what the user should do about it. */
 interface Meaning {
+  /** The id of the verdict. */
   readonly id: string;
   readonly problem: string;
   readonly remedy: string | ((subject: Subject, facts: Facts, text: string) => readonly Step[]);
-  /** `start` for a message with which a start ends; `peers` for one of a member that runs on. */
+  /**
+   * `start` if the member exits with this message. `peers` if it keeps running, but cannot talk to
+   * the other members.
+   */
   readonly stage: 'start' | 'peers';
 }
 
@@ -35,7 +46,10 @@ const FLAG = /not defined: -+([\w.-]+)/;
 const ADDRESS = /listen \w+ (\S+): bind|in use (\S+:\d+)/;
 const REISSUE = 'with serverAuth and clientAuth, for the host of its peer URL';
 
-/** The messages of a running member are in the order in which one explains those after it. */
+/**
+ * The order of the `atPeers` entries matters. If a log has several of these messages, the first in
+ * this table is reported, because it can be the cause of those after it.
+ */
 const MEANINGS: Readonly<Partial<Record<LogKind, Meaning>>> = {
   'unknown-flag': atStart(
     'flag-unknown',
@@ -123,15 +137,23 @@ const MEANINGS: Readonly<Partial<Record<LogKind, Meaning>>> = {
     'its program is missing, or not made for this machine',
     'Install the build of etcd for this architecture, at the path that its settings name',
   ),
-  bootstrapped: atStart('data-emptied', 'it has lost its data, so it must be replaced', replace),
-  removed: atStart('member-removed', 'it was removed from its cluster', replace),
+  bootstrapped: atStart(
+    'data-emptied',
+    'it has lost its data, so it must be replaced',
+    replaceMember,
+  ),
+  removed: atStart('member-removed', 'it was removed from its cluster', replaceMember),
   'rolled-back': atStart(
     'data-rolled-back',
     'its files have gone back to an earlier state, or were emptied, so it must be replaced',
-    replace,
+    replaceMember,
   ),
-  damaged: atStart('data-damaged', 'its files are damaged', replace),
-  'keys-differ': atStart('keys-differ', 'its keys differ from those of the other members', replace),
+  damaged: atStart('data-damaged', 'its files are damaged', replaceMember),
+  'keys-differ': atStart(
+    'keys-differ',
+    'its keys differ from those of the other members',
+    replaceMember,
+  ),
   'wrong-members': atStart(
     'initial-cluster-differs',
     'its --initial-cluster does not match the members of the cluster',
@@ -160,7 +182,7 @@ const MEANINGS: Readonly<Partial<Record<LogKind, Meaning>>> = {
   'other-cluster': atPeers(
     'other-cluster',
     'the members are of different clusters (cluster ID mismatch)',
-    replace,
+    replaceMember,
   ),
   'expired-certificate': atPeers(
     'certificate-expired',
@@ -231,7 +253,14 @@ function freePort(subject: Subject, _facts: Facts, text: string): readonly Step[
   return [{ text: stop, command }, startStep(subject, 'start')];
 }
 
-function replace({ member, directory, name, peerUrls }: Subject, facts: Facts): readonly Step[] {
+/**
+ * Returns the steps that replace a member. If no running member was reached, the exact commands are
+ * unknown, and the step tells how to run the doctor so that it can print them.
+ */
+function replaceMember(
+  { member, directory, name, peerUrls }: Subject,
+  facts: Facts,
+): readonly Step[] {
   const isListed = facts.clusterId !== undefined;
   if (isListed && member !== undefined) return replacementSteps(facts, member, directory);
   if (isListed && peerUrls.length > 0) {
@@ -247,6 +276,7 @@ function replace({ member, directory, name, peerUrls }: Subject, facts: Facts): 
   return [{ text, command, optional: true }];
 }
 
+/** Returns the steps that make a member's `--initial-cluster` match the members of the cluster. */
 function listMembers(subject: Subject, facts: Facts): readonly Step[] {
   const { member, name } = subject;
   if (member === undefined || facts.clusterId === undefined) {
@@ -265,7 +295,10 @@ function listMembers(subject: Subject, facts: Facts): readonly Step[] {
   ];
 }
 
-/** Returns what a message says in a few words, or undefined for one that is no cause by itself. */
+/**
+ * Returns the meaning of a message; undefined for one that is no cause by itself, such as a slow
+ * sync.
+ */
 export function meaningOf({ kind }: LogEvent): Meaning | undefined {
   return kind === 'fatal' ? UNKNOWN : MEANINGS[kind as LogKind];
 }
@@ -287,7 +320,8 @@ function isOverruled({ kind, text }: LogEvent, subject: Subject, facts: Facts): 
       found.every(({ state }) => state === 'closed')
     );
   }
-  // The member was added again since, and its old data is gone.
+  // If the member has been added again and its directory is empty, messages about its old data are
+  // outdated.
   const isRenewed =
     facts.clusterId !== undefined && member?.name === '' && directory?.isEmpty === true;
   return (
@@ -296,35 +330,47 @@ function isOverruled({ kind, text }: LogEvent, subject: Subject, facts: Facts): 
   );
 }
 
-/** Reports what the log says, for a member in whose trouble nothing else was found. */
+/** Reports what the log says, for a member for whose trouble no other rule has found a cause. */
 export const loggedTrouble: SymptomRule = (facts, causes) => {
   const subjects = subjectsOf(facts);
   const author = subjects.find(({ log }) => log !== undefined);
-  const events = (author?.log?.events ?? []).filter(
-    (event) => author && !isOverruled(event, author, facts),
-  );
-  if (author === undefined || isExplained(author, causes)) return [];
-  const ofStart = events.filter((event) => meaningOf(event)?.stage === 'start');
-  // A known message is often followed by a general one, such as "discovery failed".
-  const ended = ofStart.findLast(({ kind }) => kind !== 'fatal') ?? ofStart.at(-1);
-  const isBlocked =
+  if (author?.log === undefined || isExplained(author, causes)) return [];
+  const events = author.log.events.filter((event) => !isOverruled(event, author, facts));
+  const [startError, peerError] = [startErrorIn(events), peerErrorIn(events)];
+
+  // A member whose directory another process has locked does not exit, but waits for the lock.
+  const hasNotStarted =
     author.condition === 'stopped' ||
-    (author.condition !== 'serving' && ended?.kind === 'directory-locked');
-  const order = Object.keys(MEANINGS);
-  const [between] = events
-    .filter((event) => meaningOf(event)?.stage === 'peers')
-    .sort((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind));
-  // A join fails with a general message after the one that says why the others were not reached.
-  if (ended && isBlocked && !(ended.kind === 'no-cluster' && between))
-    return [verdictOf(ended, author, facts)];
-  // The log of a member that serves tells why it refuses one that does not.
+    (author.condition !== 'serving' && startError?.kind === 'directory-locked');
+  // "Cannot fetch cluster info" only says that no member was reached. The peer error says why.
+  const isConsequence = startError?.kind === 'no-cluster' && peerError !== undefined;
+  if (startError && hasNotStarted && !isConsequence) return [verdictOf(startError, author, facts)];
+
+  // If the log's author serves, its peer errors are about another member, which it refuses.
   const troubled =
     author.condition === 'serving'
       ? subjects.find(({ condition }) => condition === 'waiting')
       : author;
-  if (between === undefined || troubled === undefined || isExplained(troubled, causes)) return [];
-  return [verdictOf(between, troubled, facts)];
+  if (peerError === undefined || troubled === undefined || isExplained(troubled, causes)) return [];
+  return [verdictOf(peerError, troubled, facts)];
 };
+
+/**
+ * Returns the message with which a start ended. A known message is preferred to a later unknown one,
+ * because etcd often ends with a general message such as "discovery failed".
+ */
+function startErrorIn(events: readonly LogEvent[]): LogEvent | undefined {
+  const errors = events.filter((event) => meaningOf(event)?.stage === 'start');
+  return errors.findLast(({ kind }) => kind !== 'fatal') ?? errors.at(-1);
+}
+
+/** Of the messages about connections between members, returns the first in {@link MEANINGS}. */
+function peerErrorIn(events: readonly LogEvent[]): LogEvent | undefined {
+  const order = Object.keys(MEANINGS);
+  return events
+    .filter((event) => meaningOf(event)?.stage === 'peers')
+    .sort((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind))[0];
+}
 
 function verdictOf(event: LogEvent, subject: Subject, facts: Facts): Verdict {
   const { id, problem, remedy, stage } = meaningOf(event) ?? UNKNOWN;

@@ -1,11 +1,20 @@
+/**
+ * The doctor's rule for a Kubernetes namespace that stays in the state Terminating. The usual cause
+ * is an object with a finalizer whose controller no longer runs.
+ */
+
 import { commandLine } from '../advice.js';
 import type { HeldObject, TerminatingNamespace } from '../facts.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
 
-/** A usual deletion waits for pods, which get 30 seconds, and for Kubernetes' own finalizers. */
+/**
+ * How long an ordinary deletion may take. It waits for pods, which get 30 seconds to stop, and for
+ * the finalizers of Kubernetes itself.
+ */
 const USUAL_MILLIS = 120_000;
-const OWN_FINALIZER = /^(kubernetes$|foregroundDeletion$|orphan$|([^/]+\.)?(kubernetes|k8s)\.io\/)/;
-/** The time that a running controller takes to remove a finalizer of its own. */
+const KUBERNETES_FINALIZER =
+  /^(kubernetes$|foregroundDeletion$|orphan$|([^/]+\.)?(kubernetes|k8s)\.io\/)/;
+/** How long any other finalizer may stay. A controller that runs removes its finalizer promptly. */
 const CONTROLLER_MILLIS = 5_000;
 const SHOWN_OBJECTS = 5;
 
@@ -14,9 +23,9 @@ export const stuckNamespaces: Rule = ({ terminating = [], atMillis }) =>
   terminating.flatMap((namespace): Verdict[] => {
     const { name, since, held, objects, conditions } = namespace;
     const finalizers = [...held.flatMap((each) => each.finalizers), ...namespace.finalizers];
-    const isForeign = finalizers.some((finalizer) => !OWN_FINALIZER.test(finalizer));
+    const isForeign = finalizers.some((finalizer) => !KUBERNETES_FINALIZER.test(finalizer));
     if (atMillis - Date.parse(since) < (isForeign ? CONTROLLER_MILLIS : USUAL_MILLIS)) return [];
-    // The finalizer `kubernetes` only waits for everything else.
+    // Every namespace has the finalizer `kubernetes`, which only waits for its objects to be gone.
     const named = [...new Set(finalizers)].filter((finalizer) => finalizer !== 'kubernetes');
     const cause = named.length === 0 ? '' : `, held by the finalizer ${named.join(', ')}`;
     const shown = held.slice(0, SHOWN_OBJECTS);

@@ -1,15 +1,22 @@
+/**
+ * The doctor's rules about clients and the limits file of an etcdkit member. They use the member's
+ * list of clients, which etcd does not have.
+ */
+
 import { humanizeBytes } from '../../../../base/go-format.js';
-import { answering, clusterCommand, serverName } from '../advice.js';
+import { clusterCommand } from '../advice.js';
 import type { ClientGroup, ServerFacts } from '../facts.js';
+import { answering, serverName } from '../member-state.js';
 import type { Rule } from '../verdict.js';
 import { hasLargeReads, hasTooManyWatches, MANY_WATCHES } from './clients.js';
 import { clientName, type LimitedFigure, largestClient, limitStep } from './limit-steps.js';
 
 /** A client is noisy if it takes this fraction of a member's time. */
 const NOISY_TIME_SHARE = 1 / 2;
-/** Watchers are worth a limit if a client has this many. */
+/** If a noisy client has this many watchers, the proposed rule limits its watchers too. */
 const NOTABLE_WATCHERS = 1000;
 
+/** Returns the client that takes most of a member's time, or else one with very many watchers. */
 function noisyOf(server: ServerFacts): ClientGroup | undefined {
   const busiest = largestClient(server, 'timeShare');
   if (busiest !== undefined && busiest.timeShare >= NOISY_TIME_SHARE) return busiest;

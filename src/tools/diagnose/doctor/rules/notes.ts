@@ -1,3 +1,8 @@
+/**
+ * The notes at the end of the doctor's report: things that are worth knowing but are no problem
+ * now, such as a setting that etcd ignores. Unlike verdicts, notes do not change the exit code.
+ */
+
 import { clusterCommand } from '../advice.js';
 import type { Facts } from '../facts.js';
 import { directoryNotes } from '../report.js';
@@ -19,6 +24,7 @@ export function notesOf(facts: Facts): readonly string[] {
   ];
 }
 
+/** Mentions ignored settings, copies of a manifest, and faults that would stop the next start. */
 function settingNotes({ name, settings, condition }: Subject): readonly string[] {
   if (settings === undefined) return [];
   const { ignored, refusals, files, home } = settings;
@@ -48,6 +54,7 @@ function settingNotes({ name, settings, condition }: Subject): readonly string[]
   ];
 }
 
+/** Mentions that a serving member is a learner, or that its log has shown trouble. */
 function runningNotes({ name, member, condition, log }: Subject, facts: Facts): readonly string[] {
   if (condition !== 'serving') return [];
   const event = log?.events.findLast((each) => meaningOf(each) !== undefined);

@@ -1,3 +1,9 @@
+/**
+ * The doctor's rule for members that refuse each other's peer certificates. A server seldom says
+ * why it refuses one. So the rule compares a member's certificate with those that the other members
+ * present, and uses how they reacted when the doctor presented it to them.
+ */
+
 import type { CertificateFacts } from '../../../../protocol/tls/certificate-facts.js';
 import type { Facts, PortFacts } from '../facts.js';
 import { fileOf, settingOf, settingText, urlsOf } from '../settings.js';
@@ -28,8 +34,10 @@ interface Comparison {
   /** Its own peer port; undefined if it does not run. */
   readonly port: PortFacts | undefined;
   readonly peers: readonly Peer[];
-  /** The member to take as an example, which serves if any does. */
-  readonly model: Peer;
+  /**
+   * The other member to compare with in the evidence and the advice: one that serves, if any does.
+   */
+  readonly reference: Peer;
   /** What the others did when the doctor presented the member's certificate to them. */
   readonly reception: 'refused' | 'accepted' | 'unknown';
   /** Whether the member's authorities know none of the others' certificates. */
@@ -43,12 +51,13 @@ export const refusedCertificates: SubjectRule = (subject, facts) => {
   const comparison = compare(subject, facts);
   if (comparison === undefined) return [];
   const isJoining = subject.condition === 'stopped' && subject.settings !== undefined;
-  // A member goes on serving if only the connections that it opens itself are refused.
+  // A certificate can be good for accepting connections but not for opening them. The member then
+  // goes on serving over the connections that the others open, but the fault is still reported.
   const isHalfConnected = comparison.reception === 'refused' && comparison.port?.flaw !== undefined;
   if (!isJoining && !isHalfConnected && !isCutOff(facts, subject)) return [];
   const found =
     otherAuthority(comparison) ??
-    distrust(comparison) ??
+    untrustedAuthority(comparison) ??
     flawedCertificate(comparison, facts.atMillis) ??
     unwantedNames(comparison) ??
     unexplainedRefusal(comparison);
@@ -63,15 +72,16 @@ export const refusedCertificates: SubjectRule = (subject, facts) => {
   ];
 };
 
-/** Returns undefined if there is nothing to compare. */
+/** Compares a member's peer certificate with the other members'. Undefined if either is unknown. */
 function compare(subject: Subject, facts: Facts): Comparison | undefined {
   const peers = peersOf(facts, subject);
-  const model = peers.find(({ isServing }) => isServing) ?? peers[0];
+  const reference = peers.find(({ isServing }) => isServing) ?? peers[0];
   const port = tlsPortOf(facts, subject);
   const certificate =
     port?.certificate ?? fileOf(subject.settings, 'peer-cert-file')?.certificates?.[0];
-  if (model === undefined || certificate === undefined) return undefined;
-  // An expired certificate has its own rule, and with --peer-auto-tls nobody checks any.
+  if (reference === undefined || certificate === undefined) return undefined;
+  // An expired certificate has a rule of its own. The self-signed certificates of --peer-auto-tls
+  // are not verified by any member.
   const isAutomatic =
     certificate.subject === 'O=etcd' && certificate.issuer === certificate.subject;
   if (certificate.daysLeft < 0 || isAutomatic) return undefined;
@@ -82,7 +92,7 @@ function compare(subject: Subject, facts: Facts): Comparison | undefined {
   const trustsNone = peers.every(({ trust }) => {
     return isOwn(trust?.file) && /authority|self-signed/.test(trust?.flaw?.fault ?? '');
   });
-  return { subject, certificate, port, peers, model, reception, trustsNone };
+  return { subject, certificate, port, peers, reference, reception, trustsNone };
 }
 
 function refusedText({ name }: Subject): string {
@@ -94,41 +104,45 @@ function written({ settings }: Subject, name: string): readonly string[] {
   return setting === undefined ? [] : [settingText(setting)];
 }
 
+/** Finds that the member's certificate is from an authority that the other members do not trust. */
 function otherAuthority(comparison: Comparison): Finding {
-  const { subject, certificate, port, peers, model, reception, trustsNone } = comparison;
+  const { subject, certificate, port, peers, reference, reception, trustsNone } = comparison;
   const isOther = ({ certificate: theirs, authorityKeyId }: Peer) =>
     theirs?.issuer !== certificate.issuer ||
     Boolean(port?.authorityKeyId && authorityKeyId && port.authorityKeyId !== authorityKeyId);
   const differs = peers.every(isOther);
-  // Members may trust several authorities, so a difference counts only beside a sign of refusal.
+  // Members may trust several authorities, so a different issuer is no fault by itself. It counts
+  // if the others have refused the certificate, or if the member has no leader and nothing else is
+  // known.
   const isProved =
     reception === 'refused' &&
     (differs || trustsNone || peers.some(({ detail }) => detail === 'unknown ca'));
-  const isOddOneOut = differs && (model.isServing || haveOneAuthority(peers));
+  const isOddOneOut = differs && (reference.isServing || haveOneAuthority(peers));
   const isLikely = reception === 'unknown' && subject.condition === 'waiting' && isOddOneOut;
   if (!isProved && !isLikely) return undefined;
-  const { issuer } = model.certificate ?? {};
+  const { issuer } = reference.certificate ?? {};
   const theirs = issuer === certificate.issuer ? 'another authority of the same name' : issuer;
   const mayDistrust = trustsNone || subject.settings === undefined;
   return {
     title: `${refusedText(subject)}: it is from another authority`,
     evidence: [
-      `it is issued by ${certificate.issuer}, and that of ${model.name} by ${theirs}`,
+      `it is issued by ${certificate.issuer}, and that of ${reference.name} by ${theirs}`,
       ...written(subject, 'peer-cert-file'),
     ],
-    next: [issueStep(subject, issuer), ...(mayDistrust ? [trustStep(subject, model)] : [])],
+    next: [issueStep(subject, issuer), ...(mayDistrust ? [trustStep(subject, reference)] : [])],
   };
 }
 
-function distrust({ subject, model, trustsNone }: Comparison): Finding {
+/** Finds that the member does not trust the authority of the other members' certificates. */
+function untrustedAuthority({ subject, reference, trustsNone }: Comparison): Finding {
   if (!trustsNone) return undefined;
   return {
     title: `${subject.name} does not trust the authority of the other members' peer certificates`,
     evidence: [
-      `that of ${model.name} is issued by ${model.certificate?.issuer}`,
+      `that of ${reference.name} is issued by ${reference.certificate?.issuer}`,
       ...written(subject, 'peer-trusted-ca-file'),
     ],
-    next: [trustStep(subject, model)],
+    next: [trustStep(subject, reference)],
   };
 }
 
@@ -136,6 +150,7 @@ function namesText({ alternativeNames }: CertificateFacts): string {
   return alternativeNames.join(', ') || 'no host';
 }
 
+/** Finds a fault in the certificate itself: its dates, its host names or its key usage. */
 function flawedCertificate(
   { subject, certificate, port, reception }: Comparison,
   nowMillis: number,
@@ -156,7 +171,8 @@ function flawedCertificate(
   };
 }
 
-function unwantedNames({ subject, peers, model }: Comparison): Finding {
+/** Finds that the member's `--peer-cert-allowed-cn` excludes all other members. */
+function unwantedNames({ subject, peers, reference }: Comparison): Finding {
   const allowed = urlsOf(subject.settings, 'peer-cert-allowed-cn');
   const names = peers.map(
     ({ certificate }) => /(?:^|, )CN=([^,]*)/.exec(certificate?.subject ?? '')?.[1] ?? '',
@@ -165,19 +181,22 @@ function unwantedNames({ subject, peers, model }: Comparison): Finding {
   return {
     title: `${subject.name} refuses the other members' peer certificates: their common name is not in its --peer-cert-allowed-cn`,
     evidence: [
-      `that of ${model.name} is issued for ${model.certificate?.subject}`,
+      `that of ${reference.name} is issued for ${reference.certificate?.subject}`,
       ...written(subject, 'peer-cert-allowed-cn'),
     ],
     next: setSteps(subject, 'peer-cert-allowed-cn', [...new Set(names)].join()),
   };
 }
 
-/** The others' settings are not known, and they end the connection without saying why. */
+/**
+ * The last resort: the other members refuse the certificate, but do not say why, and their settings
+ * are not known. Lists what they may demand.
+ */
 function unexplainedRefusal({
   subject,
   certificate,
   peers,
-  model,
+  reference,
   reception,
 }: Comparison): Finding {
   if (reception !== 'refused') return undefined;
@@ -189,10 +208,10 @@ function unexplainedRefusal({
         ({ name, detail }) =>
           `${name} ends the connection ${detail ? `with "${detail}"` : 'after the handshake'}`,
       ),
-      `it is issued for ${certificate.subject} and ${namesText(certificate)}; that of ${model.name} for ${model.certificate?.subject}`,
+      `it is issued for ${certificate.subject} and ${namesText(certificate)}; that of ${reference.name} for ${reference.certificate?.subject}`,
       ...written(subject, 'peer-cert-file'),
     ],
-    next: [{ text, optional: true }, issueStep(subject, model.certificate?.issuer)],
+    next: [{ text, optional: true }, issueStep(subject, reference.certificate?.issuer)],
   };
 }
 
@@ -204,6 +223,7 @@ function tlsPortOf(facts: Facts, { peerUrls }: Subject): PortFacts | undefined {
   });
 }
 
+/** Returns the TLS peer ports of the other members. */
 function peersOf(facts: Facts, subject: Subject): readonly Peer[] {
   const others = subjectsOf(facts).filter(({ name }) => name !== subject.name);
   const known = others.flatMap((other) => {
@@ -231,7 +251,11 @@ function haveOneAuthority(peers: readonly Peer[]): boolean {
   );
 }
 
-/** @param isAccepted whether the others take the certificate with which the member dials them */
+/**
+ * Describes the flaw of the certificate at a port; undefined if it has none.
+ * @param isAccepted whether the other members accept it as a client certificate. If its key usage
+ *   is wrong all the same, then serverAuth is what it lacks.
+ */
 function flawText(port: PortFacts | undefined, isAccepted: boolean): string | undefined {
   const { fault, reason } = port?.flaw ?? {};
   if (fault === 'host') return `it is not valid for the host of ${port?.url}`;
@@ -258,11 +282,11 @@ function issueStep(subject: Subject, issuer: string | undefined): Step {
   };
 }
 
-function trustStep({ name, settings }: Subject, model: Peer): Step {
+function trustStep({ name, settings }: Subject, reference: Peer): Step {
   const file = fileOf(settings, 'peer-trusted-ca-file')?.path;
   return {
-    text: `Copy the --peer-trusted-ca-file of ${model.name} to ${file ?? `that of ${name}`}`,
+    text: `Copy the --peer-trusted-ca-file of ${reference.name} to ${file ?? `that of ${name}`}`,
     member: name,
-    trust: { file, issuer: model.certificate?.issuer ?? '' },
+    trust: { file, issuer: reference.certificate?.issuer ?? '' },
   };
 }

@@ -1,14 +1,12 @@
-import {
-  answering,
-  clusterCommand,
-  commandLine,
-  isSilent,
-  OTHER_FLAGS,
-  startCommand,
-  successorOf,
-} from '../advice.js';
+/**
+ * The doctor's rules for members that are missing: a cluster without a majority or a leader, and
+ * single members that are down or cut off. These are symptoms, so the rules skip the members for
+ * which an earlier rule has found the cause.
+ */
+
+import { clusterCommand, commandLine, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
-import { isDown } from '../member-state.js';
+import { answering, isDown, isSilent, successorOf } from '../member-state.js';
 import { total } from '../metrics.js';
 import { startStep } from '../settings-advice.js';
 import {
@@ -24,6 +22,7 @@ import type { Step, SymptomRule, Verdict } from '../verdict.js';
 import { emptiedMember, isRemoved } from './directories.js';
 import { checkedTexts, firstStartSteps, moreEvidenceSteps, rollbackSteps } from './unexplained.js';
 
+/** A subject that is in the cluster's list of members. */
 type Member = Subject & { readonly member: MemberFacts };
 
 /** Returns the members of the examined cluster. */
@@ -33,6 +32,7 @@ function membersOf(facts: Facts): readonly Member[] {
   });
 }
 
+/** Returns the voting members, those of them that run, and how many make a majority. */
 function voting(facts: Facts) {
   const voters = membersOf(facts).filter(({ member }) => !member.isLearner);
   return {
@@ -65,32 +65,38 @@ export const lostQuorum: SymptomRule = (facts, causes) => {
 export const missingMembers: SymptomRule = (facts, causes) => {
   const { running, needed } = voting(facts);
   if (running.length < needed || !hasLeader(facts)) return [];
-  const open = membersOf(facts).filter((each) => {
-    const isCovered = facts.directories.some((own) => explains(facts, own, each.member.id));
+  const unexplained = membersOf(facts).filter((each) => {
+    const isCovered = facts.directories.some((own) =>
+      isCoveredByDirectoryRules(facts, own, each.member.id),
+    );
     return !isCovered && !isExplained(each, causes);
   });
   const isRepairing = ({ member }: Member) =>
     facts.servers.some((server) => server.isRepairing && server.memberId === member.id);
-  const lonely = open.filter(
+  const leaderless = unexplained.filter(
     (each) => each.condition === 'waiting' && !hangs(facts, each) && !isRepairing(each),
   );
+  // How many more members may fail before the majority is lost.
   const spare = running.filter(({ member }) => !isDown(facts, member)).length - needed;
-  const down = open
-    .filter((each) => isDown(facts, each.member) && !lonely.includes(each))
+  const down = unexplained
+    .filter((each) => isDown(facts, each.member) && !leaderless.includes(each))
     .map((each) =>
       each.member.isLearner ? learnerDown(facts, each) : memberDown(facts, each, spare),
     );
-  return lonely.length === 0 ? down : [noLeader(facts, lonely), ...down];
+  return leaderless.length === 0 ? down : [noLeader(facts, leaderless), ...down];
 };
 
-/** A member that waits for a leader answers at its peer port. One that does not is frozen. */
+/**
+ * Whether a member accepts connections at its peer port but answers none. A member that only waits
+ * for a leader does answer there, so this one is frozen.
+ */
 function hangs(facts: Facts, { peerUrls, server }: Subject): boolean {
   const ports = portsAt(facts, 'peer', peerUrls);
   return server === undefined && ports.length > 0 && ports.every(({ state }) => state === 'silent');
 }
 
 /** Whether the rules for data directories already give advice for this member. */
-function explains(facts: Facts, directory: DirectoryFacts, id: string): boolean {
+function isCoveredByDirectoryRules(facts: Facts, directory: DirectoryFacts, id: string): boolean {
   const { memberId, self } = directory;
   const hasOldData = self !== undefined && successorOf(facts, self)?.id === id;
   return (
@@ -105,13 +111,21 @@ function cannotStart(facts: Facts, directory: DirectoryFacts): boolean {
   return damage.length > 0 || isClosed || emptiedMember(facts, directory) !== undefined;
 }
 
+/**
+ * Returns the verdict for a cluster in which too few voters run, with the steps that start enough.
+ */
 function withoutMajority(facts: Facts, causes: readonly Verdict[]): Verdict {
   const { voters, running, needed } = voting(facts);
   const down = voters.filter((each) => !running.includes(each));
-  const open = down.filter((each) => !isExplained(each, causes));
-  const startable = open.filter(({ directory, settings }) => directory ?? settings);
-  const lacking = needed - running.length - (down.length - open.length) - startable.length;
-  const others = open.filter((each) => !startable.includes(each)).slice(0, Math.max(lacking, 0));
+  const unexplained = down.filter((each) => !isExplained(each, causes));
+  // Advise starting all members whose files or settings were examined, and as many others as a
+  // majority then still lacks. Members with a known cause come back by the steps of their own
+  // verdict.
+  const startable = unexplained.filter(({ directory, settings }) => directory ?? settings);
+  const lacking = needed - running.length - (down.length - unexplained.length) - startable.length;
+  const others = unexplained
+    .filter((each) => !startable.includes(each))
+    .slice(0, Math.max(lacking, 0));
   const learners = membersOf(facts).filter(
     ({ member, condition }) => member.isLearner && condition !== 'stopped',
   );
@@ -137,7 +151,7 @@ function withoutMajority(facts: Facts, causes: readonly Verdict[]): Verdict {
     ],
     next: [
       ...[...startable, ...others].flatMap((each) => startSteps(facts, each)),
-      ...open
+      ...unexplained
         .slice(0, 1)
         .flatMap((each) => moreEvidenceSteps(facts, startable[0] ?? each))
         .map((step) => ({
@@ -178,6 +192,10 @@ function startSteps(facts: Facts, subject: Member): readonly Step[] {
   ];
 }
 
+/**
+ * Returns the verdict for a voter that is down while the majority works.
+ * @param spare how many more members may fail before the majority is lost
+ */
 function memberDown(facts: Facts, subject: Member, spare: number): Verdict {
   const { name, member, log, directory } = subject;
   const server = facts.servers.find(({ memberId }) => memberId === member.id);
@@ -288,7 +306,10 @@ function downText(facts: Facts, { name, member }: Member): string {
     : `${name} is not connected to the others`;
 }
 
-/** @param waiting the members that run and have no leader */
+/**
+ * Returns the verdict for members that run without a leader, for no reason that was found.
+ * @param waiting these members
+ */
 function noLeader(facts: Facts, waiting: readonly Member[]): Verdict {
   const links = waiting.flatMap(({ name, server, member }) => {
     const { metrics } = facts.ports?.find((port) => port.metrics?.memberId === member.id) ?? {};

@@ -1,26 +1,30 @@
+/**
+ * Chooses the advice for a member whose data is damaged or lost. That depends on what else is left:
+ * a member with intact peers gets their data, while the only member of a cluster, or a cluster that
+ * is damaged everywhere, needs `salvage` or a backup.
+ */
+
 import {
-  answering,
   besideOf,
   commandLine,
   endpointsFlag,
   installCommand,
-  nameOf,
   OTHER_FLAGS,
-  rejoinSteps,
   salvageCommand,
   startCommand,
 } from '../advice.js';
 import type { DirectoryFacts, Facts, MemberFacts } from '../facts.js';
 import { memberOf } from '../member-settings.js';
-import { isDown } from '../member-state.js';
+import { answering, isDown, nameOf } from '../member-state.js';
+import { rejoinSteps } from '../rejoin-steps.js';
 import { hasLeader } from '../subjects.js';
 import type { Step, Verdict } from '../verdict.js';
 import {
   ALL_DAMAGED,
+  donorsIn,
   LAST_RESORT,
   restoreClusterStep,
   restoreCommand,
-  sourcesIn,
 } from './backup-steps.js';
 
 const SALVAGE =
@@ -48,12 +52,11 @@ export function recovery(
   return { ...found, next: [elsewhere, ...found.next] };
 }
 
-function remedy(
-  facts: Facts,
-  directory: DirectoryFacts,
-  isRemoved: boolean,
-): Pick<Verdict, 'next'> & Partial<Verdict> {
-  const { clusterId, path, damage, isRepairable, isLogDamaged } = directory;
+/** Steps, and optionally a title and evidence that replace the usual ones. */
+type Remedy = Pick<Verdict, 'next'> & Partial<Verdict>;
+
+function remedy(facts: Facts, directory: DirectoryFacts, isRemoved: boolean): Remedy {
+  const { clusterId, path, damage } = directory;
   const own = ownerOf(facts, directory);
   const members = facts.members.length > 0 && own !== undefined ? facts.members : directory.members;
   const others = members.filter(({ id }) => id !== own?.id);
@@ -62,40 +65,60 @@ function remedy(
     answering(facts).length === 0 &&
     all.length >= Math.max(2, members.length) &&
     all.every((each) => each.damage.length > 0);
+  // `donorsIn` cannot see that all are damaged if some directories no longer say whose they are.
   if (areAllDamaged && all.some(({ self }) => self === undefined)) {
     const next = salvageSteps(all[0] ?? directory, undefined, SALVAGE, all);
     return { evidence: [...damage, ALL_DAMAGED], next };
   }
-  if (own === undefined) {
-    if (others.length < 2) return { next: aloneSteps(directory) };
-    const text =
-      'Start it again while the others run: it repairs its log from them. Take the next steps only if it exits instead';
-    const restart = isRepairable && others.length > 2 ? [{ text }] : [];
-    return { next: [...restart, ...identifySteps(facts, directory)] };
-  }
-  const rejoin = rejoinSteps(facts, own, directory);
-  if (isRemoved) return { next: rejoin };
-  if (others.length === 0) return { next: aloneSteps(directory, own) };
-  const sources = sourcesIn(facts, clusterId);
-  if (sources.state === 'none') {
-    const restore = restoreClusterStep(besideOf(path, 'new'), own, sources.members);
+  if (own === undefined) return { next: unknownOwnerSteps(facts, directory, others.length) };
+  if (isRemoved) return { next: rejoinSteps(facts, own, directory) };
+  if (others.length === 0) return { next: singleMemberSteps(directory, own) };
+  const donors = donorsIn(facts, clusterId);
+  if (donors.state === 'none') {
+    const restore = restoreClusterStep(besideOf(path, 'new'), own, donors.members);
     const next = [...clusterSalvageSteps(facts, directory, own), restore];
     return { evidence: [...damage, ALL_DAMAGED], next };
   }
   const voters = others.filter(({ isLearner }) => !isLearner);
-  const replace = replaceSteps(facts, directory, own, voters);
+  const replace = replacementAmong(facts, directory, own, voters);
   const next =
-    sources.state === 'intact' || voters.length === 0 ? replace : [...replace, LAST_RESORT];
-  // A log is repaired from a majority without the member, and a database from any other member.
-  if (!isRepairable || (isLogDamaged && voters.length < (own.isLearner ? 1 : 2))) return { next };
+    donors.state === 'intact' || voters.length === 0 ? replace : [...replace, LAST_RESORT];
+  return withSelfRepair(directory, own, voters.length, next);
+}
+
+/** Returns the steps for a directory that no longer says which of `memberCount` members owns it. */
+function unknownOwnerSteps(
+  facts: Facts,
+  directory: DirectoryFacts,
+  memberCount: number,
+): readonly Step[] {
+  if (memberCount < 2) return singleMemberSteps(directory);
+  const text =
+    'Start it again while the others run: it repairs its log from them. Take the next steps only if it exits instead';
+  const restart = directory.isRepairable && memberCount > 2 ? [{ text }] : [];
+  return [...restart, ...identifySteps(facts, directory)];
+}
+
+/** If an etcdkit member can repair the damage at its next start, advises that before `otherwise`. */
+function withSelfRepair(
+  { path, isRepairable, isLogDamaged }: DirectoryFacts,
+  own: MemberFacts,
+  otherVoters: number,
+  otherwise: readonly Step[],
+): Remedy {
+  // Any other member can send a database. To repair a log, the other voters must be a majority
+  // without this member.
+  const lacksMajority = otherVoters < (own.isLearner ? 1 : 2);
+  if (!isRepairable || (isLogDamaged && lacksMajority)) return { next: otherwise };
   const [part, source] = isLogDamaged ? ['log', 'the others'] : ['database', 'another member'];
   const text = `Start ${nameOf(own)} again: it repairs its ${part} from ${source}. Take the next steps only if it exits instead`;
-  return { title: `The ${part} in ${path} is damaged`, next: [{ text }, ...next] };
+  return { title: `The ${part} in ${path} is damaged`, next: [{ text }, ...otherwise] };
 }
 
 /**
- * Returns the member whose directory it is. Only the log says that, so without a log it is known
- * only if all other members of the directory's cluster answer.
+ * Returns the member that owns a directory. Of a member's files, only the log has its id. If the
+ * log is lost and no settings name the directory, the owner is known only if exactly one member is
+ * down.
  */
 function ownerOf(
   facts: Facts,
@@ -111,6 +134,9 @@ function ownerOf(
   return down.length === 1 && members.some(({ id }) => id === down[0]?.id) ? down[0] : undefined;
 }
 
+/**
+ * Tells the user how to find out whose directory it is: by running the doctor beside the cluster.
+ */
 function identifySteps(facts: Facts, { path, members, walDirectory }: DirectoryFacts): Step[] {
   const endpoints = members.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const doctor = ['etcdkit', 'doctor', path, ...walFlag(walDirectory), ...endpointsFlag(endpoints)];
@@ -132,7 +158,7 @@ export function replacementSteps(
 ): readonly Step[] {
   const voters = facts.members.filter(({ id, isLearner }) => id !== own.id && !isLearner);
   if (own.clientUrls.length === 0) return rejoinSteps(facts, own, directory);
-  const steps = replaceSteps(facts, directory, own, voters);
+  const steps = replacementAmong(facts, directory, own, voters);
   if (hasLeader(facts) || voters.length < 2) return steps;
   return [
     { text: 'First bring a majority of the other members back: only that can replace one' },
@@ -140,8 +166,12 @@ export function replacementSteps(
   ];
 }
 
-/** Replacing a member is a change that a majority of the old voters must commit. */
-function replaceSteps(
+/**
+ * Returns the steps that replace a member, by the number of other `voters`. Removing a member must
+ * be committed by a majority that still counts that member. In a cluster of two, the other voter
+ * alone is no majority, and must first be made a cluster of one.
+ */
+function replacementAmong(
   facts: Facts,
   directory: DirectoryFacts | undefined,
   own: MemberFacts,
@@ -162,6 +192,9 @@ function walFlag(walDirectory: string | undefined): string[] {
   return walDirectory === undefined ? [] : [`--wal-dir=${walDirectory}`];
 }
 
+/**
+ * Returns the steps that salvage the directories `all` into a new one, and start the member on it.
+ */
 function salvageSteps(
   directory: DirectoryFacts,
   own: MemberFacts | undefined,
@@ -172,7 +205,7 @@ function salvageSteps(
   const to = besideOf(path, 'new');
   const command = salvageCommand(all, to);
   const salvage: Step = { text, command };
-  // `salvage` prints the start command too.
+  // If the member is unknown, so is its start command. `salvage` prints that command itself.
   if (own === undefined) return [salvage];
   if (place?.isFixed) {
     const text = `Put the result in place, and start the member as before, such as by its service. The old files stay in ${place.keptIn}`;
@@ -182,7 +215,8 @@ function salvageSteps(
   return [salvage, { text: `Start the member there, ${OTHER_FLAGS}`, command: start }];
 }
 
-function aloneSteps(directory: DirectoryFacts, own?: MemberFacts): readonly Step[] {
+/** Returns the steps for the only member of a cluster: salvage, or else restore a backup. */
+function singleMemberSteps(directory: DirectoryFacts, own?: MemberFacts): readonly Step[] {
   const to = besideOf(directory.path, 'new');
   const then = own === undefined ? '' : ', and then take the step before this one';
   return [
@@ -195,7 +229,10 @@ function aloneSteps(directory: DirectoryFacts, own?: MemberFacts): readonly Step
   ];
 }
 
-/** The damaged members of a cluster are salvaged together, for the one that has the most. */
+/**
+ * Returns one member's steps if all members are damaged. Their directories are salvaged together,
+ * into a new directory for the member that has the most data. The other members then join that one.
+ */
 function clusterSalvageSteps(
   facts: Facts,
   directory: DirectoryFacts,
@@ -215,7 +252,10 @@ function clusterSalvageSteps(
   return [...salvageSteps(directory, own, text, all), otherwise];
 }
 
-/** Returns one stopped directory of each member of a cluster, the one that has the most first. */
+/**
+ * Returns the stopped directories of the same cluster as `directory`, at most one for each member.
+ * Those that know their member come first, and among them the one with the most data.
+ */
 export function salvageable(facts: Facts, directory: DirectoryFacts): DirectoryFacts[] {
   return facts.directories
     .filter((each) => !each.isInUse && !each.isEmpty && isOfSameCluster(each, directory))
@@ -225,13 +265,18 @@ export function salvageable(facts: Facts, directory: DirectoryFacts): DirectoryF
     );
 }
 
-/** Without a log, only the members in a database tell its cluster. */
+/**
+ * Compares the cluster ids. A directory without a log has none, so a common member decides then.
+ */
 function isOfSameCluster(a: DirectoryFacts, b: DirectoryFacts): boolean {
   if (a.clusterId !== '' && b.clusterId !== '') return a.clusterId === b.clusterId;
   return a === b || a.members.some(({ id }) => b.members.some((member) => member.id === id));
 }
 
-/** Reports damage that a start does not read. The disk has still lost data. */
+/**
+ * Reports damage in an old part of the log, which a start does not read. The member loses nothing,
+ * but the damage shows that its disk has corrupted data.
+ */
 export function oldDamage(directory: DirectoryFacts): readonly Verdict[] {
   const { path, self, oldDamage: evidence = [] } = directory;
   if (evidence.length === 0) return [];

@@ -1,14 +1,21 @@
+/**
+ * The doctor's rule for etcdkit members that have found their own database or log damaged, and
+ * refuse clients until they have fetched the state from the other members. Usually the user only
+ * has to wait. But if all members are damaged, the wait never ends.
+ */
+
 import { REPAIR_NOTICES } from '../../../../protocol/net/repair-notice.js';
-import { commandLine, serverName } from '../advice.js';
+import { commandLine } from '../advice.js';
 import type { Facts, ServerFacts } from '../facts.js';
+import { serverName } from '../member-state.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
 import {
   ALL_DAMAGED,
+  donorsIn,
   isServerOf,
   LAST_RESORT,
   restoreClusterStep,
   restoreCommand,
-  sourcesIn,
 } from './backup-steps.js';
 
 const NEW_DIRECTORY = 'NEW_DATA_DIR';
@@ -37,7 +44,7 @@ function repair(facts: Facts, server: ServerFacts): Verdict {
   const directory = facts.directories.find(({ members }) =>
     members.some((member) => isServerOf(server, member)),
   );
-  const { state, members } = sourcesIn(facts, directory?.clusterId);
+  const { state, members } = donorsIn(facts, directory?.clusterId);
   const own = members.find((member) => isServerOf(server, member));
   if (state === 'none' && own !== undefined) {
     return {

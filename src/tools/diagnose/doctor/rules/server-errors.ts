@@ -1,4 +1,10 @@
-import { answering, clusterCommand, commandLine, serverName } from '../advice.js';
+/**
+ * The doctor's rules for two things in a member's status: errors that no other rule knows, and a
+ * backlog of entries that are committed but not yet applied.
+ */
+
+import { clusterCommand, commandLine } from '../advice.js';
+import { answering, serverName } from '../member-state.js';
 import type { Rule } from '../verdict.js';
 
 /** With more committed entries than this waiting, etcd answers writes with "too many requests". */
@@ -30,6 +36,8 @@ export const laggingApply: Rule = (facts) =>
       etcd_server_proposals_committed_total: committed,
       etcd_server_proposals_applied_total: applied,
     } = server.metrics?.last ?? {};
+    // The status and the last metrics were read at different times. Take the smaller backlog, so
+    // that a short burst is not reported.
     const waiting = Math.min(
       committedIndex - appliedIndex,
       (committed ?? committedIndex) - (applied ?? appliedIndex),

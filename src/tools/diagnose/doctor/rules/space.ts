@@ -1,6 +1,14 @@
+/**
+ * The doctor's rules for a database that is full or filling up. Three things take space, and each
+ * has its own remedy: old revisions need a compaction, free pages a defragmentation, and current
+ * keys must be deleted or get a larger quota. A server does not report the first, so it is
+ * estimated.
+ */
+
 import { humanizeBytes } from '../../../../base/go-format.js';
-import { answering, clusterCommand, commandLine, serverName } from '../advice.js';
+import { clusterCommand, commandLine } from '../advice.js';
 import type { CurrentKeys, Facts, ServerFacts } from '../facts.js';
+import { answering, serverName } from '../member-state.js';
 import { total } from '../metrics.js';
 import type { Rule, Step } from '../verdict.js';
 
@@ -13,9 +21,12 @@ const UNKNOWN_QUOTA = Number.POSITIVE_INFINITY;
 const WASTED_SHARE = 0.25;
 /** The quota is reported as nearly used up once this fraction of it is in use. */
 const FULL_SHARE = 0.85;
-/** Below this fraction of the quota, an alarm is left from an earlier time. */
+/** If all databases are below this fraction of the quota, an alarm NOSPACE is a leftover. */
 const ROOMY_SHARE = 0.75;
-/** A key takes at most this much more space than its name and value: a row, in half-empty pages. */
+/**
+ * An upper bound for the space that a key takes: its name and value, plus `ROW_BYTES` for the rest
+ * of its row, times `PAGE_FACTOR` because the pages of the database may be half empty.
+ */
 const ROW_BYTES = 64;
 const PAGE_FACTOR = 2;
 /** Up to this number of keys, the doctor can usually read them all. */
@@ -26,6 +37,7 @@ const REGULAR_COMPACTION: Step = {
   optional: true,
 };
 
+/** What takes the space in one member's database. */
 interface Space {
   readonly server: ServerFacts;
   readonly quotaBytes: number;
@@ -62,8 +74,10 @@ function spaces(facts: Facts): readonly Space[] {
 }
 
 /**
- * Estimates the size of the history as if all revisions were equally large, and then corrects that
- * by what the current keys leave of the database.
+ * Estimates the bytes that old revisions take. The first estimate assumes that all revisions are
+ * equally large. If the size of the current keys is known, it bounds that estimate: the history is
+ * at most what the current keys leave of the used space, and, if all keys were read, at least what
+ * they leave when they take as much as they can.
  */
 function historyBytesOf(
   { usedBytes, revisions, keys }: Readonly<Record<'usedBytes' | 'revisions' | 'keys', number>>,
@@ -79,7 +93,10 @@ function historyBytesOf(
   return Math.min(Math.max(byNumber, least), most);
 }
 
-/** Whether a few large revisions could fill the database, which their number would not show. */
+/**
+ * Whether a database may be filled by a few large old revisions, which an estimate from the number
+ * of revisions would miss. The doctor then measures the current keys.
+ */
 export function mayHideHistory(facts: Facts): boolean {
   return spaces(facts).some(({ fileBytes, freeBytes, quotaBytes, revisions, keys }) => {
     return revisions > 0 && keys <= FEW_KEYS && fileBytes - freeBytes > WASTED_SHARE * quotaBytes;

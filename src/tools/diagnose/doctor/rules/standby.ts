@@ -1,24 +1,34 @@
-import { answering, serverName } from '../advice.js';
+/**
+ * The doctor's rules for a standby, which is a cluster that runs `serve --follow` to keep a copy of
+ * its source cluster, and for one that has been promoted to take the source's place.
+ */
+
+import { answering, serverName } from '../member-state.js';
 import type { Rule } from '../verdict.js';
 
-/** A copy that is further behind than this is reported, in ms. */
+/** A standby that is further behind its source than this is reported. */
 const MAX_LAG_MILLIS = 5000;
 
-/** Reports writes that the source of a promoted cluster has accepted. */
+/**
+ * Reports that the source still accepts writes after its standby was promoted. Those writes are not
+ * copied any more, so clients that still use the source lose them.
+ */
 export const lateWrites: Rule = (facts) =>
   answering(facts).flatMap(({ status }) => {
     const follow = status?.follow;
     if (follow?.phase !== 'promoted') return [];
-    // A source that refuses to be watched may accept writes that nobody counts.
-    const isSeen = follow.lateWrites > 0;
-    if (!isSeen && !follow.problems.some((problem) => problem.startsWith('etcdkit: '))) return [];
-    const text = isSeen
+    // The promoted cluster counts late writes by watching the source. If it reports that it cannot
+    // watch, there may be late writes that it has not seen.
+    const hasSeenWrites = follow.lateWrites > 0;
+    if (!hasSeenWrites && !follow.problems.some((problem) => problem.startsWith('etcdkit: ')))
+      return [];
+    const text = hasSeenWrites
       ? `Move the clients that still use ${follow.source} to this cluster, and write their changes again`
       : `Stop ${follow.source}, or repair the access of this cluster to it`;
     return [
       {
         id: 'late-writes',
-        title: `The former source ${isSeen ? 'still accepts' : 'may still accept'} writes of the keys that were moved here`,
+        title: `The former source ${hasSeenWrites ? 'still accepts' : 'may still accept'} writes of the keys that were moved here`,
         evidence: follow.problems,
         next: [
           { text },
@@ -28,8 +38,8 @@ export const lateWrites: Rule = (facts) =>
     ];
   });
 
-/** Reports a cluster that does not keep up with its source. */
-export const laggingCopy: Rule = (facts) => {
+/** Reports a standby that does not keep up with its source. */
+export const laggingStandby: Rule = (facts) => {
   const evidence = answering(facts).flatMap((server) => {
     const follow = server.status?.follow;
     if (follow === undefined || follow.phase === 'promoted') return [];
@@ -40,7 +50,7 @@ export const laggingCopy: Rule = (facts) => {
   });
   if (evidence.length === 0) return [];
   const hasCopy = answering(facts).some(({ status }) => status?.follow?.phase === 'following');
-  const isThere = evidence.some((text) => /refuses the user|database is full/.test(text));
+  const isSourceAlive = evidence.some((text) => /refuses the user|database is full/.test(text));
   const takeOver = {
     text: 'Only if the source is gone for good, take over',
     command: 'etcdkit promote --source-is-lost',
@@ -52,13 +62,16 @@ export const laggingCopy: Rule = (facts) => {
       evidence: [...new Set(evidence)],
       next: [
         { text: 'Examine the source and the link to it, or wait for a full copy to end' },
-        ...(hasCopy && !isThere ? [takeOver] : []),
+        ...(hasCopy && !isSourceAlive ? [takeOver] : []),
       ],
     },
   ];
 };
 
-/** Reports the snapshots of copies that were replaced. */
+/**
+ * Reports the snapshots that a standby saved of its data before it copied its source anew. They may
+ * have writes that the source has lost since, for example by a restore.
+ */
 export const savedCopies: Rule = (facts) => {
   const evidence = answering(facts).flatMap((server) =>
     (server.status?.follow?.savedCopies ?? []).map(

@@ -1,6 +1,12 @@
+/**
+ * The doctor's rules for what a member needs at its start and cannot get: files that are missing,
+ * invalid or closed to its user, and addresses that its machine lacks or another program has taken.
+ */
+
 import { dirname } from 'node:path';
-import { answering, commandLine } from '../advice.js';
+import { commandLine } from '../advice.js';
 import type { Facts, PortFacts } from '../facts.js';
+import { answering } from '../member-state.js';
 import {
   fileOf,
   isOn,
@@ -20,7 +26,8 @@ const ACCEPTING: readonly PortFacts['state'][] = ['silent', 'open', 'foreign', '
 
 /** Whether a file keeps a member from starting or from making connections. */
 export function isUnusable({ setting, fault }: NamedFile): boolean {
-  // etcd makes a missing directory, and the rules for directories report one in no volume.
+  // For a directory only a missing permission counts. etcd creates a missing directory, and
+  // `unused-directories.ts` reports one that is in no volume of the pod.
   return setting.endsWith('-dir') ? fault === 'denied' : fault !== undefined;
 }
 
@@ -62,21 +69,31 @@ export const unusableFiles: SubjectRule = (subject, facts) => {
 };
 
 function fileRemedy(subject: Subject, settings: SettingsFacts, file: NamedFile): Step {
-  const { setting, path, fault, obstacle = path } = file;
-  const { uid, gids = [] } = settings.account ?? {};
-  const owner = [uid, ...gids.slice(0, 1)].join(':');
+  const { setting, path, fault } = file;
   if (fault === 'unmounted') {
     return {
       text: `In ${settings.file}, mount ${dirname(path)} with a hostPath volume, or correct --${setting}`,
     };
   }
-  if (fault === 'denied' && setting.endsWith('-dir') && !path.startsWith(`${obstacle}/`)) {
+  return fault === 'denied'
+    ? permissionStep(settings, file)
+    : replacementStep(subject, settings, file);
+}
+
+/** Returns the step that gives the member's user access to a file or directory. */
+function permissionStep({ account }: SettingsFacts, file: NamedFile): Step {
+  const { setting, path, obstacle = path } = file;
+  const { uid, gids = [] } = account ?? {};
+  const owner = [uid, ...gids.slice(0, 1)].join(':');
+  const isDirectory = setting.endsWith('-dir');
+  const isObstacleAbove = path.startsWith(`${obstacle}/`);
+  if (isDirectory && !isObstacleAbove) {
     return {
       text: 'Give the directory to that user',
       command: commandLine(['chown', '-R', owner, path]),
     };
   }
-  if (fault === 'denied' && setting.endsWith('-dir') && obstacle === dirname(path)) {
+  if (isDirectory && obstacle === dirname(path)) {
     const command = [
       ['mkdir', '-p', path],
       ['chown', '-R', owner, path],
@@ -87,30 +104,32 @@ function fileRemedy(subject: Subject, settings: SettingsFacts, file: NamedFile):
       command: command.map(commandLine).join(' && '),
     };
   }
-  if (fault === 'denied') {
-    return obstacle === path
-      ? {
-          text: 'Give the file to that user',
-          command: `${commandLine(['chown', owner, path])} && ${commandLine(['chmod', 'u+r', path])}`,
-        }
-      : {
-          text: 'Let that user pass through the directory',
-          command: commandLine(['chmod', 'o+x', obstacle]),
-        };
+  if (obstacle === path) {
+    return {
+      text: 'Give the file to that user',
+      command: `${commandLine(['chown', owner, path])} && ${commandLine(['chmod', 'u+r', path])}`,
+    };
   }
+  return {
+    text: 'Let that user pass through the directory',
+    command: commandLine(['chmod', 'o+x', obstacle]),
+  };
+}
+
+/** Returns the step for a certificate, key or revocation list that is missing or invalid. */
+function replacementStep(subject: Subject, settings: SettingsFacts, file: NamedFile): Step {
+  const { setting, path } = file;
   const written = settingOf(settings, setting);
   const place = written === undefined ? settings.file : placeText(written);
   const restore = `Put the right file at ${path}, or correct its path in ${place}`;
   if (/(ca|crl)-file$/.test(setting)) return { text: `${restore}. The other members have a copy` };
-  const pair = setting.replace(/(cert|key)-file$/, '');
-  const [certificate, key] = [
-    fileOf(settings, `${pair}cert-file`),
-    fileOf(settings, `${pair}key-file`),
-  ];
-  const urls = pair.startsWith('peer') ? subject.peerUrls : subject.clientUrls;
-  const issuer = (
-    certificate?.certificates?.[0] ?? fileOf(settings, `${pair}trusted-ca-file`)?.certificates?.[0]
-  )?.issuer;
+  // For example `peer-` for `peer-key-file`.
+  const prefix = setting.replace(/(cert|key)-file$/, '');
+  const certificate = fileOf(settings, `${prefix}cert-file`);
+  const key = fileOf(settings, `${prefix}key-file`);
+  const authorities = fileOf(settings, `${prefix}trusted-ca-file`);
+  const urls = prefix.startsWith('peer') ? subject.peerUrls : subject.clientUrls;
+  const issuer = (certificate?.certificates?.[0] ?? authorities?.certificates?.[0])?.issuer;
   return {
     text: `${restore}. If it is lost, have a new certificate and key issued`,
     member: subject.name,
@@ -118,12 +137,16 @@ function fileRemedy(subject: Subject, settings: SettingsFacts, file: NamedFile):
   };
 }
 
+/** Returns the hosts of these URLs, each once, without wildcards such as 0.0.0.0. */
 export function hostsIn(urls: readonly string[]): readonly string[] {
   const hosts = urls.flatMap((url) => urlParts(url)?.host ?? []);
   return [...new Set(hosts)].filter((host) => !isWildcard(host));
 }
 
+/** Reports a member that is to listen at an `https://` URL, but has no certificate or key set. */
 function missingCertificate(subject: Subject, settings: SettingsFacts): readonly Verdict[] {
+  // A unit may add the flags that a file of variables lacks. If the log shows no trouble, assume
+  // so.
   if (settings.form === 'variables' && subject.log?.events.length === 0) return [];
   return (['peer', 'client'] as const).flatMap((side): Verdict[] => {
     const prefix = side === 'peer' ? 'peer-' : '';
@@ -166,6 +189,7 @@ export const unusablePorts: SubjectRule = (subject, facts) => {
   return [...foreignAddresses(subject, facts), ...takenPorts(subject, facts)];
 };
 
+/** Reports a member that is to listen at an IP address that its machine does not have. */
 function foreignAddresses(subject: Subject, facts: Facts): readonly Verdict[] {
   const { name, settings } = subject;
   if (settings?.isOfThisMachine !== true) return [];
@@ -206,6 +230,7 @@ function foreignAddresses(subject: Subject, facts: Facts): readonly Verdict[] {
   ];
 }
 
+/** Reports a stopped member at whose port something else accepts connections. */
 function takenPorts(subject: Subject, facts: Facts): readonly Verdict[] {
   const { name, settings } = subject;
   const listened = LISTEN_SETTINGS.flatMap((each) =>
@@ -213,7 +238,9 @@ function takenPorts(subject: Subject, facts: Facts): readonly Verdict[] {
   );
   const at = (urls: readonly string[]) =>
     (['peer', 'client', 'metrics'] as const).flatMap((role) => portsAt(facts, role, urls));
-  // At an advertised URL, a proxy may accept connections for a member that is stopped, and ends them.
+  // At an address from the member's own --listen-*-urls, any listener is in the way. Without
+  // settings, only the advertised URLs are known, and there a proxy may rightly accept connections
+  // for the stopped member. So only what is clearly another program counts there.
   const isTaken = ({ state, process }: PortFacts) =>
     listened.length > 0
       ? ACCEPTING.includes(state)

@@ -1,3 +1,9 @@
+/**
+ * The doctor's rules for mistakes in a member's settings: flags that its release lacks, invalid
+ * values, an `--initial-cluster` that contradicts its own name or URL, and a forgotten
+ * `--force-new-cluster`. Where the right value can be worked out, the advice names it.
+ */
+
 import { knownMembers } from '../member-settings.js';
 import {
   initialCluster,
@@ -12,13 +18,15 @@ import { removeStep, setSteps, startStep } from '../settings-advice.js';
 import type { Refusal, Setting, SettingsFacts } from '../start-facts.js';
 import { othersText, type Subject, type SubjectRule } from '../subjects.js';
 import { isSameUrl, isWildcard, urlParts, urlText } from '../urls.js';
-import type { Step, Verdict } from '../verdict.js';
+import type { Step } from '../verdict.js';
 
-/** etcd wants an election timeout of 5 heartbeats at least, and its defaults have 10. */
+/**
+ * The ratio to propose for the election timeout. etcd demands at least 5, and its defaults have 10.
+ */
 const HEARTBEATS_PER_ELECTION = 10;
 const DEFAULT_HEARTBEAT_MILLIS = 100;
 
-/** Reports settings with which the program of a member ends before it opens a file or a port. */
+/** Reports settings for which etcd exits at once, before it opens any file or port. */
 export const refusedSettings: SubjectRule = (subject, facts) => {
   const { name, settings, condition } = subject;
   // A member that runs has started with other settings than these.
@@ -61,6 +69,10 @@ function lacksText({ program, version }: SettingsFacts, flags: readonly Setting[
   return `${release} has no flag ${flags.map(({ spelling }) => spelling).join(', ')}`;
 }
 
+/**
+ * Returns the steps that correct all refused settings. Several retired flags may have become
+ * feature gates, and these are collected into one value of `--feature-gates`.
+ */
 function remedies(subject: Subject, settings: SettingsFacts): readonly Step[] {
   const gates = [...urlsOf(settings, 'feature-gates')];
   const steps = settings.refusals.flatMap((refusal): readonly Step[] => {
@@ -78,55 +90,72 @@ function remedies(subject: Subject, settings: SettingsFacts): readonly Step[] {
   return [...steps, ...keep.map((step) => ({ ...step, text: `${step.text}, to keep its effect` }))];
 }
 
+/** Returns the steps that correct an invalid setting: to a definite value, if one can be derived. */
 function correction(
   subject: Subject,
   settings: SettingsFacts,
   { text, setting }: Extract<Refusal, { kind: 'invalid' }>,
 ): readonly Step[] {
-  const set = (name: string, value: string) => setSteps(subject, name, value);
-  const { name = '', value = '' } = setting ?? {};
-  if (text.includes('--advertise-client-urls is required')) {
+  const derived = settingForMessage(subject, settings, text);
+  if (derived !== undefined) return setSteps(subject, derived.name, derived.value);
+  if (setting === undefined) return [{ text: `Correct that in ${settings.home.file}` }];
+  const value = intendedValue(settings, setting, text);
+  if (value !== undefined) return setSteps(subject, setting.name, value);
+
+  const correct = `In ${placeText(setting)}, correct ${setting.spelling}`;
+  // Do not offer to remove one of these. The start would then succeed, but as another member or
+  // with other data.
+  const isEssential = /^(name|.*-dir|initial-.*|.*-urls|.*-file)$/.test(setting.name);
+  if (isEssential || text.includes('not a valid flag')) return [{ text: correct }];
+  return [{ ...removeStep(subject, setting), text: `${correct}, or remove it to get its default` }];
+}
+
+/** For etcd's errors about two settings that must fit together, derives one from the other. */
+function settingForMessage(
+  subject: Subject,
+  settings: SettingsFacts,
+  message: string,
+): { readonly name: string; readonly value: string } | undefined {
+  if (message.includes('--advertise-client-urls is required')) {
     const host = urlParts(subject.peerUrls[0] ?? '')?.host ?? '127.0.0.1';
     const urls = mapHosts(textOf(settings, 'listen-client-urls'), (own) =>
       isWildcard(own) ? host : own,
     );
-    return set('advertise-client-urls', subject.member?.clientUrls.join() || urls);
+    return { name: 'advertise-client-urls', value: subject.member?.clientUrls.join() || urls };
   }
-  if (text.includes('should be at least as 5 times')) {
+  if (message.includes('should be at least as 5 times')) {
     const heartbeat = Number(textOf(settings, 'heartbeat-interval') ?? DEFAULT_HEARTBEAT_MILLIS);
-    return set('election-timeout', String(HEARTBEATS_PER_ELECTION * heartbeat));
+    return { name: 'election-timeout', value: String(HEARTBEATS_PER_ELECTION * heartbeat) };
   }
-  if (text.includes('expected IP in URL for binding')) {
-    const addressOf = (host: string) => {
+  return undefined;
+}
+
+/**
+ * Returns what an invalid value was meant to be, for the common mistakes: a host name where etcd
+ * needs an IP address, a unit that etcd does not know, and URLs without a scheme or with a slash at
+ * the end.
+ */
+function intendedValue(
+  settings: SettingsFacts,
+  { name, value = '' }: Setting,
+  message: string,
+): string | undefined {
+  if (message.includes('expected IP in URL for binding')) {
+    return mapHosts(value, (host) => {
       const { isLocal, addresses = [] } = settings.hosts[host] ?? {};
       return (isLocal && addresses[0]) || '0.0.0.0';
-    };
-    if (setting !== undefined) return set(name, mapHosts(value, addressOf));
+    });
   }
   const converted = withoutUnit(name, value);
-  if (converted !== undefined) return set(name, converted);
-  const urls = value.split(',').map(urlParts);
-  if (name.endsWith('-urls') && urls.some((url) => url?.scheme === '')) {
+  if (converted !== undefined) return converted;
+  if (!name.endsWith('-urls')) return undefined;
+  const urls = value.split(',');
+  if (urls.some((url) => urlParts(url)?.scheme === '')) {
     const isTls = textOf(settings, name.includes('peer') ? 'peer-cert-file' : 'cert-file');
-    const withScheme = (url: string) =>
-      url.includes('://') ? url : `http${isTls ? 's' : ''}://${url}`;
-    return set(name, value.split(',').map(withScheme).join());
+    const scheme = isTls ? 'https' : 'http';
+    return urls.map((url) => (url.includes('://') ? url : `${scheme}://${url}`)).join();
   }
-  if (name.endsWith('-urls') && /\/(,|$)/.test(value))
-    return set(name, value.replace(/\/(?=,|$)/g, ''));
-  if (setting === undefined) return [{ text: `Correct that in ${settings.home.file}` }];
-  // Without one of these, a start would succeed as another member, or with other data.
-  const isEssential = /^(name|.*-dir|initial-.*|.*-urls|.*-file)$/.test(name);
-  if (isEssential || text.includes('not a valid flag')) {
-    return [{ text: `In ${placeText(setting)}, correct ${setting.spelling}` }];
-  }
-  const removal = removeStep(subject, setting);
-  return [
-    {
-      ...removal,
-      text: `In ${placeText(setting)}, correct ${setting.spelling}, or remove it to get its default`,
-    },
-  ];
+  return /\/(,|$)/.test(value) ? value.replace(/\/(?=,|$)/g, '') : undefined;
 }
 
 /** Converts `8GB` to bytes, and `1d` to hours, the largest unit that etcd knows. */
@@ -149,64 +178,119 @@ function mapHosts(urls: string | undefined, change: (host: string) => string): s
   return [...new Set(changed)].join();
 }
 
-/** Reports a member without data that its own `--initial-cluster` does not describe. */
+/**
+ * Reports a member whose `--initial-cluster` contradicts its own `--name` or its own peer URL. etcd
+ * checks that only at a first start, so the rule applies only to a member without data.
+ */
 export const wrongSelf: SubjectRule = (subject, facts) => {
   const { settings, directory, condition, member } = subject;
   const listing = settingOf(settings, 'initial-cluster');
   if (!settings || listing?.value === undefined || condition !== 'stopped') return [];
   if (directory?.isEmpty !== true || settings.refusals.length > 0) return [];
-  // The running members decide which side is wrong, in the rule for joining.
+  // If a running cluster lists the member, `joining.ts` compares the settings with that list, which
+  // also shows which of the two settings is wrong.
   if (member !== undefined && facts.clusterId !== undefined) return [];
-  const named = settingOf(settings, 'name');
-  const advertised = settingOf(settings, 'initial-advertise-peer-urls');
-  // A unit may add flags that a file of variables does not have.
-  if ((named ? named.value : settings.form === 'variables' ? undefined : '') === undefined)
-    return [];
-  const name = named?.value ?? 'default';
-  const entries = initialCluster(settings);
-  const urls = urlsOf(settings, 'initial-advertise-peer-urls');
-  const isAdvertised = (url: string) => urls.some((own) => isSameUrl(own, url, settings.hosts));
-  const own = entries.filter((entry) => entry.name === name).map(({ url }) => url);
-  const verdict = (problem: string, steps: readonly Step[]): Verdict[] => [
+  if (isValueUnknown(settings, 'name')) return [];
+  const fault =
+    duplicateUrl(settings, listing) ??
+    nameNotListed(subject, settings, listing) ??
+    ownUrlDiffers(subject, settings);
+  if (fault === undefined) return [];
+  return [
     {
       id: 'settings-invalid',
-      title: `${subject.name} cannot start: ${problem}`,
-      evidence: [named, advertised, listing].flatMap((each) => (each ? settingText(each) : [])),
-      next: [...steps, startStep(subject, 'start')],
+      title: `${subject.name} cannot start: ${fault.problem}`,
+      evidence: ['name', 'initial-advertise-peer-urls', 'initial-cluster']
+        .flatMap((name) => settingOf(settings, name) ?? [])
+        .map(settingText),
+      next: [...fault.steps, startStep(subject, 'start')],
     },
   ];
-  const twice = entries.find(({ url }, at) => entries.findIndex((each) => each.url === url) < at);
-  if (twice !== undefined) {
-    const text = `In ${placeText(listing)}, give each member its own peer URL`;
-    return verdict(`its --initial-cluster has the URL ${twice.url} twice`, [{ text }]);
-  }
-  if (own.length === 0) {
-    const meant = entries.find(({ url }) => isAdvertised(url))?.name;
-    const added = [listing.value, ...urls.map((url) => `${name}=${url}`)].join();
-    return verdict(
-      `its --initial-cluster does not have its --name, ${name}`,
-      meant ? setSteps(subject, 'name', meant) : setSteps(subject, 'initial-cluster', added),
-    );
-  }
-  const isUnknown = advertised ? advertised.value === undefined : settings.form === 'variables';
-  const isJoining = textOf(settings, 'initial-cluster-state') === 'existing';
-  if (isUnknown || isJoining || (own.length === urls.length && own.every(isAdvertised))) return [];
-  const listened = urlsOf(settings, 'listen-peer-urls');
-  const isListenedAt = (url: string) =>
-    listened.some((each) => isSameUrl(each, url, settings.hosts));
-  const corrected = [
-    ...entries.filter((entry) => entry.name !== name).map((entry) => `${entry.name}=${entry.url}`),
-    ...urls.map((url) => `${name}=${url}`),
-  ];
-  return verdict(
-    `its --initial-cluster and its --initial-advertise-peer-urls differ in its URL`,
-    urls.some(isListenedAt) && !own.some(isListenedAt)
-      ? setSteps(subject, 'initial-cluster', corrected.join())
-      : setSteps(subject, 'initial-advertise-peer-urls', own.join()),
-  );
 };
 
-/** Reports `--force-new-cluster` that was left in after a recovery. */
+interface Fault {
+  readonly problem: string;
+  readonly steps: readonly Step[];
+}
+
+/**
+ * Whether the doctor cannot tell the value of a setting. One that is absent usually has its default,
+ * but if the user gave only a file of variables, a unit may add it as a flag.
+ */
+function isValueUnknown(settings: SettingsFacts, name: string): boolean {
+  const setting = settingOf(settings, name);
+  return setting ? setting.value === undefined : settings.form === 'variables';
+}
+
+function ownName(settings: SettingsFacts): string {
+  return textOf(settings, 'name') ?? 'default';
+}
+
+function duplicateUrl(settings: SettingsFacts, listing: Setting): Fault | undefined {
+  const urls = initialCluster(settings).map(({ url }) => url);
+  const twice = urls.find((url, at) => urls.indexOf(url) < at);
+  if (twice === undefined) return undefined;
+  return {
+    problem: `its --initial-cluster has the URL ${twice} twice`,
+    steps: [{ text: `In ${placeText(listing)}, give each member its own peer URL` }],
+  };
+}
+
+function nameNotListed(
+  subject: Subject,
+  settings: SettingsFacts,
+  listing: Setting,
+): Fault | undefined {
+  const name = ownName(settings);
+  const entries = initialCluster(settings);
+  if (entries.some((entry) => entry.name === name)) return undefined;
+  const advertised = urlsOf(settings, 'initial-advertise-peer-urls');
+  // If the list has the member's URL under another name, then `--name` is the mistake.
+  const listedAs = entries.find(({ url }) => includesUrl(settings, advertised, url))?.name;
+  const extended = [listing.value, ...advertised.map((url) => `${name}=${url}`)].join();
+  return {
+    problem: `its --initial-cluster does not have its --name, ${name}`,
+    steps: listedAs
+      ? setSteps(subject, 'name', listedAs)
+      : setSteps(subject, 'initial-cluster', extended),
+  };
+}
+
+function ownUrlDiffers(subject: Subject, settings: SettingsFacts): Fault | undefined {
+  // etcd compares the two settings only when it founds a cluster.
+  const isJoining = textOf(settings, 'initial-cluster-state') === 'existing';
+  if (isJoining || isValueUnknown(settings, 'initial-advertise-peer-urls')) return undefined;
+  const name = ownName(settings);
+  const entries = initialCluster(settings);
+  const listed = entries.filter((entry) => entry.name === name).map(({ url }) => url);
+  const advertised = urlsOf(settings, 'initial-advertise-peer-urls');
+  const isAdvertised = (url: string) => includesUrl(settings, advertised, url);
+  if (listed.length === advertised.length && listed.every(isAdvertised)) return undefined;
+
+  // Correct the list only if the member listens at the advertised URL and not at the listed one.
+  const isListenedAt = (url: string) =>
+    includesUrl(settings, urlsOf(settings, 'listen-peer-urls'), url);
+  const isListWrong = advertised.some(isListenedAt) && !listed.some(isListenedAt);
+  const correctedList = [
+    ...entries.filter((entry) => entry.name !== name).map((entry) => `${entry.name}=${entry.url}`),
+    ...advertised.map((url) => `${name}=${url}`),
+  ];
+  return {
+    problem: 'its --initial-cluster and its --initial-advertise-peer-urls differ in its URL',
+    steps: isListWrong
+      ? setSteps(subject, 'initial-cluster', correctedList.join())
+      : setSteps(subject, 'initial-advertise-peer-urls', listed.join()),
+  };
+}
+
+function includesUrl({ hosts }: SettingsFacts, urls: readonly string[], url: string): boolean {
+  return urls.some((each) => isSameUrl(each, url, hosts));
+}
+
+/**
+ * Reports a `--force-new-cluster` that was left in the settings after a recovery. Other members
+ * have joined since, and the next start of this member would drop them again.
+ */
 export const leftForce: SubjectRule = (subject, facts) => {
   const { name, settings, member } = subject;
   const setting = settingOf(settings, 'force-new-cluster');

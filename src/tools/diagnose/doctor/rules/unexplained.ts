@@ -1,13 +1,13 @@
-import {
-  answering,
-  commandLine,
-  endpointsFlag,
-  moveLeaderSteps,
-  OTHER_FLAGS,
-  serverName,
-  startCommand,
-} from '../advice.js';
+/**
+ * What the doctor says when a member is in trouble and no rule has found the cause: what was
+ * checked, how to give the doctor more evidence, and what to try. `quorum.ts` and `connection.ts`
+ * put these parts into their verdicts.
+ */
+
+import { commandLine, endpointsFlag, OTHER_FLAGS, startCommand } from '../advice.js';
 import type { Facts } from '../facts.js';
+import { answering, serverName } from '../member-state.js';
+import { moveLeaderSteps } from '../rejoin-steps.js';
 import { startStep, unitOf } from '../settings-advice.js';
 import { hasLeader, listText, portsAt, type Subject } from '../subjects.js';
 import type { Step } from '../verdict.js';
@@ -22,22 +22,22 @@ export function checkedTexts(facts: Facts, subject: Subject | undefined): readon
   const hasCertificates =
     peers.some(({ certificate }) => certificate) ||
     settings?.files.some((file) => file.certificates);
-  const parts: readonly (readonly [string, unknown])[] = [
-    ['its settings', settings],
-    ['its files', directory && !directory.isInUse],
-    ['its log', log?.isOfEtcd],
-  ];
   const checked = [
-    ...parts.flatMap(([text, isChecked]) => (isChecked ? text : [])),
+    ...(settings ? ['its settings'] : []),
+    ...(directory && !directory.isInUse ? ['its files'] : []),
+    ...(log?.isOfEtcd ? ['its log'] : []),
     peers.length > 0 ? 'its client and peer port' : 'its client port',
     ...(hasCertificates ? ['the certificates'] : []),
     ...(others.length > 0
       ? [`the view of ${listText(others.map((each) => serverName(facts, each)))}`]
       : []),
   ];
-  const unchecked = parts.flatMap(([text, isChecked]) =>
-    isChecked || (text === 'its files' && directory) ? [] : text,
-  );
+  // The files of a running member cannot be checked, so such a directory is in neither list.
+  const unchecked = [
+    ...(settings ? [] : ['its settings']),
+    ...(directory ? [] : ['its files']),
+    ...(log?.isOfEtcd ? [] : ['its log']),
+  ];
   const last = log?.events.at(-1);
   return [
     `checked: ${checked.join(', ')}`,
@@ -46,7 +46,10 @@ export function checkedTexts(facts: Facts, subject: Subject | undefined): readon
   ];
 }
 
-/** Returns the step that gives the doctor what it has not seen of a member; none if it has all. */
+/**
+ * Returns the step that runs the doctor again with the member's log or settings, whichever it has
+ * not seen. There is no step if it has seen both.
+ */
 export function moreEvidenceSteps(facts: Facts, subject: Subject | undefined): readonly Step[] {
   const { settings, directory, log } = subject ?? {};
   if (log?.isOfEtcd && settings !== undefined) return [];
@@ -76,7 +79,10 @@ export function moreEvidenceSteps(facts: Facts, subject: Subject | undefined): r
   return [{ text, command: `${source} | ${doctor}`, optional: true }];
 }
 
-/** Returns the step that starts a stopped member, unless something shows that it was tried. */
+/**
+ * Returns the step that simply starts a stopped member. A kubelet starts its pods by itself, so for
+ * a manifest the step says where to look if it does not.
+ */
 export function firstStartSteps(subject: Subject): readonly Step[] {
   const { name, settings, directory, member, log } = subject;
   const wasStopped = log?.events.at(-1)?.kind === 'stopped';
@@ -102,8 +108,10 @@ export function firstStartSteps(subject: Subject): readonly Step[] {
 }
 
 /**
- * Files that went back in time look like those of a member that was stopped then. Only the leader
- * knows better, and it remembers what a member had only as long as it leads.
+ * Returns the advice for a member whose files may have gone back in time, as after the restore of a
+ * snapshot of its machine. Such files look like those of a member that was just stopped earlier.
+ * But the leader remembers that the member had later entries, and etcd exits when the leader refers
+ * to them. A new leader has no such memory, and sends the entries again.
  */
 export function rollbackSteps(
   facts: Facts,

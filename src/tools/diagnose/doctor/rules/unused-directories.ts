@@ -1,3 +1,9 @@
+/**
+ * The doctor's rules for a member that is started on the wrong directory while its data is in
+ * another. The typical case is a restore into a new directory, after which `--data-dir` or the
+ * pod's volume still names the old one.
+ */
+
 import { posix } from 'node:path';
 import { commandLine } from '../advice.js';
 import type { DirectoryFacts, Facts } from '../facts.js';
@@ -6,88 +12,125 @@ import { removeStep, setSteps, startStep } from '../settings-advice.js';
 import type { SettingsFacts } from '../start-facts.js';
 import type { Subject, SubjectRule } from '../subjects.js';
 import { shareAddress } from '../urls.js';
-import type { Step } from '../verdict.js';
+import type { Step, Verdict } from '../verdict.js';
 import { pathInContainer, volumeAt } from '../volumes.js';
-
 import { isAt } from './clusters.js';
 
 /** Reports a member's data that is in another directory than the one on which it is started. */
 export const unusedDirectories: SubjectRule = (subject, facts) => {
-  const { name, settings, server } = subject;
-  const unmounted = fileOf(settings, 'data-dir')?.fault === 'unmounted';
   const unused = facts.directories.find((directory) => isMeantFor(subject, directory, facts));
+  return unused === undefined ? dataInContainer(subject) : [unusedDirectory(subject, unused)];
+};
+
+function isDataUnmounted(settings: SettingsFacts | undefined): boolean {
+  return fileOf(settings, 'data-dir')?.fault === 'unmounted';
+}
+
+/** Reports a pod whose `--data-dir` is in none of its volumes. */
+function dataInContainer({ name, settings }: Subject): readonly Verdict[] {
   const written = settingOf(settings, 'data-dir');
-  if (unused === undefined) {
-    if (!unmounted || !settings || !written) return [];
-    const text = `In ${settings.file}, let a hostPath volume be mounted at ${written.value}, or set --data-dir to the mountPath of the volume with the data`;
-    const title = `${name} keeps its data inside its container, and loses it at each start`;
-    const evidence = [settingText(written), 'no volume of the pod holds that path'];
-    return [{ id: 'directory-unused', title, evidence, next: [{ text }] }];
-  }
-  const used = unmounted ? `${written?.value} inside its container` : settings?.directory;
-  const verb = subject.condition === 'stopped' ? 'is started' : 'runs';
+  if (!isDataUnmounted(settings) || !settings || !written) return [];
+  const text = `In ${settings.file}, let a hostPath volume be mounted at ${written.value}, or set --data-dir to the mountPath of the volume with the data`;
+  const title = `${name} keeps its data inside its container, and loses it at each start`;
+  const evidence = [settingText(written), 'no volume of the pod holds that path'];
+  return [{ id: 'directory-unused', title, evidence, next: [{ text }] }];
+}
+
+/** Returns the verdict for a member that should be started on the directory `unused`. */
+function unusedDirectory(subject: Subject, unused: DirectoryFacts): Verdict {
+  const { name, settings, condition } = subject;
+  const used = isDataUnmounted(settings)
+    ? `${textOf(settings, 'data-dir')} inside its container`
+    : settings?.directory;
+  const verb = condition === 'stopped' ? 'is started' : 'runs';
   const isRestoreOfMany = unused.isFreshlyRestored && unused.members.length > 1;
-  const all: Step = {
+  const stopAll: Step = {
     text: 'Stop all members first, and take these steps for each: a restored member and one with its old data refuse each other',
     optional: true,
   };
   const steps = settings
     ? pathSteps(subject, settings, unused.absolutePath ?? unused.path)
     : setSteps(subject, 'data-dir', unused.path);
-  return [
-    {
-      id: 'directory-unused',
-      title: `${name} does not use ${unused.path}: it ${verb} on another directory${used ? `, ${used}` : ''}`,
-      evidence: [
-        ...(written ? [settingText(written)] : []),
-        `${unused.path} is at revision ${unused.revision}${unused.isFreshlyRestored ? ', and no member has served from it since it was restored' : ''}`,
-        ...(server
-          ? [
-              `${server.endpoint} is at revision ${server.status?.revision}; what it has stays in the old directory`,
-            ]
-          : []),
-        ...(subject.directory?.isEmpty ? [`${subject.directory.path} is empty`] : []),
-      ],
-      next: [
-        ...(isRestoreOfMany ? [all] : []),
-        ...ownerSteps(settings, unused),
-        ...steps,
-        startStep(subject, subject.condition === 'stopped' ? 'start' : 'restart'),
-      ],
-    },
-  ];
-};
+  return {
+    id: 'directory-unused',
+    title: `${name} does not use ${unused.path}: it ${verb} on another directory${used ? `, ${used}` : ''}`,
+    evidence: unusedEvidence(subject, unused),
+    next: [
+      ...(isRestoreOfMany ? [stopAll] : []),
+      ...ownerSteps(settings, unused),
+      ...steps,
+      startStep(subject, condition === 'stopped' ? 'start' : 'restart'),
+    ],
+  };
+}
 
-/** An old copy of a member's directory is no problem. One with more than the member has is. */
+function unusedEvidence(
+  { settings, server, directory }: Subject,
+  unused: DirectoryFacts,
+): string[] {
+  const written = settingOf(settings, 'data-dir');
+  const restored = unused.isFreshlyRestored
+    ? ', and no member has served from it since it was restored'
+    : '';
+  return [
+    ...(written ? [settingText(written)] : []),
+    `${unused.path} is at revision ${unused.revision}${restored}`,
+    ...(server
+      ? [
+          `${server.endpoint} is at revision ${server.status?.revision}; what it has stays in the old directory`,
+        ]
+      : []),
+    ...(directory?.isEmpty ? [`${directory.path} is empty`] : []),
+  ];
+}
+
+/**
+ * Whether a member should be running on a directory that it does not use. Users keep old copies of
+ * data directories, so belonging to the member is not enough. The directory must also be a fresh
+ * restore, or be better than what the member uses.
+ */
 function isMeantFor(subject: Subject, directory: DirectoryFacts, facts: Facts): boolean {
   const { settings, server, member, name, peerUrls } = subject;
   const { self, isFreshlyRestored, revision = 0 } = directory;
-  if (
-    directory.isInUse ||
-    self === undefined ||
-    directory.damage.length > 0 ||
-    directory.isRemoved
-  ) {
-    return false;
-  }
-  if (facts.settings?.some((each) => each.directory === directory.path)) return false;
+  if (self === undefined || !isSoundAndUnused(directory, facts)) return false;
   const isOwn =
     self.id === member?.id || self.name === name || shareAddress(self.peerUrls, peerUrls);
   const isAhead = server !== undefined && revision > (server.status?.revision ?? 0);
+  // If the member's data directory is unknown, only a higher revision proves that it uses another.
   if (settings === undefined || fileOf(settings, 'data-dir') === undefined) return isOwn && isAhead;
   // A restore without --name makes a directory for the member "default".
   if (isFreshlyRestored) return isOwn || (self.name === 'default' && facts.settings?.length === 1);
-  const used = subject.directory;
-  const hasNoData = used === undefined ? server === undefined : used.isEmpty || used.isBlank;
-  const isAstray = facts.servers.some((each) => each.stranger && isAt(subject, each));
-  const isCurrent = self.id === member?.id && directory.clusterId === facts.clusterId;
-  return (
-    isOwn &&
-    (isAhead || (hasNoData === true && (isCurrent || !facts.clusterId)) || (isAstray && isCurrent))
-  );
+  return isOwn && (isAhead || holdsMissingData(directory, subject, facts));
 }
 
-/** In a pod, the data directory is reached through a volume, whose `hostPath` says where it is. */
+/** Whether a member could start on a directory, and no server or settings already use it. */
+function isSoundAndUnused(
+  { path, isInUse, damage, isRemoved }: DirectoryFacts,
+  facts: Facts,
+): boolean {
+  if (isInUse || damage.length > 0 || isRemoved) return false;
+  return !facts.settings?.some((each) => each.directory === path);
+}
+
+/**
+ * Whether a member was started without its data, and `directory` has that data. The member then has
+ * an empty directory, or has founded another cluster.
+ */
+function holdsMissingData(directory: DirectoryFacts, subject: Subject, facts: Facts): boolean {
+  const { directory: used, server, member } = subject;
+  const isCurrent = directory.self?.id === member?.id && directory.clusterId === facts.clusterId;
+  const hasNoData = used === undefined ? server === undefined : used.isEmpty || used.isBlank;
+  // If no member runs, nothing can show that the directory is outdated.
+  if (hasNoData && (isCurrent || !facts.clusterId)) return true;
+  const runsAsOtherCluster = facts.servers.some((each) => each.stranger && isAt(subject, each));
+  return runsAsOtherCluster && isCurrent;
+}
+
+/**
+ * Returns the steps that make a member use the directory `path` of its machine. If the member's pod
+ * sees that path in no volume, the `hostPath` of a volume must change: preferably the one that
+ * holds the data now, and never one that holds certificates.
+ */
 function pathSteps(subject: Subject, settings: SettingsFacts, path: string): readonly Step[] {
   const { volumes = [], file } = settings;
   const seen = volumes.length === 0 ? path : pathInContainer(volumes, path);
@@ -118,7 +161,9 @@ function pathSteps(subject: Subject, settings: SettingsFacts, path: string): rea
   ];
 }
 
-/** A restore is usually made by root, which the member need not be. */
+/**
+ * Returns the step that gives a directory to the member's user. A restore is usually run as root.
+ */
 function ownerSteps(settings: SettingsFacts | undefined, { path, place }: DirectoryFacts): Step[] {
   const { uid, gids = [] } = settings?.account ?? {};
   if (uid === undefined || place?.user.startsWith(`${uid}:`)) return [];

@@ -1,8 +1,14 @@
-import { answering, serverName } from '../advice.js';
+/**
+ * The doctor's rules about versions of etcd: releases with a known bug, members whose versions are
+ * too far apart, and upgrades or downgrades that etcd refuses.
+ */
+
+import type { Facts } from '../facts.js';
+import { answering, serverName } from '../member-state.js';
 import { labelOf } from '../metrics.js';
 import { placeText, textOf } from '../settings.js';
 import { startStep } from '../settings-advice.js';
-import { othersText, type SubjectRule } from '../subjects.js';
+import { othersText, type Subject, type SubjectRule } from '../subjects.js';
 import type { Rule, Step, Verdict } from '../verdict.js';
 
 /** Releases with a data inconsistency bug, as announced by etcd's maintainers. */
@@ -41,38 +47,16 @@ const minorOf = (version: string): number => Number(version.split('.')[1]);
 
 /** Reports a member whose release is older than its cluster's, or more than one step ahead of it. */
 export const versionStep: SubjectRule = (subject, facts) => {
-  const { name, settings, directory, condition, log } = subject;
+  const { name, settings, condition, log } = subject;
   const own = settings?.version ?? log?.version;
   if (own === undefined || condition !== 'stopped') return [];
-  const running = answering(facts).flatMap(({ status }) => status?.version || []);
-  // A cluster runs at the version of its oldest member, and the data remembers that version.
-  const [oldest] = running.toSorted((a, b) => minorOf(a) - minorOf(b));
-  const reported = answering(facts).flatMap(({ metrics }) => {
-    const samples = Object.entries(metrics?.last ?? {}).filter(([, value]) => value === 1);
-    return labelOf(Object.fromEntries(samples), 'etcd_cluster_version', 'cluster_version') ?? [];
-  });
-  // A member judges by its own data, even if its short run has made the others lower their version.
-  const stored = directory?.clusterVersion;
-  const refused = stored !== undefined && minorOf(stored) > minorOf(own) ? stored : undefined;
-  // A new cluster calls itself 3.0 until its leader has heard the versions of all members.
-  const cluster = [refused, ...reported, stored, oldest].find((each) => each && minorOf(each) > 0);
+  const cluster = clusterVersionFor(subject, own, facts);
   if (cluster === undefined) return [];
   const step = minorOf(own) - minorOf(cluster);
   if (!(step < 0 || step > MAX_MINOR_DIFFERENCE)) return [];
   const minor = `3.${minorOf(cluster)}`;
-  const wanted = running.find((version) => minorOf(version) === minorOf(cluster));
   const { image } = settings ?? {};
-  const value = wanted && image?.name.replace(own, wanted).replace(/@.*/, '');
-  const back: Step =
-    image && value
-      ? {
-          text: `In ${placeText(image)}, set the image to ${value}`,
-          member: name,
-          change: { setting: 'image', value, file: image.file, line: image.line },
-        }
-      : {
-          text: `Run ${name} with etcd ${wanted ?? minor}${image ? `: change the image in ${placeText(image)}` : ''}`,
-        };
+  const back = returnToVersion(subject, own, cluster, facts);
   const later =
     step < 0
       ? 'To go back to an older version, let the whole cluster prepare for it first, with `etcdkit downgrade enable`'
@@ -92,6 +76,49 @@ export const versionStep: SubjectRule = (subject, facts) => {
     },
   ];
 };
+
+function runningVersions(facts: Facts): readonly string[] {
+  return answering(facts).flatMap(({ status }) => status?.version || []);
+}
+
+/** Returns the cluster version against which a stopped member of version `own` is checked. */
+function clusterVersionFor({ directory }: Subject, own: string, facts: Facts): string | undefined {
+  // At its start, a member compares itself with the cluster version in its own data. If that is
+  // newer, it exits, even if its brief run has made the other members lower their cluster version.
+  const stored = directory?.clusterVersion;
+  const refused = stored !== undefined && minorOf(stored) > minorOf(own) ? stored : undefined;
+  // The metric has a sample for each version that the cluster has had. The present one is 1.
+  const reported = answering(facts).flatMap(({ metrics }) => {
+    const samples = Object.entries(metrics?.last ?? {}).filter(([, value]) => value === 1);
+    return labelOf(Object.fromEntries(samples), 'etcd_cluster_version', 'cluster_version') ?? [];
+  });
+  // A cluster runs at the version of its oldest member.
+  const [oldest] = runningVersions(facts).toSorted((a, b) => minorOf(a) - minorOf(b));
+  // Skip 3.0, which a new cluster reports until its leader has heard the versions of all members.
+  return [refused, ...reported, stored, oldest].find((each) => each && minorOf(each) > 0);
+}
+
+/** Returns the step that takes a member from version `own` back to that of its cluster. */
+function returnToVersion(
+  { name, settings }: Subject,
+  own: string,
+  cluster: string,
+  facts: Facts,
+): Step {
+  const wanted = runningVersions(facts).find((version) => minorOf(version) === minorOf(cluster));
+  const { image } = settings ?? {};
+  // Drop a digest, because it would pin the image whatever its tag says.
+  const value = wanted && image?.name.replace(own, wanted).replace(/@.*/, '');
+  if (image && value) {
+    return {
+      text: `In ${placeText(image)}, set the image to ${value}`,
+      member: name,
+      change: { setting: 'image', value, file: image.file, line: image.line },
+    };
+  }
+  const where = image ? `: change the image in ${placeText(image)}` : '';
+  return { text: `Run ${name} with etcd ${wanted ?? `3.${minorOf(cluster)}`}${where}` };
+}
 
 /** Reports keys of the v2 API in the directory of etcd 3.6, the only release that refuses them. */
 export const v2Keys: SubjectRule = (subject) => {

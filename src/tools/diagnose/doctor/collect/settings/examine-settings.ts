@@ -1,3 +1,9 @@
+/**
+ * Turns the settings that `read-settings.ts` has read into facts. It checks on this machine what
+ * etcd would meet at its start: whether the files exist, whether the member's user may use them,
+ * whether keys fit their certificates, and what the host names resolve to.
+ */
+
 import { basename, dirname, join, resolve } from 'node:path';
 import { errorMessage } from '../../../../../base/errors.js';
 import { isErrno } from '../../../../../base/platform/errno.js';
@@ -25,7 +31,7 @@ import {
 } from './read-settings.js';
 
 const LOOKUP_MILLIS = 2000;
-/** No cluster has this many hosts. */
+/** The most host names that are looked up. No real cluster has this many hosts. */
 const MAX_HOSTS = 32;
 
 const DIRECTORIES = ['data-dir', 'wal-dir'];
@@ -53,23 +59,15 @@ export async function examineSettings(
 ): Promise<SettingsFacts> {
   const { file, home, launch } = written;
   const { form, program, image, volumes } = launch;
-  const tagged = /:v?(3\.\d+(?:\.\d+)?)[^/]*$/.exec(image?.name.replace(/@.*/, '') ?? '')?.[1];
-  const version = program === 'etcd' ? (tagged ?? loggedVersion) : undefined;
+  const version = program === 'etcd' ? (versionInTag(image?.name) ?? loggedVersion) : undefined;
   const checked = checkSettings(written, version ?? program, knowledge);
   const hosts = await hostsOf(checked);
+  // `pathOf` returns undefined for a path with a variable in it, which stands for "not set" here.
   const dataDirectory = pathOf(launch, textOf(checked, 'data-dir') ?? '$UNKNOWN');
   const account = await accountFor(fs, launch, dataDirectory);
-  const files: NamedFile[] = [];
-  for (const setting of [...DIRECTORIES, ...FILES]) {
-    const value = textOf(checked, setting);
-    try {
-      const found = value ? await examineFile(fs, launch, setting, value, account) : undefined;
-      if (found !== undefined) files.push(found);
-    } catch (error) {
-      if (!isErrno(error, 'EACCES', 'EPERM')) throw error;
-      omissions.add(`${value}: permission denied; run the doctor as root`);
-    }
-  }
+  const files = await examineFiles(checked, launch, account, { fs, omissions });
+  // The user may have copied the settings from another machine. They are taken to be this machine's
+  // if they advertise one of its addresses, or if any of the files that they name is here.
   const isAdvertisedHere = urlsOf(checked, 'initial-advertise-peer-urls').some(
     (url) => hosts[urlParts(url)?.host ?? '']?.isLocal,
   );
@@ -84,11 +82,42 @@ export async function examineSettings(
     isOfThisMachine,
     copies: form === 'manifest' ? await copiesOf(fs, file) : [],
     hosts,
-    files: isOfThisMachine ? await withPairs(fs, files) : [],
+    files: isOfThisMachine ? await withKeysChecked(fs, files) : [],
   };
 }
 
-/** The kubelet reads every file in its directory whose name does not begin with a dot. */
+/** Returns `3.5.21` for `registry.k8s.io/etcd:3.5.21-0`, also with a digest after the tag. */
+function versionInTag(image = ''): string | undefined {
+  return /:v?(3\.\d+(?:\.\d+)?)[^/]*$/.exec(image.replace(/@.*/, ''))?.[1];
+}
+
+/** Examines each file and directory that the settings name, as far as the doctor may read it. */
+async function examineFiles(
+  settings: Pick<SettingsFacts, 'settings'>,
+  launch: Launch,
+  account: Account | undefined,
+  { fs, omissions }: Pick<SettingsOptions, 'fs' | 'omissions'>,
+): Promise<NamedFile[]> {
+  const files: NamedFile[] = [];
+  for (const setting of [...DIRECTORIES, ...FILES]) {
+    const value = textOf(settings, setting);
+    if (!value) continue;
+    try {
+      const found = await examineFile(fs, launch, setting, value, account);
+      if (found !== undefined) files.push(found);
+    } catch (error) {
+      if (!isErrno(error, 'EACCES', 'EPERM')) throw error;
+      omissions.add(`${value}: permission denied; run the doctor as root`);
+    }
+  }
+  return files;
+}
+
+/**
+ * Returns the backup copies beside a manifest, such as etcd.yaml.bak. The kubelet reads every file
+ * in its directory whose name does not begin with a dot, so it may run the copy in place of the
+ * manifest.
+ */
 async function copiesOf(fs: Fs, manifest: string): Promise<readonly string[]> {
   const directory = dirname(resolve(manifest));
   if (basename(directory) !== 'manifests') return [];
@@ -100,6 +129,7 @@ async function copiesOf(fs: Fs, manifest: string): Promise<readonly string[]> {
   return names.map((name) => join(directory, name));
 }
 
+/** Looks up the addresses of the hosts in the settings' URLs. */
 async function hostsOf(settings: Pick<SettingsFacts, 'settings'>): Promise<SettingsFacts['hosts']> {
   const urls = [
     ...[...LISTEN_SETTINGS, 'initial-advertise-peer-urls', 'advertise-client-urls'].flatMap(
@@ -112,7 +142,11 @@ async function hostsOf(settings: Pick<SettingsFacts, 'settings'>): Promise<Setti
   return Object.fromEntries(await Promise.all(found));
 }
 
-/** A file that names no user belongs to a service, which runs as the owner of the data. */
+/**
+ * Returns the user that the member runs as; undefined for root or an unknown user. A manifest and a
+ * unit name that user. A configuration file or a file of variables does not, so the member is
+ * assumed to run as the owner of its data directory.
+ */
 async function accountFor(
   fs: Fs,
   { form, user, groups = [] }: Launch,
@@ -129,7 +163,10 @@ async function accountFor(
   return uid === '0' ? undefined : accountOf(uid, [gid]);
 }
 
-/** Returns undefined if the place of the file on this machine is not known. */
+/**
+ * Checks whether the member could use the file or directory that one setting names. Returns
+ * undefined if it is not known where that is on this machine.
+ */
 async function examineFile(
   fs: Fs,
   launch: Launch,
@@ -145,20 +182,31 @@ async function examineFile(
   if (path === undefined) return undefined;
   const isDirectory = DIRECTORIES.includes(setting);
   const exists = (await fs.stat(path)) !== undefined;
-  // etcd makes a missing directory, for which it must write to the one above.
-  const paths = !isDirectory ? [path] : exists ? [path, `${path}/member`] : [dirname(path)];
+  // The kubelet creates the missing `hostPath` of a volume itself, whoever the member's user is.
   const isMadeByKubelet = !exists && volume?.hostPath === path;
-  for (const each of account === undefined || isMadeByKubelet ? [] : paths) {
+  if (account !== undefined && !isMadeByKubelet) {
     const access = isDirectory ? 'write' : 'read';
-    const top = volume?.hostPath ?? (launch.form === 'manifest' ? each : undefined);
-    const obstacle = account && (await obstacleTo(each, account, access, top));
-    if (obstacle !== undefined) return { setting, path, fault: 'denied', obstacle };
+    for (const needed of neededPaths(path, isDirectory, exists)) {
+      // A container does not pass through the machine's directories above its volume, so their
+      // permissions do not matter.
+      const top = volume?.hostPath ?? (launch.form === 'manifest' ? needed : undefined);
+      const obstacle = await obstacleTo(needed, account, access, top);
+      if (obstacle !== undefined) return { setting, path, fault: 'denied', obstacle };
+    }
   }
   if (!exists) return { setting, path, fault: 'missing' };
   if (isDirectory) return { setting, path };
   return { setting, path, ...(await contentOf(fs, setting, path)) };
 }
 
+/** Returns the paths to which the member needs access in order to use `path`. */
+function neededPaths(path: string, isDirectory: boolean, exists: boolean): readonly string[] {
+  if (!isDirectory) return [path];
+  // etcd creates a missing directory, for which it must write to the parent.
+  return exists ? [path, `${path}/member`] : [dirname(path)];
+}
+
+/** Reads the certificates in a file. Of a key or a revocation list, only checks that it is readable. */
 async function contentOf(fs: Fs, setting: string, path: string): Promise<Partial<NamedFile>> {
   try {
     const bytes = (await readSmallFile(fs, path)) ?? Buffer.alloc(0);
@@ -173,7 +221,7 @@ async function contentOf(fs: Fs, setting: string, path: string): Promise<Partial
 }
 
 /** Marks the keys that do not belong to their certificates. */
-async function withPairs(fs: Fs, files: readonly NamedFile[]): Promise<NamedFile[]> {
+async function withKeysChecked(fs: Fs, files: readonly NamedFile[]): Promise<NamedFile[]> {
   const checked = files.map(async (key): Promise<NamedFile> => {
     const wanted = key.setting.replace(/key-file$/, 'cert-file');
     const certificate = files.find(({ setting }) => setting === wanted);

@@ -1,7 +1,15 @@
+/**
+ * A `Launch` is the command line, the environment and the user with which a member is started,
+ * whatever kind of file says so. `manifest.ts` and `service.ts` build one. This file has the type
+ * and what both need: a small parser for shell words that remembers the line of each word, so that
+ * advice can name the line to change.
+ */
+
 import type { Fs } from '../../../../../base/platform/files/fs.js';
 import { ToolError } from '../../../../../base/tool-error.js';
 import type { Place, SettingsFacts } from '../../start-facts.js';
 
+/** One word of a command line, without its quotes, and where it is written. */
 export interface Word extends Place {
   readonly text: string;
 }
@@ -17,9 +25,12 @@ export interface Launch extends Pick<SettingsFacts, 'form' | 'program' | 'image'
   /** The arguments after the name of the program. */
   readonly words: readonly Word[];
   readonly variables: readonly Variable[];
-  /** Files of variables without which systemd does not start it. */
+  /**
+   * The required `EnvironmentFile`s of a unit that do not exist. systemd does not start such a
+   * unit.
+   */
   readonly missingFiles?: readonly string[];
-  /** A name or a number. */
+  /** The user that the member runs as: a name or a numeric id. */
   readonly user?: string | undefined;
   readonly groups?: readonly string[];
   readonly workingDirectory?: string | undefined;
@@ -56,6 +67,7 @@ export function serverIn(words: readonly Word[]): Pick<Launch, 'program' | 'word
     if (/(^|\/)etcdkit(\.js)?$/.test(text) && next === 'serve') {
       return { program: 'etcdkit', words: words.slice(at + 2) };
     }
+    // The word `etcd` is not the program in `--data-dir=/var/lib/etcd` or `--name etcd`.
     const isValue = /^-/.test(text) || /^--name$/.test(words[at - 1]?.text ?? '');
     if (!isValue && /(^|\/)etcd(\.js)?$/.test(text) && /^[-$]/.test(next)) {
       return { program: text.endsWith('.js') ? 'etcdkit' : 'etcd', words: words.slice(at + 1) };
@@ -64,10 +76,12 @@ export function serverIn(words: readonly Word[]): Pick<Launch, 'program' | 'word
   return undefined;
 }
 
+/** Matches a comment, a word with its quotes, a line continuation, or the end of a command. */
 const WORD_OR_END =
   /#[^\n]*|(?:"(?:[^"\\]|\\.)*"|'[^']*'|\\[^\r\n]|[^\s\\;|&"'])+|\\\r?\n|[\n;|&]/gs;
 const QUOTED = /"((?:[^"\\]|\\.)*)"|'([^']*)'|\\(.)/gs;
 
+/** Removes the quotes and backslashes from a word, as a shell does. */
 export function unquoted(text: string): string {
   return text.replace(QUOTED, (_, double?: string, single?: string, escaped = '') => {
     return double?.replace(/\\\r?\n/g, '').replace(/\\(["\\])/g, '$1') ?? single ?? escaped;

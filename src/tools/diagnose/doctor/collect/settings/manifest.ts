@@ -1,3 +1,9 @@
+/**
+ * Reads how etcd is started from the manifest of a Kubernetes static pod, such as kubeadm's
+ * /etc/kubernetes/manifests/etcd.yaml: flags, variables, image, volumes and user, each with its
+ * line.
+ */
+
 import { posix } from 'node:path';
 import { type Document, isNode, LineCounter, parseDocument } from 'yaml';
 import type { PlainValue } from '../../../../../base/plain-value.js';
@@ -25,7 +31,8 @@ export function launchOfPod(file: string, text: string): Launch | undefined {
     prettyErrors: false,
   } as const;
   const document = parseDocument(text, options);
-  // The library's message would quote the line, which may have a secret in it.
+  // Report only the number of the line. The parser's message would quote the line, which may have a
+  // secret in it.
   const error = document.errors.find(({ code }) => code !== 'MULTIPLE_DOCS');
   if (error !== undefined) {
     const { line } = lineCounter.linePos(error.pos[0]);
@@ -80,14 +87,21 @@ function contentOf(document: Document): PlainValue {
   }
 }
 
+/**
+ * Finds etcd's arguments in a container's `command` and `args`. etcd may be started by a shell
+ * script, by its name, or by the entry point of its image. Returns undefined for a container that
+ * runs something else.
+ */
 function serverOfContainer(image: string, command: readonly Word[], args: readonly Word[]) {
   const words = [...command, ...args];
   if (SHELL.test(words[0]?.text ?? '')) {
-    // A script of several lines begins below its `|`.
+    // In YAML, a script of several lines begins on the line after its `|`.
     const commands = words.flatMap((word) =>
       commandsIn(word.text, { ...word, line: word.line + (word.text.includes('\n') ? 1 : 0) }),
     );
     const servers = commands.flatMap((each) => serverIn(each) ?? []);
+    // A script may call etcd several times, as in `etcd --version`. Take the call with the most
+    // words.
     return servers.sort((a, b) => b.words.length - a.words.length)[0];
   }
   const named = serverIn(words);

@@ -1,3 +1,9 @@
+/**
+ * Reads a member's settings from any kind of file that `doctor --settings` accepts, and works out
+ * what etcd would make of them: which are in force, which it ignores, and which make it refuse to
+ * start. What is read may contain secrets. The result of `checkSettings` has none.
+ */
+
 import { isAbsolute, join } from 'node:path';
 import type { Fs } from '../../../../../base/platform/files/fs.js';
 import { ToolError } from '../../../../../base/tool-error.js';
@@ -9,15 +15,24 @@ import { launchOfPod } from './manifest.js';
 import { SECRET_NAME, withoutSecrets } from './secrets.js';
 import { launchOfUnit, plainText, variablesIn } from './service.js';
 
-/** What the server's configuration code knows. A tool may not import it, so the caller passes it. */
+/**
+ * What the doctor needs to know about etcd's flags. `server/config/check-settings.ts` implements it.
+ * `tools/` may not import from `server/`, so the command passes it in.
+ */
 export interface SettingKnowledge {
+  /** Whether a flag takes the next word as its value; undefined if no release has the flag. */
   takesValue(name: string): boolean | undefined;
+  /** @param release such as `3.5.21`; `etcd` if the version is unknown; or `etcdkit` */
   hasFlag(name: string, release: string): boolean;
+  /** Returns the flag and value that later releases have in place of a retired flag. */
   successorOf(name: string, value: string): { name: string; value: string } | undefined;
+  /** Returns the flag that a misspelled name probably means. */
   similarFlag(name: string): string | undefined;
+  /** Lists the keys of a configuration file. `name` is the flag that a key stands for, if any. */
   settingsInFile(
     bytes: Uint8Array,
   ): readonly { name: string | undefined; key: string; value: string; line: number }[];
+  /** Returns the error with which the server refuses a command line or a configuration file. */
   refusalOf(
     settings: readonly string[] | Uint8Array,
   ): { text: string; line: number | undefined } | undefined;
@@ -36,7 +51,7 @@ export interface WrittenSettings extends Pick<SettingsFacts, 'file' | 'home'> {
 }
 
 interface StrayWord extends Word {
-  readonly follows: Setting | undefined;
+  readonly precedingFlag: Setting | undefined;
 }
 
 interface Configuration {
@@ -46,9 +61,12 @@ interface Configuration {
   readonly keys: readonly Setting[];
 }
 
-/** A reference to a variable, or a specifier of systemd, that only the start resolves. */
+/**
+ * Matches a placeholder whose value is known only when the member starts: a variable (`$NAME`), a
+ * specifier of systemd (`%H`) or a template (`{{`).
+ */
 const UNRESOLVED = /\$[({\w]|%[A-Za-z](?![\da-fA-F])|\{\{/;
-/** A configuration file has at least one of these. */
+/** Recognizes etcd's configuration file, in YAML or JSON, by keys of which it has at least one. */
 const CONFIGURATION_KEY =
   /^[ \t{]*["']?(data-dir|listen-(client|peer)-urls|initial-cluster|advertise-client-urls)["']?\s*:|"data-dir"\s*:/im;
 
@@ -77,15 +95,25 @@ export async function readSettings(
   const configuration = path
     ? configurationOf(path, path === file ? bytes : await readSmallFile(fs, path), knowledge)
     : undefined;
-  const [variable] = variables.slice(-1);
-  const home: SettingsFacts['home'] = configuration
-    ? { file: configuration.file, syntax: 'key' }
-    : variable !== undefined && variables.length > flags.length
-      ? { file: variable.file, syntax: 'variable' }
-      : { file: flags.at(-1)?.file ?? file, syntax: 'flag' };
+  const home = homeOf({ file, flags, variables, configuration });
   return { file, home, launch, flags, strayWords, variables, configuration };
 }
 
+/** Chooses where advice adds a new setting: where most of the member's settings already are. */
+function homeOf({
+  file,
+  flags,
+  variables,
+  configuration,
+}: Pick<WrittenSettings, 'file' | 'flags' | 'variables' | 'configuration'>): SettingsFacts['home'] {
+  if (configuration !== undefined) return { file: configuration.file, syntax: 'key' };
+  const lastVariable = variables.at(-1);
+  if (lastVariable !== undefined && variables.length > flags.length)
+    return { file: lastVariable.file, syntax: 'variable' };
+  return { file: flags.at(-1)?.file ?? file, syntax: 'flag' };
+}
+
+/** Recognizes the kind of a file by its content, and reads how it starts the member. */
 async function launchIn(fs: Fs, file: string, text: string): Promise<Launch | undefined> {
   if (/^\s*\[Service\]/m.test(text)) return launchOfUnit(fs, file, text);
   if (/\bcontainers["']?\s*:/.test(text)) return launchOfPod(file, text);
@@ -96,6 +124,9 @@ async function launchIn(fs: Fs, file: string, text: string): Promise<Launch | un
   return hasSettings ? { ...bare, form: 'variables', variables } : undefined;
 }
 
+/**
+ * Parses etcd's arguments into flags. Placeholders and redirections such as `2>log` are skipped.
+ */
 function flagsIn(words: readonly Word[], knowledge: SettingKnowledge) {
   const flags: Setting[] = [];
   const strayWords: StrayWord[] = [];
@@ -104,7 +135,7 @@ function flagsIn(words: readonly Word[], knowledge: SettingKnowledge) {
     const [, name, attached] = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(word.text) ?? [];
     if (name === undefined) {
       if (!UNRESOLVED.test(word.text) && !/^\d?[<>]/.test(word.text))
-        strayWords.push({ ...word, follows: flags.at(-1) });
+        strayWords.push({ ...word, precedingFlag: flags.at(-1) });
       continue;
     }
     const next = words[at + 1]?.text;
@@ -124,7 +155,7 @@ function configurationOf(file: string, bytes: Buffer | undefined, knowledge: Set
       });
     return { file, bytes, keys };
   } catch {
-    // The check of the whole file meets the same error, and reports it.
+    // `invalidValue` parses the file again, meets the same error, and reports it.
     return { file, bytes, keys: [] };
   }
 }
@@ -137,13 +168,17 @@ export function pathOf({ volumes = [], workingDirectory }: Launch, path: string)
   return workingDirectory === undefined ? undefined : join(workingDirectory, path);
 }
 
+/**
+ * Returns the secret values in the settings, so that they can be masked wherever they appear. For a
+ * value such as `user:password`, the part after the colon is a secret by itself.
+ */
 export function secretsOf({ flags, variables, configuration }: WrittenSettings): string[] {
   return [...flags, ...variables, ...(configuration?.keys ?? [])].flatMap(({ name, value }) =>
     SECRET_NAME.test(name) && value !== undefined ? [value, ...value.split(':').slice(1)] : [],
   );
 }
 
-type Judged = Pick<SettingsFacts, 'settings' | 'ignored' | 'refusals'>;
+type CheckedSettings = Pick<SettingsFacts, 'settings' | 'ignored' | 'refusals'>;
 
 /**
  * Finds what a release of etcd makes of the settings. The result has no secret in it.
@@ -153,7 +188,7 @@ export function checkSettings(
   written: WrittenSettings,
   release: string,
   knowledge: SettingKnowledge,
-): Judged {
+): CheckedSettings {
   const { flags, variables, configuration, strayWords } = written;
   const isKnown = ({ name }: Setting) => knowledge.hasFlag(name, release);
   const given = configuration?.keys ?? [...variables, ...flags];
@@ -163,12 +198,14 @@ export function checkSettings(
     ...(configuration?.keys ?? variables).filter((setting) => !isKnown(setting)),
     ...overruled.filter(({ name }) => name !== 'config-file'),
   ];
+  // Returns a setting in the form that may be printed and written to a bundle.
   const shown = (setting: Setting): Setting => {
     const { name, value = '', spelling } = setting;
-    // What an unknown setting holds is unknown too.
+    // Hide the value of an unknown setting too: it may be a password under a misspelled name.
     const isSafe = knowledge.takesValue(name) !== undefined && !SECRET_NAME.test(name);
     const isShown = isSafe && setting.value !== undefined && !UNRESOLVED.test(value);
-    // A flag and its value may have been written as one word.
+    // If a flag and its value were written as one word ("--flag value"), the value is in the name.
+    // Cut it off there as well.
     const [bare = ''] = spelling.split(/\s/);
     return {
       ...setting,
@@ -201,6 +238,7 @@ export function checkSettings(
   return { settings: inForce.map(shown), ignored: ignored.map(shown), refusals };
 }
 
+/** Returns the flag to use in place of an unknown one: its correct spelling, or its replacement. */
 function successorFor({ name, value = '' }: Setting, release: string, knowledge: SettingKnowledge) {
   const isMisspelled = knowledge.takesValue(name) === undefined;
   const [first = ''] = name.split(/\s/);
@@ -216,15 +254,22 @@ interface Invalid {
   readonly setting: Setting | undefined;
 }
 
-/** The word itself is not shown: it may be part of a password with a space in it. */
-function strayRefusal({ text, line, follows }: StrayWord): Invalid {
+/**
+ * Explains a word that belongs to no flag. The message does not show the word, which may be the
+ * second half of a password with a space in it.
+ */
+function strayRefusal({ text, line, precedingFlag }: StrayWord): Invalid {
   const hint =
-    follows?.value === 'true' && /^(true|false)$/.test(text)
-      ? `write ${follows.spelling}=${text}`
+    precedingFlag?.value === 'true' && /^(true|false)$/.test(text)
+      ? `write ${precedingFlag.spelling}=${text}`
       : 'a switch takes its value after "=", and a value with spaces needs quotes';
-  return { text: `a word in line ${line} is not a valid flag; ${hint}`, setting: follows };
+  return { text: `a word in line ${line} is not a valid flag; ${hint}`, setting: precedingFlag };
 }
 
+/**
+ * Lets the server's own configuration code validate the settings. Returns its first error, with the
+ * setting that the error is about, if the message shows which that is.
+ */
 function invalidValue(
   { configuration, flags, variables, launch }: WrittenSettings,
   inForce: readonly Setting[],
@@ -234,15 +279,16 @@ function invalidValue(
     const setting = settingOf({ settings: [...variables, ...flags] }, 'config-file');
     return { text: `open ${configuration.file}: no such file or directory`, setting };
   }
-  // Values depend on each other, so one that is unknown leaves all of them unchecked.
-  const isOpen = ({ value }: Setting) => value === undefined || UNRESOLVED.test(value);
-  if (!configuration && inForce.some((each) => isOpen(each) || each.name === 'config-file')) {
+  // The validation compares values with each other. If any value is unknown, an error could be
+  // caused by its absence, so nothing is validated.
+  const isUnresolved = ({ value }: Setting) => value === undefined || UNRESOLVED.test(value);
+  if (!configuration && inForce.some((each) => isUnresolved(each) || each.name === 'config-file')) {
     return undefined;
   }
   const argv = inForce.map(({ name, value }) => `--${name}=${value}`);
   const { text, line } = knowledge.refusalOf(configuration?.bytes ?? argv) ?? {};
   if (text === undefined) return undefined;
-  // A container's own paths may be named by a file of variables, too.
+  // A file of variables may be meant for a container, whose paths do not exist on this machine.
   if (launch.form === 'variables' && /no such file/.test(text)) return undefined;
   const named = /(?:^|\s)--?([a-z][a-z-]+)/.exec(text)?.[1];
   const isQuoted = ({ value = '' }: Setting) =>

@@ -1,10 +1,22 @@
+/**
+ * Keeps secrets out of the doctor's report and bundle, which users paste into tickets. Both quote
+ * settings and log lines, and those may contain passwords, tokens and private keys.
+ */
+
 /** The names of settings and fields whose values may be secret. */
 export const SECRET_NAME = /passw|secret|token(?!-ttl)|credential|(^|-)user$|^discovery(-proxy)?$/i;
 
-/** Shorter values would also hide parts of ordinary words. */
+/**
+ * A shorter secret is not searched for, because masking it would also hide parts of ordinary words.
+ */
 const MIN_SECRET_LENGTH = 4;
 const MASK = '***';
 
+/**
+ * Each pattern with its replacement. In order: a PEM block, the login in a URL, a JSON web token,
+ * an Authorization header, `password=...`, `--password ...`, and the user, key or value of a logged
+ * request.
+ */
 const PATTERNS: readonly (readonly [RegExp, string])[] = [
   [/-----BEGIN .*/s, MASK],
   [/:\/\/[^@/\s]*@/g, `://${MASK}@`],

@@ -1,3 +1,8 @@
+/**
+ * Reads how etcd is started from a systemd unit, and from files of `ETCD_*` variables such as
+ * /etc/default/etcd.
+ */
+
 import { join } from 'node:path';
 import { toUtf8 } from '../../../../../base/decode-text.js';
 import type { Fs } from '../../../../../base/platform/files/fs.js';
@@ -14,9 +19,10 @@ import {
 /** `NAME=value`. The value ends with the line, unless a quote or a backslash continues it. */
 const ASSIGNMENT =
   /^[ \t]*(?:export[ \t]+)?([A-Za-z_]\w*)[ \t]*=[ \t]*((?:"(?:[^"\\]|\\[\s\S])*"|'[^']*'|\\[\s\S]|.)*)/gm;
-/** The same in a unit, where only a backslash continues a line. */
+/** `Name=value` in a unit. Here only a backslash continues the value on the next line. */
 const DIRECTIVE = /^[ \t]*([A-Za-z]\w*)[ \t]*=[ \t]*((?:\\[ \t]*\n|.)*)/gm;
 
+/** Returns the name, the value and the line number of each match of `pattern`. */
 function assignmentsIn(file: string, text: string, pattern: RegExp) {
   let [line, counted] = [1, 0];
   return [...text.matchAll(pattern)].map(({ 1: name = '', 2: value = '', index }) => {
@@ -36,13 +42,14 @@ export function variablesIn(file: string, text: string): Variable[] {
   return variables;
 }
 
+/** Decodes a file of settings, and converts its line endings to `\n`. */
 export function plainText(bytes: Uint8Array): string {
   return toUtf8(bytes).toString().replace(/\r\n?/g, '\n');
 }
 
 /**
- * Returns how a unit of systemd starts etcd, with the files in `UNIT.d` beside it and the files of
- * variables that they name. Undefined if it starts another program.
+ * Returns how a systemd unit starts etcd; undefined if it starts another program. Like systemd, it
+ * also reads the drop-in files in the directory `UNIT.d`, and each `EnvironmentFile`.
  */
 export async function launchOfUnit(
   fs: Fs,
@@ -71,6 +78,7 @@ export async function launchOfUnit(
   const missingFiles: string[] = [];
   for (const { value } of all('EnvironmentFile')) {
     const path = value.replace(/^-/, '').replace(/%[pN]/g, unitName);
+    // A leading `-` makes the file optional. A path with a specifier or a wildcard is not checked.
     const isRequired = /^\/[^%*?]*$/.test(value);
     if (isRequired && (await fs.stat(path)) === undefined) missingFiles.push(path);
     variables.push(...variablesIn(path, await textAt(fs, path)));

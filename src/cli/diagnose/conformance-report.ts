@@ -1,3 +1,8 @@
+/**
+ * Formats the results of `conformance`, as tables for a person, or as JSON or JUnit XML for a CI
+ * system.
+ */
+
 import { type PlainObject, plainJson, plainObject } from '../../base/plain-value.js';
 import { junitXml } from '../../tools/diagnose/conformance/junit.js';
 import {
@@ -34,11 +39,11 @@ export async function formatReport(report: Report, format: OutputFormat): Promis
           inState(report, 'missing').map(({ area, name, detail }) => [area, name, detail]),
         );
   const unanswered = format === 'table' ? [] : inState(report, 'no answer');
-  const open = draw(
+  const unansweredTable = draw(
     ['AREA', 'NO ANSWER', 'REASON'],
     unanswered.map(({ area, name, detail }) => [area, name, detail]),
   );
-  return `${lines}${open}${summary(report)}\n`;
+  return `${lines}${unansweredTable}${summary(report)}\n`;
 }
 
 /** Counts the results, and says why some features were not checked. */
@@ -64,11 +69,11 @@ function jsonOf({ endpoint, version, seconds, results }: Report): PlainObject {
     ['seconds', rounded(seconds)],
     ['missing', results.filter(({ state }) => state === 'missing').length],
     ['unanswered', results.filter(({ state }) => state === 'no answer').length],
-    ['checks', results.map((result) => plainObject(membersOf(result)))],
+    ['checks', results.map((result) => plainObject(jsonFieldsOf(result)))],
   ]);
 }
 
-function membersOf({ area, name, state, detail, since, seconds }: CheckResult) {
+function jsonFieldsOf({ area, name, state, detail, since, seconds }: CheckResult) {
   return [
     ['area', area],
     ['name', name],

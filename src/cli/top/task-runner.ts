@@ -1,7 +1,10 @@
 import { failureText } from '../../tools/diagnose/top/member-probe.js';
 
-/** Runs the slow tasks of a page, one at a time, and remembers why the last task failed. */
-export class Work {
+/**
+ * Runs the reads of a page of `top` in the background, one at a time, so that drawing never waits
+ * for them. It remembers why the last one failed, for the page to show.
+ */
+export class TaskRunner {
   readonly #onEnd: () => void;
   #isRunning = false;
   #failure: string | undefined;
@@ -21,10 +24,10 @@ export class Work {
   }
 
   /** Starts a task, unless another task is running. */
-  start(work: () => Promise<void>): void {
+  start(task: () => Promise<void>): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    work()
+    task()
       .then(
         () => {
           this.#failure = undefined;

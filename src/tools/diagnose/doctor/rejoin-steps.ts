@@ -1,0 +1,171 @@
+/**
+ * The steps that replace a member whose data is lost, damaged or from another cluster: remove it
+ * from the cluster, add it again, and start it on an empty data directory. Many rules end with this
+ * advice.
+ */
+
+import {
+  besideOf,
+  clusterCommand,
+  commandLine,
+  endpointsFlag,
+  initialClusterOf,
+  OTHER_FLAGS,
+  setAside,
+  startCommand,
+} from './advice.js';
+import type { DirectoryFacts, Facts, MemberFacts } from './facts.js';
+import { directoryOf, settingsOf } from './member-settings.js';
+import { answering, nameOf, successorOf } from './member-state.js';
+import { isOn, settingOf, textOf } from './settings.js';
+import {
+  type ConfiguredMember,
+  removeStep,
+  setSteps,
+  startStep,
+  stopAndStart,
+} from './settings-advice.js';
+import type { Step } from './verdict.js';
+
+/**
+ * Returns the steps that restart a member with an empty data directory, so that it copies the data
+ * from the other members.
+ * @param directory the member's data directory, if known
+ * @param replaced ids of all members that are to be replaced; none of them is made the leader
+ */
+export function rejoinSteps(
+  facts: Facts,
+  member: MemberFacts,
+  directory: DirectoryFacts | undefined,
+  replaced: readonly string[] = [member.id],
+): readonly Step[] {
+  const current = facts.members.length > 0 ? facts.members : (directory?.members ?? []);
+  const successor = successorOf(facts, member);
+  const others = current.filter(({ id }) => id !== member.id && id !== successor?.id);
+  const otherServers = answering(facts).filter(({ memberId }) => memberId !== member.id);
+  const endpoints =
+    otherServers.length > 0
+      ? otherServers.map(({ endpoint }) => endpoint)
+      : others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const connection = [...endpointsFlag(endpoints), ...facts.connectionFlags];
+  const settings = settingsOf(facts, member, directory);
+  const name = textOf(settings, 'name') ?? nameOf(member);
+
+  const listed = current.find(({ id }) => id === member.id);
+  // A member that was added but has never started has no client URLs. The cluster remembers no
+  // votes or entries of such a member, so it can simply start, without being removed and added.
+  const isWaitingToStart = listed?.clientUrls.length === 0 && otherServers.length > 0;
+  // A successor means that the user has already added the member again, under a new id.
+  const needsAdding = successor === undefined && !isWaitingToStart;
+  const needsRemoval = listed !== undefined && (needsAdding || successor !== undefined);
+  const isLeader = otherServers.some(({ status }) => status?.leaderId === member.id);
+
+  const steps: Step[] = [];
+  // Move the leadership first. If the leader were removed, requests would fail until an election.
+  if (isLeader) steps.push(...moveLeaderSteps(facts, replaced));
+  if (needsRemoval) {
+    const command = commandLine(['etcdkit', 'member', 'remove', member.id, ...connection]);
+    steps.push({ text: `Remove ${name} from the cluster`, command });
+  }
+  if (needsAdding) {
+    const flags = [
+      `--peer-urls=${member.peerUrls.join()}`,
+      ...(member.isLearner ? ['--learner'] : []),
+    ];
+    const command = commandLine(['etcdkit', 'member', 'add', name, ...flags, ...connection]);
+    steps.push({ text: `Add ${name} to the cluster${needsRemoval ? ' again' : ''}`, command });
+  }
+
+  const ownDirectory = (settings && directoryOf(facts, settings)) ?? directory;
+  const newMembers = [...others, { ...member, name }];
+  if (settings === undefined && ownDirectory !== undefined && !ownDirectory.isInUse) {
+    return [...steps, ...startByCommand({ ...member, name }, newMembers, ownDirectory)];
+  }
+  return [...steps, ...restartBySettings({ name, settings }, newMembers, ownDirectory)];
+}
+
+/**
+ * Returns the steps that make a member join with an empty data directory by editing its settings
+ * and restarting it. The settings are changed before the data is moved: systemd or a kubelet may
+ * start the member at any time, and without data its old settings could make it found a cluster of
+ * its own.
+ */
+function restartBySettings(
+  configured: ConfiguredMember,
+  members: readonly MemberFacts[],
+  directory: DirectoryFacts | undefined,
+): readonly Step[] {
+  const { name, settings } = configured;
+  const force = isOn(settings, 'force-new-cluster') && settingOf(settings, 'force-new-cluster');
+  const changes = [
+    ...setSteps(configured, 'initial-cluster', initialClusterOf(members)),
+    ...setSteps(configured, 'initial-cluster-state', 'existing'),
+    ...(force ? [removeStep(configured, force)] : []),
+  ];
+  if (directory?.isEmpty) return [...changes, startStep(configured, 'start')];
+  const [stop, start] = stopAndStart(configured);
+  const command = directory?.place && setAside(directory, directory.place).join(' && ');
+  const empty: Step = command
+    ? { text: 'Move its old data aside', command }
+    : { text: 'Move its data directory aside', member: name, action: 'empty' };
+  return [...changes, stop, empty, start];
+}
+
+/**
+ * Returns the steps that make a stopped member join with an empty data directory when its settings
+ * are unknown. The start command is built from what the old directory says about the member.
+ */
+function startByCommand(
+  member: MemberFacts,
+  members: readonly MemberFacts[],
+  directory: DirectoryFacts,
+): readonly Step[] {
+  const { path, walDirectory, place } = directory;
+  const joining = [
+    `--initial-cluster=${initialClusterOf(members)}`,
+    '--initial-cluster-state=existing',
+  ];
+  const start: Step = {
+    text: `Start it ${OTHER_FLAGS}`,
+    command: startCommand(directory, member, joining),
+    member: member.name,
+    action: 'start',
+  };
+  if (directory.isEmpty) return [start];
+  // The directory itself cannot be renamed, for example because it is a mount point.
+  if (place?.isFixed) {
+    const command = setAside(directory, place).join(' && ');
+    const user = place.owner === undefined ? '' : `, as its own user (${place.owner})`;
+    return [
+      { text: 'Move its old data aside', command },
+      { ...start, text: start.text + user },
+    ];
+  }
+  return [
+    ...(walDirectory === undefined
+      ? []
+      : [
+          {
+            text: 'Move its old log aside',
+            command: commandLine(['mv', walDirectory, besideOf(walDirectory, 'old')]),
+          },
+        ]),
+    { text: 'Move its old data aside', command: commandLine(['mv', path, besideOf(path, 'old')]) },
+    start,
+  ];
+}
+
+/**
+ * Returns the step that transfers the leadership, or no step if no other member can take it.
+ * @param except ids of the members that must not lead, including the current leader
+ */
+export function moveLeaderSteps(facts: Facts, except: readonly string[]): readonly Step[] {
+  const servers = answering(facts);
+  const leader = servers.filter(({ status, memberId }) => status?.leaderId === memberId);
+  const successor = facts.members.find(({ id, isLearner }) => {
+    return !isLearner && !except.includes(id) && servers.some(({ memberId }) => memberId === id);
+  });
+  if (successor === undefined || leader.length === 0) return [];
+  const command = clusterCommand(facts, ['move-leader', successor.id], leader);
+  return [{ text: `Let ${nameOf(successor)} lead`, command }];
+}
