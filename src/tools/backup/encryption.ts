@@ -1,5 +1,6 @@
 import type { Decrypter } from 'age-encryption';
 import { errorMessage } from '../../base/errors.js';
+import { decryptedPayload } from './age-payload.js';
 import { oneByOne, startingWith } from './chunks.js';
 import { BackupDamage } from './damage.js';
 import {
@@ -32,6 +33,8 @@ const MISSING_IDENTITY = 'it is encrypted for an age recipient, and no identity 
 
 const NO_KEYS: DecryptionKeys = { identities: [], passphrase: undefined };
 
+const decrypters = new WeakMap<readonly string[], Promise<Decrypter>>();
+
 /** Encrypts as a stream. The program `age` can decrypt the result, too. */
 export async function* encrypted(
   chunks: AsyncIterable<Uint8Array>,
@@ -61,9 +64,10 @@ export async function* decrypted(
   const failures: unknown[] = [];
   let hasPassphrase = false;
   try {
-    const { header, all } = await readHeader(rememberingFailure(chunks, failures));
-    hasPassphrase = PASSPHRASE_STANZA.test(header);
-    yield* await (await decrypterFor(keys, hasPassphrase)).decrypt(streamOf(all));
+    const { header, payload } = await readHeader(rememberingFailure(chunks, failures));
+    hasPassphrase = PASSPHRASE_STANZA.test(header.toString('latin1'));
+    const decrypter = await decrypterFor(keys, hasPassphrase);
+    yield* decryptedPayload(payload, await decrypter.decryptHeader(header));
   } catch (error) {
     if (failures.length > 0) throw failures[0];
     throw decryptionError(error, hasPassphrase);
@@ -76,10 +80,10 @@ export async function* decrypted(
  * @throws BackupKeyError, BackupDamage
  */
 export async function checkFileKey(head: Uint8Array, keys = NO_KEYS): Promise<void> {
-  const { header, bytes } = await readHeader(oneByOne([head]));
-  const hasPassphrase = PASSPHRASE_STANZA.test(header);
+  const { header } = await readHeader(oneByOne([head]));
+  const hasPassphrase = PASSPHRASE_STANZA.test(header.toString('latin1'));
   try {
-    await (await decrypterFor(keys, hasPassphrase)).decryptHeader(head.subarray(0, bytes));
+    await (await decrypterFor(keys, hasPassphrase)).decryptHeader(header);
   } catch (error) {
     throw decryptionError(error, hasPassphrase);
   }
@@ -98,25 +102,34 @@ async function decrypterFor(
   { identities, passphrase, rawPassphrase }: DecryptionKeys,
   hasPassphrase: boolean,
 ): Promise<Decrypter> {
-  const library = await import('age-encryption');
-  const decrypter = new library.Decrypter();
-  if (hasPassphrase) {
-    if (passphrase === undefined) throw new BackupKeyError(MISSING_PASSPHRASE);
-    const { PassphraseIdentity } = await import('./passphrase-key.js');
-    decrypter.addIdentity(new PassphraseIdentity(passphrase));
-    if (rawPassphrase !== undefined) decrypter.addIdentity(new PassphraseIdentity(rawPassphrase));
-  } else {
+  if (!hasPassphrase) {
     if (identities.length === 0) throw new BackupKeyError(MISSING_IDENTITY);
-    for (const identity of identities) decrypter.addIdentity(await ageIdentity(identity));
+    return decrypterOfIdentities(identities);
   }
+  if (passphrase === undefined) throw new BackupKeyError(MISSING_PASSPHRASE);
+  const decrypter = new (await import('age-encryption')).Decrypter();
+  const { PassphraseIdentity } = await import('./passphrase-key.js');
+  decrypter.addIdentity(new PassphraseIdentity(passphrase));
+  if (rawPassphrase !== undefined) decrypter.addIdentity(new PassphraseIdentity(rawPassphrase));
   return decrypter;
 }
 
-/** Reads to the end of the header, which has `bytes` bytes. `all` yields the whole file. */
+/** Parsing the identities costs more than decrypting a small file, so it is done once for all files. */
+function decrypterOfIdentities(identities: readonly string[]): Promise<Decrypter> {
+  const create = async (): Promise<Decrypter> => {
+    const decrypter = new (await import('age-encryption')).Decrypter();
+    for (const identity of identities) decrypter.addIdentity(await ageIdentity(identity));
+    return decrypter;
+  };
+  const decrypter = decrypters.get(identities) ?? create();
+  decrypters.set(identities, decrypter);
+  return decrypter;
+}
+
+/** Reads to the end of the header. `payload` yields the rest of the file. */
 async function readHeader(chunks: AsyncGenerator<Uint8Array>): Promise<{
-  readonly header: string;
-  readonly bytes: number;
-  readonly all: AsyncGenerator<Uint8Array>;
+  readonly header: Buffer;
+  readonly payload: AsyncGenerator<Uint8Array>;
 }> {
   let head = Buffer.alloc(0);
   while (head.length < MAX_HEADER_BYTES) {
@@ -127,7 +140,7 @@ async function readHeader(chunks: AsyncGenerator<Uint8Array>): Promise<{
     const end = HEADER_END.exec(text);
     if (end === null) continue;
     const bytes = end.index + end[0].length;
-    return { header: text.slice(0, end.index), bytes, all: startingWith(head, chunks) };
+    return { header: head.subarray(0, bytes), payload: startingWith(head.subarray(bytes), chunks) };
   }
   throw new BackupDamage('it cannot be decrypted: its header is damaged');
 }

@@ -4,6 +4,7 @@ import { gunzip, gunzipSync } from 'node:zlib';
 import { EMPTY_BYTES } from '../../../base/bytes.js';
 import { noteBufferGarbage } from '../../../base/platform/process/buffer-garbage.js';
 import { oneByOne } from '../chunks.js';
+import { decrypted } from '../encryption.js';
 import { BackupDamage } from '../damage.js';
 import { BackupKeyError, type DecryptionKeys, type EncryptionKeys } from '../encryption-keys.js';
 import type { Manifest } from '../manifest.js';
@@ -16,7 +17,7 @@ import {
   StoreError,
   type UnpublishedFile,
 } from '../store.js';
-import { isZlibError, unpacked } from '../unpack.js';
+import { isZlibError } from '../unpack.js';
 import { longestRun } from './chain.js';
 import { Continuation, SegmentDamage } from './continuation.js';
 import { isEmptySegment, parseSegment, type Segment, segmentFile } from './segment.js';
@@ -79,12 +80,20 @@ export class SegmentReader {
   readonly #store: BackupStore;
   readonly #manifest: Manifest;
   readonly #keys: DecryptionKeys | undefined;
+  readonly #fetchFile: (name: string) => Promise<Buffer>;
   #segmentKeys: Promise<DecryptionKeys | undefined> | undefined;
   /** The file that has last replaced another. It probably replaces the next ones too. */
   #replacement: { readonly segment: Segment; readonly content: SegmentContent } | undefined;
   #replacing: Promise<unknown> = Promise.resolve();
 
-  constructor(store: BackupStore, manifest: Manifest, keys: DecryptionKeys | undefined) {
+  /** @param fetchFile returns the content of a file, for a caller that may have fetched it already */
+  constructor(
+    store: BackupStore,
+    manifest: Manifest,
+    keys: DecryptionKeys | undefined,
+    fetchFile: (name: string) => Promise<Buffer> = (name) => readStored(store, name),
+  ) {
+    this.#fetchFile = fetchFile;
     this.#store = store;
     this.#manifest = manifest;
     this.#keys = keys;
@@ -109,7 +118,7 @@ export class SegmentReader {
    * @throws BackupDamage, BackupKeyError, StoreError, or an error of zlib
    */
   async readBeside(segment: Segment, file: string): Promise<Buffer> {
-    return this.#unpack(await readStored(this.#store, file), segment);
+    return this.#unpack(await this.#fetchFile(file), segment);
   }
 
   /** Reads segments in order, and fetches the next ones meanwhile. Throws as {@link read}. */
@@ -136,7 +145,7 @@ export class SegmentReader {
 
   /** An empty segment has nothing but its name, and a follower replaces it at any time. */
   async #fetch(segment: Segment): Promise<Buffer> {
-    return isEmptySegment(segment) ? EMPTY_BYTES : readStored(this.#store, segment.file);
+    return isEmptySegment(segment) ? EMPTY_BYTES : this.#fetchFile(segment.file);
   }
 
   async #contentOf(segment: Segment, file: Promise<Buffer>): Promise<SegmentContent> {
@@ -169,20 +178,19 @@ export class SegmentReader {
   }
 
   async #unpack(file: Buffer, { isEncrypted }: Segment): Promise<Buffer> {
-    if (!isEncrypted && file.length < SMALL_BYTES) return gunzipSync(file);
-    if (!isEncrypted) {
-      const chunkSize = Math.min(ROOM.factor * file.length, ROOM.bytes);
-      noteBufferGarbage(chunkSize);
-      return promisify(gunzip)(file, { chunkSize });
-    }
+    const compressed = isEncrypted ? await this.#decrypt(file) : file;
+    if (compressed.length < SMALL_BYTES) return gunzipSync(compressed);
+    const chunkSize = Math.min(ROOM.factor * compressed.length, ROOM.bytes);
+    noteBufferGarbage(chunkSize);
+    return promisify(gunzip)(compressed, { chunkSize });
+  }
+
+  async #decrypt(file: Buffer): Promise<Buffer> {
     this.#segmentKeys ??= segmentDecryption(this.#store, this.#manifest, this.#keys);
     const chunks: Uint8Array[] = [];
-    for await (const chunk of unpacked(oneByOne([file]), await this.#segmentKeys)) {
+    for await (const chunk of decrypted(oneByOne([file]), await this.#segmentKeys))
       chunks.push(chunk);
-    }
-    const content = Buffer.concat(chunks);
-    noteBufferGarbage(content.length);
-    return content;
+    return Buffer.concat(chunks);
   }
 
   #headerOf({ backup, firstRevision, end }: Segment): SegmentHeader {

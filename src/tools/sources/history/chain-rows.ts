@@ -31,6 +31,7 @@ import { LeaseClocks } from '../../decoding/lease-clocks.js';
 import type { RevisionSpan } from '../source.js';
 import { BlockIndex, type WantedKeys } from './block-index.js';
 import { KeySearch } from './key-search.js';
+import type { ReadAhead } from './read-ahead.js';
 import { RowFile } from './row-file.js';
 
 /** A block ends with the file that reaches one of these limits. */
@@ -96,12 +97,12 @@ export class ChainRows {
   /** The full backup, until all its rows are read. */
   #database: Promise<BboltFile> | undefined;
 
-  constructor(chain: Chain, scope: RangeBounds, access: StoreAccess) {
+  constructor(chain: Chain, scope: RangeBounds, access: StoreAccess, readAhead: ReadAhead) {
     this.scope = scope;
     this.file = new RowFile(access.temporaryDirectory);
     this.#chain = chain;
     this.#access = access;
-    this.#reader = new SegmentReader(access.store, chain.manifest, access.keys);
+    this.#reader = new SegmentReader(access.store, chain.manifest, access.keys, readAhead.fetch);
     this.blocks = blocksOf(chain, (segment, previous) =>
       access.indexFiles?.has(indexFile(segment))
         ? new BlockIndex(this.#reader, segment, previous)

@@ -32,6 +32,7 @@ import {
   receivedSpans,
   type StoreAccess,
 } from './chain-rows.js';
+import { ReadAhead } from './read-ahead.js';
 
 /** The rows of this many backups are kept after their use. A gap has one on each side. */
 const KEPT_CHAINS = 2;
@@ -49,12 +50,14 @@ interface OpenRows {
 /** Keeps the rows of the backups of one store that were read last. */
 export class RowCache {
   readonly access: StoreAccess;
+  readonly readAhead: ReadAhead;
   scope: RangeBounds;
   /** Most recently used first. */
   #open: OpenRows[] = [];
 
-  constructor(access: StoreAccess, scope: SourceRange) {
+  constructor(chains: readonly Chain[], access: StoreAccess, scope: SourceRange) {
     this.access = access;
+    this.readAhead = new ReadAhead(access.store, chains, access.indexFiles ?? new Set());
     this.scope = boundsOf(scope);
   }
 
@@ -64,7 +67,7 @@ export class RowCache {
       (each) => each.chain === chain && !each.hasFailed && contains(each.rows.scope, keys),
     ) ?? {
       chain,
-      rows: new ChainRows(chain, contains(this.scope, keys) ? this.scope : EVERY_KEY, this.access),
+      rows: new ChainRows(chain, contains(this.scope, keys) ? this.scope : EVERY_KEY, this.access, this.readAhead),
       users: 0,
       hasFailed: false,
     };
@@ -83,6 +86,7 @@ export class RowCache {
 
   async close(): Promise<void> {
     for (const { rows } of this.#open.splice(0)) await rows.close();
+    await this.readAhead.close();
   }
 }
 
@@ -178,6 +182,7 @@ export class ChainSource implements KeySource {
     const span = { from: Math.max(request.from ?? 0, compacted + 1), to: request.to ?? current };
     const keys = boundsOf(request.range);
     const held = await this.#cache.hold(this.chain, keys);
+    this.#cache.readAhead.noteRead(this.chain);
     try {
       const blocks = blocksIn(held.rows, span);
       const wanted = { ...keys, keyFilter: request.keyFilter };

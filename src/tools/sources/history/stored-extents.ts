@@ -20,7 +20,7 @@ export function storedExtents(
   access: StoreAccess,
   scope: SourceRange,
 ): ExtentGroup {
-  const cache = new RowCache(access, scope);
+  const cache = new RowCache(chains, access, scope);
   const sources = chains.map((chain) => new ChainSource(chain, cache));
   const extents = sources.flatMap((source): Extent[] => {
     const { revision, compactRevision } = source.chain.manifest;

@@ -1,0 +1,103 @@
+import type { Chain } from '../../backup/segments/chain.js';
+import { isEmptySegment } from '../../backup/segments/segment.js';
+import { indexFile } from '../../backup/segments/segment-index.js';
+import { type BackupStore, readStored } from '../../backup/store.js';
+
+/** The files of this many backups are fetched before their turn. */
+const AHEAD_CHAINS = 3;
+/** Maximum number of files that are fetched or wait in memory. */
+const MAX_FILES = 192;
+/** Maximum number of requests that run at the same time. */
+const PARALLEL_FILES = 32;
+/** A larger file of changes is not fetched before it is needed. */
+const MAX_SEGMENT_BYTES = 64 * 1024;
+
+/** A file that is fetched early. The content is undefined if that has failed or was given up. */
+type EarlyFile = Promise<Buffer | undefined>;
+
+/**
+ * Fetches the small files of the next backups while one backup is being read.
+ *
+ * A question about two weeks reads the indexes of 14 backups, one backup after the other, and would
+ * wait for the bucket each time. So, like an operating system that sees a file being read in
+ * sequence, this class guesses: after the changes of two neighbouring backups, it fetches the indexes
+ * of the following ones in the same direction, and their small files without an index. The files stay
+ * packed and encrypted, and a failure is ignored, so a wrong guess costs only some requests.
+ */
+export class ReadAhead {
+  readonly #store: BackupStore;
+  readonly #chains: readonly Chain[];
+  readonly #indexFiles: ReadonlySet<string>;
+  /** By name. A file is removed when it is read. */
+  readonly #files = new Map<string, EarlyFile>();
+  /** The positions of the backups whose files have been asked for. */
+  readonly #visited = new Set<number>();
+  /** Each lane fetches one file after the other, which bounds the requests. */
+  readonly #lanes: EarlyFile[] = [];
+  #nextLane = 0;
+  #lastPosition: number | undefined;
+  #direction = 0;
+  #isClosed = false;
+
+  /** @param chains oldest first */
+  constructor(store: BackupStore, chains: readonly Chain[], indexFiles: ReadonlySet<string>) {
+    this.#store = store;
+    this.#chains = chains;
+    this.#indexFiles = indexFiles;
+  }
+
+  /** Returns the content of a file of the store. */
+  readonly fetch = async (name: string): Promise<Buffer> => {
+    const early = this.#files.get(name);
+    this.#files.delete(name);
+    return (await early) ?? readStored(this.#store, name);
+  };
+
+  /** Call it when a read of the changes of a backup begins. */
+  noteRead({ manifest }: Chain): void {
+    const position = this.#chains.findIndex((chain) => chain.manifest === manifest);
+    const step = position - (this.#lastPosition ?? position);
+    this.#lastPosition = position;
+    if (step === 0 || this.#store.isRemote !== true) return;
+    // What was fetched for another sequence of reads would only take up the room.
+    if (step !== this.#direction) {
+      this.#files.clear();
+      this.#visited.clear();
+    }
+    this.#direction = step;
+    if (Math.abs(step) > 1) return;
+    for (let distance = 1; distance <= AHEAD_CHAINS; distance++)
+      this.#fetchSmallFiles(position + step * distance);
+  }
+
+  /** Waits for the running requests, and starts no further ones. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all(this.#lanes);
+  }
+
+  #fetchSmallFiles(position: number): void {
+    if (this.#visited.has(position)) return;
+    this.#visited.add(position);
+    for (const segment of this.#chains[position]?.segments ?? []) {
+      if (this.#files.size >= MAX_FILES) return;
+      const index = indexFile(segment);
+      if (this.#indexFiles.has(index)) this.#start(index);
+      else if (segment.bytes <= MAX_SEGMENT_BYTES && !isEmptySegment(segment))
+        this.#start(segment.file);
+    }
+  }
+
+  #start(name: string): void {
+    const lane = this.#nextLane++ % PARALLEL_FILES;
+    const before = this.#lanes[lane];
+    const fetchInTurn = async (): EarlyFile => {
+      await before;
+      if (this.#isClosed) return undefined;
+      // If the file is needed, `fetch` asks for it again, and its caller gets the error.
+      return readStored(this.#store, name).catch(() => undefined);
+    };
+    this.#lanes[lane] = fetchInTurn();
+    this.#files.set(name, this.#lanes[lane]);
+  }
+}
