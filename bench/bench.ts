@@ -140,7 +140,8 @@ export class Bench {
     if (only.includes('everyday')) figures.push(...(await everydayFigures(this.#parts)));
     if (only.includes('follow')) figures.push(...(await followFigures(this.#parts)));
     if (only.includes('offline')) figures.push(...(await this.#offline.run()));
-    if (only.includes('past')) figures.push(...(await pastFigures(this.#parts)));
+    if (only.includes('past') || only.includes('fortnight'))
+      figures.push(...(await pastFigures(this.#parts)));
     if (only.includes('find')) figures.push(...(await findFigures(this.#parts)));
     if (only.includes('command')) figures.push(...(await this.#commands.run()));
     if (only.includes('exec')) figures.push(...(await execFigures(this.#parts)));

@@ -14,13 +14,13 @@ import {
   requireAnswer,
   restoreByHand,
   saveTemplate,
-  startOn,
   writeRecentChanges,
 } from './past-steps.js';
 import { DELETED_KEY, SimulatedCluster } from './past-store.js';
 import type { Figure } from './results.js';
 import type { ServerProcess } from './server-process.js';
 import { BUCKET_KEYS, withSlowBucket } from './slow-bucket.js';
+import { bytesOf, storeSizeFigures } from './store-size-bench.js';
 import { runTool, type ToolRun } from './tool-process.js';
 import { firstView } from './ui-first-view.js';
 
@@ -61,8 +61,8 @@ export async function measureFortnight(
   await runTool({ command: 'zstd', args: ['--rm'] }, [snapshot]);
   const byHand = await restoreByHand(parts, server, `${snapshot}.zst`, snapshot);
   rmSync(`${snapshot}.zst`);
-  await cluster.save(snapshot);
-  await startOn(parts, server, snapshot);
+  // The last run of the baseline has left the cluster's present state in the data directory.
+  await server.start();
   const endpoint = `127.0.0.1:${server.port}`;
   await writeRecentChanges(endpoint);
 
@@ -145,9 +145,6 @@ export async function measureFortnight(
       );
     }
   });
-  return figures;
-}
-
-function bytesOf(files: readonly StoredFile[]): number {
-  return files.reduce((sum, { bytes }) => sum + bytes, 0);
+  figures.push(...(await storeSizeFigures(root, keys)));
+  return figures.map((each) => ({ ...each, workload: 'fortnight' }));
 }

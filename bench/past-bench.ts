@@ -24,12 +24,13 @@ const MORE_DAYS = 10;
 const MAX_GROWTH = 1.5;
 
 /**
- * Measures questions about yesterday, on an etcd that has compacted it, beside the way without
- * etcdkit: unpack one backup, restore it, and start etcd on it.
+ * Measures questions about yesterday (`past`) and about two weeks (`fortnight`), on an etcd that has
+ * compacted them, beside the way without etcdkit: unpack one backup, restore it, and start etcd on it.
  */
 export async function pastFigures(parts: BenchParts): Promise<Figure[]> {
   const figures: Figure[] = [];
   for (const [name, work] of Object.entries({ past: measure, fortnight: measureFortnight })) {
+    if (!parts.options.only.some((chosen) => chosen === name)) continue;
     await parts.attempt(name, async () => {
       const server = await parts.create('etcd', name);
       const root = join(parts.directory, `${name}-files`);

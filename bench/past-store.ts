@@ -28,8 +28,10 @@ export const CHANGES_PER_OBJECT = 10;
 /** A backup follower merges its newest files into files of this period, and those into larger ones. */
 const SMALL_FILE_MILLIS = 160_000;
 /** A backup follower stops merging a file just below 8 MiB of records. */
-const LARGE_FILE_BYTES = 8 * 1024 * 1024 - 128 * 1024;
-const FIELDS = 40;
+export const LARGE_FILE_BYTES: number = 8 * 1024 * 1024 - 128 * 1024;
+/** The size of the settings of a ConfigMap, and of each of them. */
+const SETTINGS_BYTES = 1840;
+const FIELD_BYTES = 46;
 const BATCH_ROWS = 500;
 const NO_LEASES = new Set<bigint>();
 const NO_TTLS = new Map<bigint, number>();
@@ -291,8 +293,8 @@ function noise(seed: string, bytes: number): Buffer {
 }
 
 /** Returns text that compresses to about a sixth. */
-function settingsOf(seed: string): string {
-  return noise(seed, 6 * FIELDS)
+export function settingsOf(seed: string, bytes: number = SETTINGS_BYTES): string {
+  return noise(seed, 6 * Math.round(bytes / FIELD_BYTES))
     .toString('hex')
     .replace(/.{12}/g, 'service.connection.pool.endpoint=$&;');
 }

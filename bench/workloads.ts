@@ -49,6 +49,7 @@ export const WORKLOAD_NAMES = [
   'exec',
   'find',
   'past',
+  'fortnight',
   'large',
   'stalled-snapshot',
   'steady',
