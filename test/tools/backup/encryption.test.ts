@@ -67,6 +67,28 @@ describe('encryption for recipients', () => {
     }
   });
 
+  it('reads what the library writes, around the ends of its chunks', async () => {
+    for (const bytes of [0, 1, 65_535, 65_536, 65_537, 131_072]) {
+      const content = CONTENT.subarray(0, bytes);
+      const file = await collected(encrypted(inPieces(content), { recipients: [recipient] }));
+      expect((await opened(file, { identities: [identity] })).equals(content)).toBe(true);
+    }
+  });
+
+  it('detects a file that lacks whole chunks, has them swapped, or goes on after the last', async () => {
+    const start = sealed.indexOf('\n', sealed.indexOf('\n---') + 1) + 1 + 16;
+    const at = (chunk: number) => start + chunk * (65_536 + 16);
+    const part = (from: number, to: number) => sealed.subarray(at(from), at(to));
+    const files = [
+      sealed.subarray(0, start),
+      sealed.subarray(0, at(2)),
+      Buffer.concat([sealed.subarray(0, start), part(1, 2), part(0, 1), part(2, 9)]),
+      Buffer.concat([sealed, Buffer.of(0)]),
+    ];
+    for (const file of files)
+      await expect(opened(file, { identities: [identity] })).rejects.toThrow(BackupDamage);
+  });
+
   it('passes on an error of the source', async () => {
     const failure = new Error('the disk failed');
     async function* failing(): AsyncGenerator<Uint8Array> {
