@@ -2,6 +2,7 @@ import { argumentBytes } from '../../base/argument-bytes.js';
 import type { FlagValues } from '../../base/flags/declaration.js';
 import type { Client } from '../../client/client.js';
 import type { RangeRequest, RangeResponse } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { isLatest } from '../../tools/backup/recovery-target.js';
 import type { Selection } from '../../tools/decoding/object-selector.js';
 import { type RangeServer, rangeQuestion } from '../../tools/read/range-question.js';
 import { decodeOptions } from '../decoding/decode-flags.js';
@@ -89,7 +90,8 @@ export class ExtendedGet {
       server,
       onNotice: noticesOn(terminal),
     });
-    await printAnswer(reader, [{ ...request, serializable }], question, {
+    const readsOneKey = scope.rangeEnd.length === 0 && !isLatest(wanted.state);
+    await printAnswer(reader, [{ ...request, serializable, readsOneKey }], question, {
       purpose: 'state',
       part: print,
     });

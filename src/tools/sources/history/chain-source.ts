@@ -2,7 +2,6 @@ import { EMPTY_BYTES, keyBytes } from '../../../base/bytes.js';
 import { boundsOf, isOneKey, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import type { TimeBounds, TimeEvidence, TimeSpan } from '../../../base/time-span.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
-import { backupError } from '../../backup/backup-error.js';
 import { type Chain, chainOf } from '../../backup/segments/chain.js';
 import type { Segment } from '../../backup/segments/segment.js';
 import type { SegmentIndex } from '../../backup/segments/segment-index.js';
@@ -32,6 +31,7 @@ import {
   receivedSpans,
   type StoreAccess,
 } from './chain-rows.js';
+import { withMissingKeyHint } from './missing-key.js';
 import { ReadAhead } from './read-ahead.js';
 
 /** The rows of this many backups are kept after their use. A gap has one on each side. */
@@ -49,6 +49,8 @@ interface OpenRows {
 
 /** Keeps the rows of the backups of one store that were read last. */
 export class RowCache {
+  /** All backups of the history, oldest first. */
+  readonly chains: readonly Chain[];
   readonly access: StoreAccess;
   readonly readAhead: ReadAhead;
   scope: RangeBounds;
@@ -56,6 +58,7 @@ export class RowCache {
   #open: OpenRows[] = [];
 
   constructor(chains: readonly Chain[], access: StoreAccess, scope: SourceRange) {
+    this.chains = chains;
     this.access = access;
     this.readAhead = new ReadAhead(access.store, chains, access.indexFiles ?? new Set());
     this.scope = boundsOf(scope);
@@ -192,7 +195,7 @@ export class ChainSource implements KeySource {
       }
     } catch (error) {
       held.hasFailed = true;
-      throw backupError(error);
+      throw await withMissingKeyHint(error, this.chain, this.#cache.chains, this.#cache.access);
     } finally {
       held.users--;
     }
@@ -260,7 +263,7 @@ export class ChainSource implements KeySource {
       return await work(held.rows);
     } catch (error) {
       held.hasFailed = true;
-      throw backupError(error);
+      throw await withMissingKeyHint(error, this.chain, this.#cache.chains, this.#cache.access);
     } finally {
       held.users--;
     }

@@ -66,6 +66,13 @@ export function extentAt(extents: readonly Extent[], revision: number): Extent |
   return best(extents.filter(({ first, last }) => first <= revision && revision <= last));
 }
 
+/** Returns the extents without their revisions after `revision`. */
+export function extentsUpTo(extents: readonly Extent[], revision: number): Extent[] {
+  return extents
+    .filter(({ first }) => first <= revision)
+    .map((extent) => ({ ...extent, last: Math.min(extent.last, revision) }));
+}
+
 export function lastOf(extents: readonly Extent[]): number {
   return extents.reduce((most, { last }) => Math.max(most, last), 0);
 }

@@ -1,5 +1,7 @@
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
 import { type Chain, completeMillis } from '../../backup/segments/chain.js';
+import { indexedFile } from '../../backup/segments/segment-index.js';
+import type { StoredFile } from '../../backup/store.js';
 import type { CountedChanges, RevisionSpan, SourceRange, TimesRequest } from '../source.js';
 import type { StoreAccess } from './chain-rows.js';
 import { ChainSource, RowCache, storedBytes } from './chain-source.js';
@@ -43,6 +45,11 @@ export function storedExtents(
     times: (request) => storedTimes(sources, request),
     close: () => cache.close(),
   };
+}
+
+/** Returns the names of the indexes and extracts among the files of a store. */
+export function indexFilesOf(files: readonly StoredFile[]): ReadonlySet<string> {
+  return new Set(files.map(({ name }) => name).filter(indexedFile));
 }
 
 async function countsOf(source: ChainSource, span: RevisionSpan): Promise<CountedChanges[]> {

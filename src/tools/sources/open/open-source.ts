@@ -78,6 +78,11 @@ export interface SourceRequest extends SourceOptions {
   readonly past?: ClusterPast | undefined;
   /** Whether a directory or bucket is read as one history of all its backups. */
   readonly readsChanges?: boolean | undefined;
+  /**
+   * Whether the scope is a single key, which is read only at `state`. A directory or bucket then need
+   * not rebuild that whole state.
+   */
+  readonly readsOneKey?: boolean | undefined;
   /** Whether a member may answer from its local data. */
   readonly serializable?: boolean | undefined;
   /** How to read the Leases of Kubernetes in backups, which date their changes. */
@@ -187,10 +192,11 @@ class OpenedSource implements Source {
   }
 
   async open(): Promise<void> {
-    const { location, others = [], readsChanges, signal } = this.#request;
+    const { location, others = [], readsChanges, readsOneKey, signal } = this.#request;
     signal?.throwIfAborted();
     if (typeof location === 'string' && !(await isEndpoint(nodeFs, location))) {
-      if (others.length === 0 && readsChanges) this.#backups = await backupsAt(location);
+      const readsInPlace = readsChanges || readsOneKey;
+      if (others.length === 0 && readsInPlace) this.#backups = await backupsAt(location);
       this.#isPlace = others.length > 0 || this.#backups !== undefined;
     }
     if (!this.#isPlace) await this.#openLocation();
@@ -262,6 +268,8 @@ class OpenedSource implements Source {
 
   async keys(options: KeysOptions = {}): Promise<KeySource> {
     const { others = [], onNotice } = this.#request;
+    if (this.#backups !== undefined && !this.#request.readsChanges)
+      return this.#oneKey(this.#backups, options);
     const places = this.#places(options);
     if (places.length === 0) return this.#ownKeys(options);
     const { JoinedHistory } = await import('../history/joined-history.js');
@@ -270,6 +278,19 @@ class OpenedSource implements Source {
     return this.#keep(
       await JoinedHistory.open({ name, cluster, places, scope, onProgress, onNotice }),
     );
+  }
+
+  /** Opens a store for the single key of the scope. Rebuilds the state only if that fails. */
+  async #oneKey(backups: readonly BackupTarget[], options: KeysOptions): Promise<KeySource> {
+    const { openStoredKey } = await import('./stored-key.js');
+    const { state = {}, decoding } = this.#request;
+    const { scope = ALL_KEYS } = options;
+    const temporaryDirectory = () => this.temporaryDirectory();
+    const wanted = { location: this.name, scope, state, decoding, temporaryDirectory };
+    const keys = await unpacking(this.#request, (settings) =>
+      openStoredKey(backups, { ...settings, ...wanted }),
+    );
+    return keys === undefined ? this.#ownKeys(options) : this.#keep(keys);
   }
 
   #places(options: KeysOptions): Place[] {

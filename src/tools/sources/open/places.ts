@@ -6,10 +6,9 @@ import { storedChains } from '../../backup/restore/recovered-snapshot.js';
 import { type Chain, firstRevisionOf } from '../../backup/segments/chain.js';
 import { lineageOf } from '../../backup/segments/history-plan.js';
 import { planRecovery } from '../../backup/segments/recovery-plan.js';
-import { indexedFile } from '../../backup/segments/segment-index.js';
 import type { StoreAccess } from '../history/chain-rows.js';
-import { type ExtentGroup, extentOf } from '../history/extent.js';
-import { storedExtents } from '../history/stored-extents.js';
+import { type ExtentGroup, extentOf, extentsUpTo } from '../history/extent.js';
+import { indexFilesOf, storedExtents } from '../history/stored-extents.js';
 import type { KeySource, SourceRange, TimesRequest } from '../source.js';
 import { storeShortfalls } from './store-shortfalls.js';
 
@@ -52,17 +51,13 @@ export async function extentsOfStore(
     );
   }
   const shortfalls = storeShortfalls(targets, last, { revision, timeMillis });
-  const names = targets[0]?.inventory?.files.map(({ name }) => name) ?? [];
-  const indexFiles = new Set(names.filter(indexedFile));
+  const indexFiles = indexFilesOf(targets[0]?.inventory?.files ?? []);
   const group = storedExtents(
     await withoutOtherKeys(lineage, new KeyTrial(store, access.keys)),
     { ...access, store, indexFiles },
     scope,
   );
-  const end = plan?.revision ?? Number.POSITIVE_INFINITY;
-  const extents = group.extents.flatMap((extent) =>
-    extent.first > end ? [] : { ...extent, last: Math.min(extent.last, end) },
-  );
+  const extents = extentsUpTo(group.extents, plan?.revision ?? Number.POSITIVE_INFINITY);
   return { ...group, extents, shortfalls };
 }
 

@@ -1,0 +1,45 @@
+import { ToolError } from '../../../base/tool-error.js';
+import { backupError } from '../../backup/backup-error.js';
+import { BackupKeyError } from '../../backup/encryption-keys.js';
+import { KeyTrial } from '../../backup/key-ids.js';
+import { keyText } from '../../backup/manifest.js';
+import { isoText } from '../../backup/period.js';
+import { type Chain, completeMillis } from '../../backup/segments/chain.js';
+import type { StoreAccess } from './chain-rows.js';
+
+/**
+ * Returns the error of a failed read as a user should see it. If the backup is encrypted for a key
+ * that the user has not given, as after a change of keys, the hint names that key, and says from which
+ * time on the history can be read without it.
+ * @param chains all backups of the history, oldest first
+ */
+export async function withMissingKeyHint(
+  failure: unknown,
+  failed: Chain,
+  chains: readonly Chain[],
+  { store, keys }: StoreAccess,
+): Promise<unknown> {
+  const error = backupError(failure);
+  if (!(error instanceof ToolError && error.cause instanceof BackupKeyError)) return error;
+  if (failed.manifest.key_ids === undefined) return error;
+  const hints = [`it needs the key ${keyText(failed.manifest)}; --identity can be repeated`];
+  // The advice is not worth another error, so a store that fails now only leaves it out.
+  const since = await readableSince(chains, new KeyTrial(store, keys)).catch(() => undefined);
+  if (since !== undefined)
+    hints.push(`the changes that need no further key are those of --since=${isoText(since)}`);
+  return new ToolError(error.kind, error.message, { cause: error.cause, hint: hints.join('\n') });
+}
+
+/** Returns the time after which all backups open with the given keys; undefined if the last does not. */
+async function readableSince(
+  chains: readonly Chain[],
+  trial: KeyTrial,
+): Promise<number | undefined> {
+  let oldestReadable: Chain | undefined;
+  for (const chain of chains.toReversed()) {
+    if (await trial.opens(chain.manifest)) oldestReadable = chain;
+    else if (oldestReadable === undefined) return undefined;
+    else return Math.max(chain.untilMillis, completeMillis(oldestReadable.manifest)) + 1;
+  }
+  return undefined;
+}
