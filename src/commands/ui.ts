@@ -44,7 +44,10 @@ const FLAGS = {
   ...LOG_FLAGS,
 };
 
-/** Flags with paths that a command needs to read the same files. */
+/**
+ * The flags with paths that are repeated in the command lines on the page, so that those read the
+ * same files.
+ */
 const FILE_FLAGS = [
   'wal-dir',
   'identity',
@@ -103,12 +106,14 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       readsChanges: isLatest(state),
       onNotice,
     };
-    // From here on the arguments are the sources, a cluster first.
+    // From here on `positionals` has the names of the sources, with a cluster first if there is
+    // one.
     const positionals = request ? [String(request.location), ...(request.others ?? [])] : [];
     await this.withSession(async (own) => {
       const [first = ''] = positionals;
       const session = contextNameIn(first) === undefined ? own : await own.at(first);
-      // The commands on the page name that context, in place of this command's connection.
+      // If the source is `context:NAME`, the command lines on the page name that context, in place
+      // of the connection flags that this command was given.
       const named =
         session === own
           ? {}
@@ -179,7 +184,11 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     }
   }
 
-  /** A cluster without a leader serves no keys, but the page can still say what is wrong with it. */
+  /**
+   * Decides whether the page starts although the keys cannot be read. It does if a member still
+   * answers a status request: a cluster without a leader serves no keys, but the page can say what
+   * is wrong with it.
+   */
   async #requireMember(session: Session, endpoints: readonly string[], error: unknown) {
     if (isEtcdError(error, 'PermissionDenied')) {
       const hint = '--prefix names the keys that this user may read';
@@ -191,6 +200,10 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     this.terminal.error(`Warning: the keys cannot be read now: ${callFailure(error).message}\n`);
   }
 
+  /**
+   * Returns the builder of the command lines on the page, with the connection and the sources of
+   * this command.
+   */
   async #takeBack(
     { flags, given, positionals }: Input,
     session: Session,
@@ -206,7 +219,9 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       .slice(isCluster ? 1 : 0)
       .map((each) => `--from=${each.includes('://') ? each : resolve(each)}`);
     const endpoints = isCluster && name !== undefined ? name : String(session.values.endpoints);
-    // The command may be pasted into a shell that lacks the variable. A flag conflicts with it.
+    // A command line may be pasted into a shell that lacks ETCDCTL_ENDPOINTS, so it must name the
+    // endpoints. It sets the variable with `env`, because the flag --endpoints is refused in a
+    // shell that has the variable.
     const hasVariable = Boolean(this.terminal.environment.ETCDCTL_ENDPOINTS);
     const named = new Set(
       isCluster && name !== undefined && !hasVariable ? [...given, 'endpoints'] : given,
@@ -218,6 +233,7 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
     return (isCluster ? inCluster : fromFile)(target, [...sources, ...files]);
   }
 
+  /** Runs the checks of the view Health. */
   async #examine(
     { flags, given }: Input,
     session: Session,

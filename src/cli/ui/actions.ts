@@ -19,7 +19,11 @@ import type { TakeBackCommands } from './take-back.js';
 /** The page shows this many actions, and this many changes of each. */
 const SHOWN = { actions: 10, changes: 8 };
 
-/** Lists the newest actions that have a change in the list of changes. */
+/**
+ * Answers the page's request for the actions beside its list of changes. An action is a group of
+ * changes that one command has made, such as a `kubectl apply`. Those are returned that have a
+ * change on the current page of the list, newest first.
+ */
 export async function listActions(
   source: ShownSource,
   changes: Changes,

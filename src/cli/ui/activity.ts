@@ -2,20 +2,31 @@ import type { KeyText } from '../../base/bytes.js';
 import { prefixOf } from '../../tools/files/keys/disk-usage.js';
 import type { Changes } from './changes.js';
 import { countsOf, type IndexedChange } from './indexed-change.js';
-import type { Activity, Lane } from './page/api.js';
+import type { Activity, Lane, Span } from './page/api.js';
 import type { Query } from './page/query.js';
 import type { ShownSource } from './shown-source.js';
+
+/*
+ * Computes the page's timeline: a bar chart of the writes and deletions in a span of revisions. A
+ * *column* is one bar's interval of time or of revisions. A *lane* is one row of bars, for the keys
+ * with one prefix.
+ */
 
 const MAX_COLUMNS = 120;
 const MIN_COLUMNS = 30;
 const MAX_LANES = 8;
-/** The namespaces that the page offers are those of the newest changes. */
+/**
+ * The page's menu of namespaces has at most this many, taken from this many of the newest changes.
+ */
 const OFFERED = { namespaces: 500, changes: 20_000 };
 /** The widths of a column in seconds. Multiples of a day follow. */
 const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200];
 const DAY_SECONDS = 86_400;
 
-/** Counts the writes and deletions that the list of a span has, by prefix and by time or revision. */
+/**
+ * Counts the writes and deletions of a span, by prefix and by time or revision. Like the list below
+ * the timeline, it leaves out Kubernetes' routine changes, unless the query asks for them.
+ */
 export async function activity(
   source: ShownSource,
   list: Changes,
@@ -36,57 +47,17 @@ export async function activity(
       : { changes: all, countsStatusesBefore: undefined };
   const times = query.axis === 'revision' ? undefined : estimatedTimes(source, changes);
   const places = times ?? changes.map(({ revision }) => revision);
-  const gaps = source.gapsOf(read).map((gap) => {
-    const [from, to] = [Math.max(gap.from, read.from), Math.min(gap.to, read.to)];
-    if (times === undefined) return { gap, start: from, end: to };
-    const before = times[changes.findLastIndex(({ revision }) => revision < from)];
-    const after = times[changes.findIndex(({ revision }) => revision > to)];
-    const start = source.timeOf(from).notBefore ?? before ?? times[0] ?? 0;
-    const end = source.timeOf(to).notAfter ?? after ?? times.at(-1) ?? 0;
-    return { gap, start, end: Math.max(start, end) };
-  });
-  const ends = [
-    ...places.slice(0, 1),
-    ...places.slice(-1),
-    ...gaps.flatMap(({ start, end }) => [start, end]),
-  ].sort((a, b) => a - b);
-  const [first = 0, last = 0] = [ends[0], ends.at(-1)];
-  const step = times ? 1000 * secondsStep((last - first) / 1000) : roundStep(last - first);
-  const lastColumn = Math.floor(last / step);
-  // Few changes are drawn as narrow bars too. No column lies before revision 0.
-  const firstColumn = Math.max(0, Math.min(Math.floor(first / step), lastColumn + 1 - MIN_COLUMNS));
-  const length = lastColumn - firstColumn + 1;
-  const columnOf = (place: number): number => Math.floor(place / step) - firstColumn;
-
-  const names = laneNames(changes, prefix, source.separator);
-  const lanes = new Map(
-    busiest(names, changes).map((name) => [name, newLane(name, length)] as const),
-  );
-  const rest = newLane(undefined, length);
-  const columns = new Array<{ from: number; to: number } | null>(length).fill(null);
-  for (const [at, change] of changes.entries()) {
-    const { revision, counted } = change;
-    const column = columnOf(places[at] ?? 0);
-    columns[column] = { from: columns[column]?.from ?? counted?.from ?? revision, to: revision };
-    const [lane, counts] = [lanes.get(names[at] ?? '') ?? rest, countsOf(change)];
-    lane.writes[column] = (lane.writes[column] ?? 0) + counts.writes;
-    lane.deletions[column] = (lane.deletions[column] ?? 0) + counts.deletions;
-  }
-  // A gap can be selected only as a whole, because no state inside it is known.
-  for (const { gap, start, end } of gaps) {
-    for (let at = columnOf(start); at <= columnOf(end); at++) {
-      const { from, to } = columns[at] ?? gap;
-      columns[at] = { from: Math.min(from, gap.from), to: Math.max(to, gap.to) };
-    }
-  }
+  const gaps = source.gapsOf(read).map((gap) => placedGap(source, gap, read, changes, times));
+  const axis = axisOf(places, gaps, times !== undefined);
+  const { columnOf, length } = axis;
+  const changeColumns = places.map(columnOf);
   const keys = new Set(all.slice(-OFFERED.changes).map(({ key }) => key));
   const namespaces = new Set(Array.from(keys, (key) => source.index.namespaceOf(key)));
-  const hasRest = [...rest.writes, ...rest.deletions].some((count) => count > 0);
   return {
     ...read,
-    axis: { unit: times ? 'time' : 'revision', start: firstColumn * step, step },
-    columns,
-    lanes: [...lanes.values(), ...(hasRest ? [rest] : [])],
+    axis: { unit: times ? 'time' : 'revision', start: axis.start, step: axis.step },
+    columns: revisionsOfColumns(changes, changeColumns, gaps, axis),
+    lanes: lanesOf(changes, laneNames(changes, prefix, source.separator), changeColumns, length),
     gaps: gaps.map(({ gap, start, end }) => ({
       ...gap,
       columns: [columnOf(start), columnOf(end)],
@@ -96,6 +67,110 @@ export async function activity(
     countsStatusesBefore,
     isEstimate: changes.some(({ revision, time }) => !source.timeOf(revision, time).isExact),
   };
+}
+
+/** A gap of the history, with where it starts and ends on the axis. */
+interface PlacedGap {
+  readonly gap: Span;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Divides the times or the revisions into columns of the width `step`. */
+interface Axis {
+  readonly start: number;
+  readonly step: number;
+  /** The number of columns. */
+  readonly length: number;
+  columnOf(place: number): number;
+}
+
+/**
+ * Places the part of a gap that lies in the shown span. If its own times are not known, it reaches
+ * from the change before it to the change after it.
+ * @param times of the changes; undefined if the axis has revisions
+ */
+function placedGap(
+  source: ShownSource,
+  gap: Span,
+  shown: Span,
+  changes: readonly IndexedChange[],
+  times: readonly number[] | undefined,
+): PlacedGap {
+  const [from, to] = [Math.max(gap.from, shown.from), Math.min(gap.to, shown.to)];
+  if (times === undefined) return { gap, start: from, end: to };
+  const before = times[changes.findLastIndex(({ revision }) => revision < from)];
+  const after = times[changes.findIndex(({ revision }) => revision > to)];
+  const start = source.timeOf(from).notBefore ?? before ?? times[0] ?? 0;
+  const end = source.timeOf(to).notAfter ?? after ?? times.at(-1) ?? 0;
+  return { gap, start, end: Math.max(start, end) };
+}
+
+/** @param places the time or the revision of each change, in ascending order */
+function axisOf(places: readonly number[], gaps: readonly PlacedGap[], isTime: boolean): Axis {
+  const ends = [
+    ...places.slice(0, 1),
+    ...places.slice(-1),
+    ...gaps.flatMap(({ start, end }) => [start, end]),
+  ].sort((a, b) => a - b);
+  const [first = 0, last = 0] = [ends[0], ends.at(-1)];
+  const step = isTime ? 1000 * secondsStep((last - first) / 1000) : roundStep(last - first);
+  const lastColumn = Math.floor(last / step);
+  // Empty columns are added on the left, so that a few changes do not become very wide bars. No
+  // column lies before revision 0.
+  const firstColumn = Math.max(0, Math.min(Math.floor(first / step), lastColumn + 1 - MIN_COLUMNS));
+  return {
+    start: firstColumn * step,
+    step,
+    length: lastColumn - firstColumn + 1,
+    columnOf: (place) => Math.floor(place / step) - firstColumn,
+  };
+}
+
+/** Returns the revisions that a click on each column selects; null for an empty column. */
+function revisionsOfColumns(
+  changes: readonly IndexedChange[],
+  changeColumns: readonly number[],
+  gaps: readonly PlacedGap[],
+  { length, columnOf }: Axis,
+): (Span | null)[] {
+  const columns = new Array<Span | null>(length).fill(null);
+  for (const [at, { revision, counted }] of changes.entries()) {
+    const column = changeColumns[at] ?? 0;
+    columns[column] = { from: columns[column]?.from ?? counted?.from ?? revision, to: revision };
+  }
+  // A gap can be selected only as a whole, because no state inside it is known.
+  for (const { gap, start, end } of gaps) {
+    for (let at = columnOf(start); at <= columnOf(end); at++) {
+      const { from, to } = columns[at] ?? gap;
+      columns[at] = { from: Math.min(from, gap.from), to: Math.max(to, gap.to) };
+    }
+  }
+  return columns;
+}
+
+/**
+ * Counts the changes in the busiest lanes, and all others in a last lane without a prefix.
+ * @param names the lane of each change
+ */
+function lanesOf(
+  changes: readonly IndexedChange[],
+  names: readonly KeyText[],
+  changeColumns: readonly number[],
+  length: number,
+): Lane[] {
+  const lanes = new Map(
+    busiest(names, changes).map((name) => [name, newLane(name, length)] as const),
+  );
+  const rest = newLane(undefined, length);
+  for (const [at, change] of changes.entries()) {
+    const column = changeColumns[at] ?? 0;
+    const [lane, counts] = [lanes.get(names[at] ?? '') ?? rest, countsOf(change)];
+    lane.writes[column] = (lane.writes[column] ?? 0) + counts.writes;
+    lane.deletions[column] = (lane.deletions[column] ?? 0) + counts.deletions;
+  }
+  const hasRest = [...rest.writes, ...rest.deletions].some((count) => count > 0);
+  return [...lanes.values(), ...(hasRest ? [rest] : [])];
 }
 
 function newLane(prefix: KeyText | undefined, length: number) {
@@ -143,7 +218,8 @@ function laneNames(
   prefix: KeyText,
   separator: KeyText,
 ): KeyText[] {
-  // At the top, two parts are a Kubernetes resource.
+  // Without a prefix, lanes begin with two parts of the key, because `/registry/pods/` names a
+  // Kubernetes resource. As long as all changes fall into one lane, the next part is added.
   let depth = prefix === '' ? 2 : 1;
   for (let shared = prefix; ; depth = 1) {
     const { length } = shared;
@@ -160,7 +236,10 @@ function laneNames(
   }
 }
 
-/** Chooses the lanes, in the order of their keys. Deletions are what people look for. */
+/**
+ * Chooses the lanes with the most changes, and returns them in the order of their keys. A deletion
+ * counts tenfold, because deletions are what people look for.
+ */
 function busiest(names: readonly KeyText[], changes: readonly IndexedChange[]): KeyText[] {
   const weights = new Map<KeyText, number>();
   for (const [at, change] of changes.entries()) {

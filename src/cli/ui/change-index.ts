@@ -12,7 +12,7 @@ const MAX_CHANGES = 200_000;
 /** The oldest changes are dropped in batches of this size. */
 const DROPPED_CHANGES = 20_000;
 const KEPT_WINDOWS = 2;
-/** Of a span that is too long, this many revisions are enough for a page of its list. */
+/** If a span has too many changes, a page of its list is taken from only this many revisions. */
 const END_REVISIONS = 20_000;
 
 interface IndexedSpan extends Span {
@@ -22,10 +22,12 @@ interface IndexedSpan extends Span {
   readonly isCut: boolean;
 }
 
-/** The changes of a prefix in some revisions. */
+/**
+ * The remembered changes of a prefix in the revisions `from` to `to`. A live view moves `to` on.
+ */
 interface Window {
   readonly prefix: KeyText;
-  /** What all its keys contain. */
+  /** A text that every remembered key contains: `/shop` for the namespace `shop`, or else empty. */
   readonly part: string;
   readonly from: number;
   to: number;
@@ -35,15 +37,17 @@ interface Window {
 }
 
 /**
- * Remembers which keys changed in the revisions that the page has looked at, so that a live view
- * reads only what is new, and that opening a prefix reads nothing.
+ * The page's cache of changes without their values. The timeline and the list both read from it. It
+ * remembers which keys changed in the revisions that the page has looked at, so that a live view
+ * fetches only the new revisions, and opening a longer prefix fetches nothing. It has nothing to do
+ * with the indexes of a store, except in {@link readOrCount}.
  */
 export class ChangeIndex {
   readonly #source: Pick<KeySource, 'changes'>;
   readonly #registry = new RegistryKeys();
   /** Most recently used first. */
   #windows: Window[] = [];
-  /** The older part of the last long timeline, with the revisions that were asked for. */
+  /** The last result of `countPast`, with the revisions that it was asked for. */
   #counted: (Span & { readonly past: CountedPast | undefined }) | undefined;
   /** One read runs at a time, which bounds memory and the load on a cluster. */
   #turn: Promise<unknown> = Promise.resolve();
@@ -64,17 +68,25 @@ export class ChangeIndex {
     return isNamespace ? key.slice(key.lastIndexOf('/') + 1) : this.#registry.namespaceOf(key);
   }
 
+  /**
+   * Returns the time that is stored with a revision of the last view, if it came from stored
+   * changes.
+   */
   storedTime(revision: number): TimeBounds | undefined {
     return this.#windows[0]?.changes.findLast((change) => change.revision === revision)?.time;
   }
 
-  /** @param namespace empty for all keys */
+  /**
+   * Returns the changes of a prefix in a span. If there are too many, the oldest are left out.
+   * @param namespace empty for all keys
+   */
   read(prefix: KeyText, span: Span, signal: AbortSignal, namespace = ''): Promise<IndexedSpan> {
     return this.#inTurn(() => this.#read(prefix, span, signal, namespace));
   }
 
   /**
-   * Like {@link read}, but may begin later if that leaves enough changes for a page of the list.
+   * Like {@link read}, for one page of the list. Of a span with too many changes it reads only the
+   * revisions just before that page's end.
    * @param last the newest revision on that page
    */
   readEnd(
@@ -89,8 +101,8 @@ export class ChangeIndex {
   }
 
   /**
-   * Like {@link read}, but the older part of a long span may be only counted, and lack its heartbeats.
-   * That needs the indexes of stored changes.
+   * Like {@link read}, for the timeline. If the span has too many changes and the store has
+   * indexes, the older part is counted from these, without heartbeats, and need not be left out.
    */
   readOrCount(
     prefix: KeyText,
@@ -122,8 +134,9 @@ export class ChangeIndex {
   }
 
   /**
-   * Returns the revisions up to `last` of a span that has too many changes. That is known beforehand
-   * only for all keys, and outside of gaps, where every revision has a change.
+   * If a span has too many changes to keep, returns its last revisions up to `last`, and otherwise
+   * undefined. The number of changes is known without reading only if there is no filter and no
+   * gap, because then every revision has at least one.
    */
   #endOf(filter: string, span: Span, last: number): Span | undefined {
     if (filter !== '' || span.to - span.from < MAX_CHANGES + DROPPED_CHANGES) return undefined;
@@ -136,7 +149,8 @@ export class ChangeIndex {
   async #countedPast(span: Span, signal: AbortSignal): Promise<CountedPast | undefined> {
     if (!isJoined(this.#source)) return undefined;
     const known = this.#counted;
-    // Both ends of a live view move on slowly.
+    // A live view of "the last 14 days" asks again and again, with both ends a little later. The
+    // earlier counts are used until an end has moved far.
     const isNear = (end: keyof Span): boolean =>
       known !== undefined && known[end] <= span[end] && span[end] - known[end] < MAX_CHANGES / 2;
     if (isNear('from') && isNear('to')) return known?.past;
@@ -159,14 +173,17 @@ export class ChangeIndex {
   ): Promise<IndexedSpan> {
     signal.throwIfAborted();
     if (from > to) return { from, to, changes: [], isCut: false };
-    // Under another prefix than /registry, a namespace is known only after several keys.
+    // Changes are remembered by a rough test for the namespace, and filtered exactly at the end. If
+    // the registry has another prefix than /registry, it is recognised only after several keys have
+    // been seen.
     const part = namespace && `/${namespace}`;
     const serves = (each: Window): boolean =>
       prefix.startsWith(each.prefix) &&
       part.startsWith(each.part) &&
       each.from <= from &&
       from <= each.to + 1 &&
-      // Reading again helps only with fewer keys or with an earlier end.
+      // A window that has dropped changes of this span is still used if a new read would drop the
+      // same ones. A new read keeps more only with fewer keys or with an earlier end.
       (each.cutAt < from || (each.prefix === prefix && each.part === part && each.to <= to));
     const window = this.#windows.find(serves) ?? {
       prefix,
@@ -197,7 +214,8 @@ export class ChangeIndex {
   async #extend(window: Window, to: number, signal: AbortSignal): Promise<void> {
     const { prefix, part, changes } = window;
     const range = prefixRange(keyBytes(prefix));
-    // A few more revisions are worth finishing for a window that others use.
+    // Only the first read of a window ends when the browser stops waiting. Adding a few revisions
+    // to an existing window is finished, because an aborted read would discard the whole window.
     const isNew = changes.length === 0;
     // Outside of gaps every revision has a change, so older ones would be read only to be dropped.
     const skipped = to - MAX_CHANGES - DROPPED_CHANGES;

@@ -14,10 +14,19 @@ import { compactedError, revisionOf, type ShownSource } from './shown-source.js'
 import type { TakeBackCommands } from './take-back.js';
 import { shownDiff } from './value-text.js';
 
+/*
+ * Answers the page's requests for changes: the list of a span, the details of one change, and the
+ * history of one key. Kubernetes' routine changes, such as heartbeats and statuses, are *folded*:
+ * the list counts them and does not show them, unless the user asks.
+ */
+
 const PAGE_CHANGES = 100;
 /** A page ends after this many changes, also if nearly all of them are folded. */
 const MAX_READ_CHANGES = 10_000;
-/** The timeline reads the values of at most this many changes, which is more than its first view has. */
+/**
+ * To fold statuses, the timeline reads the values of at most this many changes. That is more than
+ * the revisions of the first view.
+ */
 const MAX_COUNTED_CHANGES = 2500;
 const KEPT_DESCRIPTIONS = 2 * MAX_READ_CHANGES;
 const SHOWN_FIELDS = 2;
@@ -33,7 +42,7 @@ type Description = Omit<Change, 'time'> & {
 export class Changes {
   readonly #source: ShownSource;
   readonly #takeBack: TakeBackCommands;
-  /** A live list is asked for again and again. Oldest first. */
+  /** Cache of descriptions, oldest first, because a live list is asked for again and again. */
   readonly #described = new Map<IndexedChange, Description>();
 
   constructor(source: ShownSource, takeBack: TakeBackCommands) {
@@ -41,7 +50,10 @@ export class Changes {
     this.#takeBack = takeBack;
   }
 
-  /** Lists the newest changes of a span. `before` is a revision, and a number of its changes. */
+  /**
+   * Lists the newest changes of a span. `query.before` continues an earlier page, see {@link
+   * cursorAt}.
+   */
   async list(query: Query, signal: AbortSignal): Promise<ChangeList> {
     const source = this.#source;
     const prefix = source.within(query.prefix);
@@ -55,6 +67,8 @@ export class Changes {
     const limit = Math.max(0, end - MAX_READ_CHANGES);
     const listed: Description[] = [];
     const folded = new Map<string, number>();
+    // It is not known how many changes are folded, so ever larger batches are described, going
+    // backwards, until the page is full.
     for (let count = PAGE_CHANGES; end > limit && listed.length < PAGE_CHANGES; count *= 4) {
       const described = await this.#describeAll(
         prefix,
@@ -84,8 +98,9 @@ export class Changes {
   }
 
   /**
-   * Returns the changes that the list does not fold. Their keys give most heartbeats away. A status
-   * shows only in its value, so only the newest changes are read for that.
+   * Returns the changes that the list does not fold, for the timeline. Leases and events are
+   * recognised by their keys. A change of only a status is recognised by its value, which is read
+   * for the newest changes alone. Older ones, before `countsStatusesBefore`, stay in the result.
    */
   async unfolded(prefix: KeyText, all: readonly IndexedChange[], signal: AbortSignal) {
     const others = all.filter(({ key }) => routineOfKey(keyBytes(key)) === undefined);
@@ -116,7 +131,8 @@ export class Changes {
     const [from, to] = [unknown[0]?.revision, unknown.at(-1)?.revision];
     if (from === undefined) return found.filter((each) => each !== undefined);
     const { keys } = this.#source;
-    // A revision may have many more changes than a page.
+    // Only the wanted changes are described, because one revision may have many more changes than a
+    // page.
     let taken = 0;
     const isWanted = ({ keyValue }: Pick<KeyChange, 'keyValue'>): boolean => {
       const next = unknown[taken];
@@ -160,7 +176,8 @@ export class Changes {
     }));
     const moreFields = summary.moreFields + summary.fields.length - fields.length;
     const key = keyText(summary.key);
-    // A text that was cut out of a value, also by a parser, would keep the whole value in memory.
+    // In V8 a substring keeps its whole original string alive, and these texts are cut out of large
+    // values. The clone makes real copies, so that the cache stays small.
     const shown = structuredClone({
       revision,
       key,
@@ -174,6 +191,7 @@ export class Changes {
     return { ...shown, gap: change.gap, stored: change.time };
   }
 
+  /** Adds the time. A deletion in a gap may have happened at any time since the gap began. */
   #withTime({ routine: _, stored, ...description }: Description): Change {
     const { revision, gap, action } = description;
     const time = this.#source.timeOf(revision, stored);
@@ -189,7 +207,8 @@ export class Changes {
     const revision = revisionOf(query.rev ?? '') ?? 0;
     const { compacted } = await source.reach(revision - 1);
     const [gap] = source.gapsOf({ from: revision, to: revision });
-    // The value that a key had at the last compaction is kept.
+    // A compacted change can still be shown if it made the value that the key had at the
+    // compaction, because that value is kept.
     const after = await keyAt(source.keys, key, Math.max(gap?.to ?? revision, compacted));
     const isKept = revision > Math.max(1, compacted);
     const previous = isKept
@@ -229,7 +248,8 @@ export class Changes {
     const range = { key: keyBytes(source.within(query.key)), rangeEnd: EMPTY_BYTES };
     const reader = new HistoryReader({ range, signal });
     let newest: readonly KeyChange[] = [];
-    // Weeks of backups are searched only on request.
+    // Without `from`, only the newest place of a joined history is read, so that opening a key does
+    // not search weeks of backups.
     await source.revisions();
     const from = revisionOf(query.from) ?? source.newestPart() ?? 0;
     for await (const batch of reader.changes(source.keys, { from })) {
@@ -255,12 +275,16 @@ function shortened(text: string): string {
   return `${text.slice(0, FIELD_CHARACTERS)}…`;
 }
 
-/** Returns a name for the changes before a position that stays valid when the span moves. */
+/**
+ * Returns the cursor of a position in the list: `420.3` stands for the place after the third change
+ * of revision 420. Unlike the position itself, it stays valid when a live span moves on.
+ */
 function cursorAt(all: readonly IndexedChange[], position: number): string {
   const revision = all[position - 1]?.revision;
   return `${revision}.${position - all.findIndex((change) => change.revision === revision)}`;
 }
 
+/** The reverse of {@link cursorAt}. Without a cursor, the position is the end. */
 function positionOf(all: readonly IndexedChange[], cursor: string | undefined): number {
   if (cursor === undefined) return all.length;
   const [revision = 0, count = 0] = cursor.split('.').map(revisionOf);

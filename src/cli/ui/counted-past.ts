@@ -5,9 +5,21 @@ import { ALL_KEYS, type CountedChanges } from '../../tools/sources/source.js';
 import type { IndexedChange } from './indexed-change.js';
 import type { Span } from './page/api.js';
 
-/** A file of changes is drawn as one bar, so a timeline of fewer files would be too coarse. */
+/*
+ * Lets the page's timeline show weeks of stored changes without fetching them. The index of a file
+ * of changes says how often each key changed in it, which is all that a bar needs.
+ * `ChangeIndex.readOrCount` uses this for spans with more changes than it can keep.
+ */
+
+/**
+ * All changes of a file are drawn at one time, because its index has no times. With fewer files
+ * than this, the timeline would be too coarse.
+ */
 const MIN_FILES = 30;
-/** Limits of the entries, and of the revisions that are read because no index has them. */
+/**
+ * Limits of the result (one entry for each key of each file), and of the revisions that must be
+ * read in full because no index counts them.
+ */
 const MAX_ENTRIES = 200_000;
 const MAX_READ_REVISIONS = 200_000;
 
@@ -39,7 +51,8 @@ export async function countPast(
   for (const file of [...files.toReversed(), undefined]) {
     signal.throwIfAborted();
     const first = file === undefined ? span.from : file.to + 1;
-    // A gap is drawn as such, and its net changes would take two whole backups.
+    // Gaps are not read. The timeline hatches them, and computing their net changes would fetch the
+    // full backups on both sides.
     const between = source.parts(first, from - 1).filter(({ isGap }) => !isGap);
     for (const part of between) readRevisions += part.to - part.from + 1;
     if (readRevisions > MAX_READ_REVISIONS || entries > MAX_ENTRIES) break;

@@ -9,6 +9,11 @@ import { hexId } from '../output/go-text.js';
 import type { Progress } from '../reading.js';
 import type { Health, Member } from './page/api.js';
 
+/*
+ * Answers the page's request for the view Health, with the findings of `doctor` for a cluster or a
+ * data directory, and with a check of the pages and rows for a database file.
+ */
+
 /** Returns what `doctor` says about a cluster or a data directory. */
 export function healthOfFacts(facts: Facts): Health {
   const findings = diagnose(facts);

@@ -1,14 +1,17 @@
 import type { KeyText } from '../../base/bytes.js';
 import type { TimeBounds } from '../../tools/sources/time/timeline.js';
 
-/** A change without its value. */
+/** A change without its value, as the page's `ChangeIndex` remembers it. */
 export interface IndexedChange {
   readonly revision: number;
   readonly key: KeyText;
   readonly isDelete: boolean;
   /** Set if the time is stored with the change. */
   readonly time: TimeBounds | undefined;
-  /** Set if it stands for all changes of its key from the revision `from` up to its own. */
+  /**
+   * Set if the entry comes from the index of a file of stored changes. It then stands for all
+   * changes of its key from `counted.from` up to `revision`.
+   */
   readonly counted?: Readonly<Record<'from' | 'writes' | 'deletions', number>>;
 }
 

@@ -10,6 +10,11 @@ import type { Query } from './page/query.js';
 import { revisionOf, type ShownSource } from './shown-source.js';
 import { shownValue } from './value-text.js';
 
+/*
+ * Answers the page's requests for the view Keys: one level of the tree of keys, the deleted keys of
+ * that level, a search, and the value of one key.
+ */
+
 const LEVEL_ENTRIES = 200;
 const MAX_DELETED_ENTRIES = 1000;
 const MAX_MATCHES = 200;
@@ -95,7 +100,8 @@ export async function keyState(source: ShownSource, query: Query): Promise<KeySt
   const wanted = revisionOf(query.rev);
   const { compacted } = await source.revisions();
   const key = keyBytes(source.within(query.key));
-  // A value may be older than the compaction that has kept it.
+  // The wanted revision may be compacted. If the key was not changed between it and the compaction,
+  // the value that the compaction has kept is still the right one.
   const kept =
     wanted !== undefined && wanted < compacted && (await keyAt(source.keys, key, compacted));
   const found = kept && kept.modRevision <= wanted ? kept : await keyAt(source.keys, key, wanted);

@@ -10,13 +10,23 @@ import { ToolError } from '../../base/tool-error.js';
 import type { Answers, Failure } from './page/api.js';
 import { parseQuery, type Query } from './page/query.js';
 
+/*
+ * The HTTP server of `etcdkit ui`. It serves the built page (`page/`) and its JSON routes
+ * (`routes.ts`). The page shows the keys of a cluster, so only the user who has the URL may read
+ * it, and no other web page in that browser.
+ */
+
 const HOST = '127.0.0.1';
 const TOKEN_BYTES = 24;
-/** A browser opens six connections for all its tabs. */
+/** A browser opens six connections for all its tabs, so this leaves ample room. */
 const MAX_CONNECTIONS = 64;
 /** The URL of a request contains a key, with up to three characters for each byte. */
 const MAX_HEADER_BYTES = 256 * 1024;
-/** Another name may be an attacker's that resolves to this machine. A tunnel changes the port. */
+/**
+ * The accepted values of the header `Host`. Any other name may be an attacker's domain that
+ * resolves to this machine (DNS rebinding). Every port is accepted, because an SSH tunnel may
+ * change it.
+ */
 const OWN_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d{1,5})?$/i;
 
 /** The files in dist/page by their path, and their types. */
@@ -130,7 +140,10 @@ export async function servePage({ port, routes, failureOf }: PageOptions): Promi
   };
 }
 
-/** @param base the start of all paths */
+/**
+ * Returns the reply to a request that is not allowed, or undefined.
+ * @param base the start of all paths, which has the token
+ */
 function refusalOf(
   { method, headers, url = '' }: IncomingMessage,
   base: string,

@@ -12,7 +12,12 @@ import { compactedError, type ShownSource } from './shown-source.js';
 import { SpaceMeter } from './space.js';
 import type { TakeBackCommands } from './take-back.js';
 
-/** How far a file has been read. */
+/*
+ * Connects each JSON route of the page to the function that answers it. `page/api.ts` has the types
+ * of the answers.
+ */
+
+/** Remembers how far a long read is, until the page's next request for the overview picks it up. */
 export class ReadProgress {
   #fraction: number | undefined;
 
@@ -32,7 +37,7 @@ interface RouteOptions {
   readonly source: ShownSource;
   readonly opened: Source;
   readonly kind: Overview['kind'];
-  /** What was said while the source was opened. */
+  /** The warnings and notes that were printed while the source was opened. */
   readonly notices: readonly string[];
   readonly progress: ReadProgress;
   readonly takeBack: TakeBackCommands;
@@ -77,7 +82,10 @@ export async function failureOf(error: unknown, session: Session): Promise<Failu
   return { message, hint };
 }
 
-/** Also answers while the keys cannot be read, so that the page can show the findings. */
+/**
+ * Returns the facts at the top of the page. It also answers while the keys cannot be read, as in a
+ * cluster without a leader, so that the page can still show the view Health.
+ */
 async function overviewOf(options: RouteOptions): Promise<Overview> {
   const { source, kind, notices, progress, failureOf } = options;
   const { keys, prefix, separator, decoding } = source;
@@ -86,7 +94,8 @@ async function overviewOf(options: RouteOptions): Promise<Overview> {
     async (error: unknown) => [undefined, await failureOf(error)] as const,
   );
   if (revisions !== undefined && source.timesVersion > 0) void source.readTimes();
-  // Without waiting for the check of the whole file. The page asks again.
+  // This does not wait for the check of a file's hash. The page asks again and again, and gets the
+  // result later.
   const completeness = Completeness.soFar(keys);
   return {
     name: keys.name,

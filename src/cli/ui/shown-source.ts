@@ -28,11 +28,20 @@ import type { Query } from './page/query.js';
 const REVISIONS_MILLIS = 500;
 /** A view waits this long for times. Without them it is drawn, and drawn again when they arrive. */
 const TIMES_MILLIS = 100;
-/** A cluster's times are read during at most this fraction of the time. */
+/**
+ * A live view reads a cluster's times again and again. It pauses so that this takes at most this
+ * fraction of the time.
+ */
 const TIMES_SHARE = 0.05;
-/** A live view asks for the same time again and again. The backups are read for it this seldom. */
+/**
+ * A live view of "the last hour" asks for a start time that moves on all the while. The backups are
+ * read for it again only when it has moved by this much.
+ */
 const MOMENT_MILLIS = 10_000;
-/** What the first view reads of a cluster. The newest revisions tell how large the others are. */
+/**
+ * The limits of the first view: its revisions, changes and bytes. The newest `probed` revisions are
+ * read first, to estimate how many revisions fit into the other two limits.
+ */
 const FIRST_VIEW = { probed: 10, revisions: 2000, changes: 10_000, bytes: 16 * 1024 * 1024 };
 
 interface ShownSourceOptions {
@@ -43,7 +52,11 @@ interface ShownSourceOptions {
   readonly decoding: DecodeOptions;
 }
 
-/** The source of the page, with what its views share: revisions, times and recent changes. */
+/**
+ * The source that the page shows, with what all its requests share and cache: the range of
+ * revisions, their times, who made them, and the recent changes. It also turns the parameters of a
+ * request, such as `from=2h`, into revisions.
+ */
 export class ShownSource {
   readonly keys: KeySource;
   readonly prefix: KeyText;
@@ -52,13 +65,16 @@ export class ShownSource {
   readonly index: ChangeIndex;
   /** Undefined until it has been read. */
   timeline: Timeline | undefined;
+  /** Counts the readings of the times, so that the page knows when to draw again. */
   timesVersion = 0;
   timesFailure: string | undefined;
   originsFailure: string | undefined;
   #current = 0;
+  /** The gaps of the last answer, as JSON. Remembered changes are dropped when the gaps change. */
   #gaps = '[]';
   /** The history from this revision on has been made readable. */
   #reached = Number.POSITIVE_INFINITY;
+  /** The times that were last read around one moment, see {@link #timelineNear}. */
   #near: { readonly millis: number; readonly timeline: Promise<Timeline> } | undefined;
   /** How far the cluster's clock is ahead of this machine's, in ms. */
   #clockOffset = 0;
@@ -100,6 +116,7 @@ export class ShownSource {
     return revisions;
   }
 
+  /** Whether backups or a log that have not been opened yet may have older changes. */
   get mayHaveOlder(): boolean {
     return isExtensible(this.keys) && this.#reached > 1;
   }
@@ -118,7 +135,10 @@ export class ShownSource {
     return extended;
   }
 
-  /** Returns what nobody has of a span. Call it after reading, which may find a backup unreadable. */
+  /**
+   * Returns the gaps that overlap a span. Call it after reading the span, because a backup that
+   * turns out to be unreadable becomes a gap.
+   */
   gapsOf({ from, to }: Span): Span[] {
     const parts = partsIn(this.keys, 0, this.#current);
     return parts
@@ -154,7 +174,7 @@ export class ShownSource {
     return times.reading;
   }
 
-  /** Gives {@link timeline} a moment to become current. */
+  /** Starts to update {@link timeline}, and waits a short while for that. */
   async awaitTimes(signal: AbortSignal): Promise<void> {
     await Promise.race([this.readTimes(), pause(TIMES_MILLIS, { clock: nodeClock, signal })]);
   }
@@ -222,7 +242,8 @@ export class ShownSource {
     const { millis, ageMillis } = parseMoment(keyBytes(text).toString(), 'time', now);
     if (millis > now) throw new ToolError('invalid-argument', 'this time is in the future');
     await this.readTimes();
-    // An age is counted back by the cluster's clock.
+    // An age such as `2h` is counted back from the time on the cluster's clock, which has dated the
+    // revisions.
     const offset = ageMillis === undefined ? 0 : this.#clockOffset;
     const timeline = await this.#timelineNear(millis + offset);
     if (timeline?.evidence.length) return timeline.revisionsAt(millis + offset);
@@ -233,7 +254,10 @@ export class ShownSource {
     });
   }
 
-  /** Weeks of backups have exact times only near those that they are asked for. */
+  /**
+   * Returns a timeline that is exact around a time. The usual one dates most stored changes only by
+   * the names of their files, so the files around that time are read.
+   */
   async #timelineNear(millis: number): Promise<Timeline | undefined> {
     const { low = 0, high } = this.timeline?.revisionsAt(millis) ?? {};
     if (low === high || !isJoined(this.keys)) return this.timeline;
@@ -250,17 +274,20 @@ export class ShownSource {
     });
   }
 
-  /** A history may be long, so the page begins with its end. */
+  /**
+   * Returns the first revision of the view that the page opens with. A history may be long, so that
+   * view has only its end.
+   */
   #firstOfFirstView(signal: AbortSignal): Promise<number> {
     signal.throwIfAborted();
-    this.#firstRevision ??= this.#probe().catch((error: unknown) => {
+    this.#firstRevision ??= this.#estimateFirstView().catch((error: unknown) => {
       this.#firstRevision = undefined;
       throw error;
     });
     return this.#firstRevision;
   }
 
-  async #probe(): Promise<number> {
+  async #estimateFirstView(): Promise<number> {
     const { current: to, compacted } = await this.revisions();
     const { probed, revisions, changes, bytes } = FIRST_VIEW;
     const from = to - probed + 1;

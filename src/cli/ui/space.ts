@@ -10,18 +10,24 @@ import type { Space, Usage } from './page/api.js';
 import type { Query } from './page/query.js';
 import type { ShownSource } from './shown-source.js';
 
-/** Smaller entries are added up. */
+/** One level shows this many of its largest entries. The others are added up into one. */
 const MAX_ENTRIES = 40;
 const LISTED_ENTRIES = 2000;
 /** A directory with this share of the bytes is drawn with its contents. */
 const OPENED_SHARE = 0.5;
 const MEASURED_DEPTH = 8;
-/** A cluster sends at most one snapshot in this time. */
+/**
+ * The measurement of a cluster is kept for this long, because each one fetches a whole snapshot.
+ */
 const SNAPSHOT_MILLIS = 5 * 60_000;
 
 const sizeOf = ({ live, history = 0 }: Usage): number => live + history;
 
-/** Tells what takes the space. Only a database file shows the history, so a cluster must send one. */
+/**
+ * Answers the page's request for the view Space, a treemap of the bytes under each prefix. The
+ * sizes of current values come from listing the keys. The sizes of old versions show only in a
+ * database file, so for a cluster they need a snapshot, which is fetched only if the user asks.
+ */
 export class SpaceMeter {
   readonly #source: ShownSource;
   readonly #opened: Source;
@@ -127,7 +133,10 @@ export class SpaceMeter {
   }
 }
 
-/** Returns the entries of a prefix. One that has most of the bytes comes with its own. */
+/**
+ * Returns the entries of a prefix. If one directory has most of the bytes, its own entries are
+ * added, so that the treemap is not a single box.
+ */
 async function twoLevels(
   prefix: KeyText,
   levelOf: (prefix: KeyText) => Promise<readonly Usage[]>,

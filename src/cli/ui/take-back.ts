@@ -6,6 +6,11 @@ import type { RevisionRun } from '../../tools/write/touched-keys.js';
 import { revertWords } from '../../tools/write/undo.js';
 import type { Change, Span, TakeBack } from './page/api.js';
 
+/*
+ * The page changes nothing itself. Beside each change and action it shows a command line that the
+ * user can paste to take it back. This file builds those command lines.
+ */
+
 const UNTYPABLE: TakeBack = {
   command: undefined,
   text: 'No command line can name this key, because it has a zero byte.',
@@ -35,7 +40,10 @@ function operand(key: KeyText): string[] {
   return word.startsWith('-') ? ['--', word] : [word];
 }
 
-/** @param sources the flags that name further history, and the keys of encrypted values */
+/**
+ * Returns the commands for a page that shows a running cluster. All of them are `revert`.
+ * @param sources the flags that name further history, and the keys of encrypted values
+ */
 export function inCluster(target: Target, sources: readonly string[]): TakeBackCommands {
   const { program } = target;
   const connection = [...target.connection, ...sources];
@@ -63,14 +71,19 @@ export function inCluster(target: Target, sources: readonly string[]): TakeBackC
   };
 }
 
-/** @param source the flags that name a file or backups */
+/**
+ * Returns the commands for a page that shows a file or backups. They write the earlier value into
+ * the running cluster.
+ * @param source the flags that name a file or backups
+ */
 export function fromFile(
   { program, connection }: Target,
   source: readonly string[],
 ): TakeBackCommands {
   return {
     ofChange({ key, revision, action, gap }) {
-      // Unlike `del`, a revert checks what the key holds now.
+      // A creation is taken back with `revert`, and not with `del`, because a revert first checks
+      // that the key has not changed since.
       if (action === 'created')
         return inCluster({ program, connection }, source).ofChange({ key, revision, action, gap });
       const flags = [...connection, ...source, `--rev=${(gap?.from ?? revision) - 1}`, '--exact'];

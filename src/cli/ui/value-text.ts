@@ -5,6 +5,12 @@ import { type DecodeOptions, decodeValue } from '../../tools/decoding/decode-val
 import { objectDocument, withoutBookkeeping } from '../../tools/decoding/object-document.js';
 import { valueDiff } from '../output/value-diff.js';
 
+/*
+ * Turns values into the text that the page shows: YAML for Kubernetes objects, indented JSON, plain
+ * text, or a hex dump. *Bookkeeping* is what Kubernetes adds to an object for itself, such as
+ * `managedFields`; it is hidden unless the user asks.
+ */
+
 /** A browser becomes slow with more. */
 const MAX_LINES = 5000;
 const MAX_CHARACTERS = 500_000;
@@ -27,12 +33,18 @@ function valueText({ key, value }: KeyValue, options: TextOptions): string {
   return objectDocument(options.hidesBookkeeping ? withoutBookkeeping(decoded) : decoded);
 }
 
-/** Returns a text with the line ends of Windows, whose carriage returns are made visible. */
+/**
+ * For a text with the line ends of Windows: returns it with each carriage return written as `\r`.
+ * Returns undefined if the value is no text even then.
+ */
 function withEscapedReturns(value: Buffer): string | undefined {
   return plainText(Buffer.from(value.toString('latin1').replaceAll('\r', '\\r'), 'latin1'));
 }
 
-/** Spreads one line of JSON over lines. Unlike `JSON.stringify`, keeps all digits and all names. */
+/**
+ * Indents JSON that is on one line. It works on the text, because parsing it and writing it again
+ * would round large numbers and drop repeated names.
+ */
 function indentedJson(text: string): string {
   if (!/^[[{][^\n]*\n?$/.test(text)) return text;
   try {

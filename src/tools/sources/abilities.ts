@@ -12,8 +12,12 @@ import type {
 } from './source.js';
 
 /*
- * What only some sources can do. Each ability is an interface with a test. The functions at the end
- * take any source, and say what the answer is without the ability.
+ * `KeySource` (`source.ts`) has what every source can do. This file has what only some can, such as
+ * reading a log or joining backups. Each ability is an interface, with a function that tests a
+ * source for it.
+ *
+ * The functions at the end take any source, and return the neutral answer if the source lacks the
+ * ability. Most callers use those, and so need not know which kind of source they read.
  */
 
 /** A cluster, which counts the keys of a range while it reads a page. */
@@ -22,15 +26,27 @@ export interface CountingSource extends KeySource {
   countedPage(request: PageRequest): Promise<KeyPage & { readonly count: number }>;
 }
 
-/** A file that is sorted by revision, so that its first page needs a read of the whole. */
+/**
+ * A database file. Its rows are sorted by revision, so even the first page of keys needs a read of
+ * the whole file.
+ */
 export interface UnsortedSource extends KeySource {
-  /** Returns the keys of a page that are known so far, without values. */
+  /**
+   * Returns the keys of a page that the running read has found so far, without values, so that
+   * something can be shown early.
+   */
   pageSoFar(request: PageRequest): Promise<KeyPage>;
 }
 
-/** Has logs or backups behind its compacted revision, which are opened on demand. */
+/**
+ * A source that can reach back past its compacted revision, with logs or backups that it opens on
+ * demand.
+ */
 interface ExtensibleSource extends KeySource {
-  /** Makes the history from a revision on readable (default: all), as far as they have it. */
+  /**
+   * Makes the history from a revision on readable (default: all), as far as the logs or backups
+   * have it.
+   */
   extend(revision?: number): Promise<void>;
   /** Returns the request that made each revision of a range, as far as a log shows it. */
   origins(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>>;
@@ -38,20 +54,33 @@ interface ExtensibleSource extends KeySource {
 
 /** A member's files with their write-ahead log. */
 export interface LoggedSource extends ExtensibleSource {
-  /** Whether some keys of a state may be missing or wrong. */
+  /**
+   * Whether some keys of a state may be missing or wrong. A log that begins at revision 500 does
+   * not show, for example, a key that was last written at 400.
+   */
   isUncertain(range: SourceRange, revision: number): Promise<boolean>;
 }
 
-/** Several places, joined by revision. It may have gaps. */
+/**
+ * Several places, such as a cluster and its backups, joined by revision. The result may have gaps:
+ * ranges of revisions whose changes no place has.
+ */
 export interface JoinedSource extends ExtensibleSource {
-  /** Divides revisions by their places. */
+  /**
+   * Divides the revisions `from` to `to` into parts that are each read from one place, or are a
+   * gap.
+   */
   parts(from: number, to: number): HistoryPart[];
   /** Returns what the indexes of stored changes count within some revisions, in order. */
   counts(span: RevisionSpan): Promise<CountedChanges[]>;
-  /** Returns the single source that has a state, which may know a faster way to list it. */
+  /**
+   * Returns the one source among the joined ones that has the keys of a revision. That source may
+   * know a faster way to list them.
+   */
   at(revision: number | undefined): Promise<KeySource>;
   /**
-   * Returns what a change has replaced, if that is known.
+   * Returns the value that a change has replaced, or undefined if there was none or it is not
+   * known.
    * @param isNeeded whether it is an error if the backup with that value cannot be read
    */
   before(change: SourceChange, isNeeded?: boolean): Promise<KeyValue | undefined>;
@@ -99,12 +128,12 @@ export async function isUncertainAt(
   return hasLog(source) && source.isUncertain(range, revision);
 }
 
-/** Divides revisions by their places. A single source has no parts. */
+/** See {@link JoinedSource.parts}. A source that is not joined has no parts. */
 export function partsIn(source: object, from: number, to: number): HistoryPart[] {
   return isJoined(source) ? source.parts(from, to) : [];
 }
 
-/** Returns the single source that has a state. */
+/** See {@link JoinedSource.at}. A source that is not joined stands for itself. */
 export async function sourceAt(
   source: KeySource,
   revision: number | undefined,

@@ -8,8 +8,11 @@ export interface OriginalChange extends KeyChange {
 }
 
 /**
- * Adds to changes who made them, and when, if the source has a log. In a range of keys, changes
- * without a user or a lease that ended stay as they are.
+ * Adds to each change the request that made it, if the source has a write-ahead log. `history`
+ * shows the request's user and time.
+ *
+ * For a single key every known request is added. For a range of keys a request is added only if it
+ * says something worth a line: it has a user, or it is the end of a lease.
  */
 export async function* withOrigins(
   batches: AsyncIterable<readonly KeyChange[]>,

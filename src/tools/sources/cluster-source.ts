@@ -57,7 +57,10 @@ export interface ClusterSourceOptions {
   readonly clock?: Pick<Clock, 'monotonicMillis' | 'setTimer'> | undefined;
 }
 
-/** The keys of a running cluster. */
+/**
+ * The keys of a running cluster. States are read with range requests, and changes with a watch that
+ * starts in the past.
+ */
 export class ClusterSource implements CountingSource {
   readonly kind = 'cluster';
   readonly name: string;
@@ -172,7 +175,11 @@ export class ClusterSource implements CountingSource {
     };
   }
 
-  /** Only a watch tells the revision, and etcd answers that late. So the last one is tried first. */
+  /**
+   * Returns the revision of the last compaction. etcd tells it only in the error of a watch, which
+   * it sends late. So the previous answer is checked first with two quick reads: it still holds if
+   * that revision is readable and the one before it is not.
+   */
   async #compacted(current: number): Promise<number> {
     if (!(await this.#isCompacted(1))) return 0;
     const last = this.#lastCompacted;
@@ -193,10 +200,13 @@ export class ClusterSource implements CountingSource {
     }
   }
 
-  /** Does nothing: the scope only says which key a probe may read. */
+  /**
+   * Does nothing: all keys of a cluster are readable anyway. Here the scope only chooses a key that
+   * the user has permission to read, for asking about revisions.
+   */
   liftScope(): void {}
 
-  /** A cluster answers in full, or fails. */
+  /** Returns none: a cluster answers in full, or the call fails. */
   shortfalls(): Shortfall[] {
     return [];
   }

@@ -11,13 +11,32 @@ import { SeveralRegistriesError } from '../decoding/object-selector.js';
 import { findRegistryPrefix } from './selected-objects.js';
 import { type KeySource, prefixRange, type SourceRevisions, type TimesRequest } from './source.js';
 
-/** Yields the record of the member if it runs etcdkit, and then what Kubernetes' Leases tell. */
+interface ClusterAccess {
+  readonly client: Client;
+  readonly callOptions: () => CallOptions;
+}
+
+/**
+ * Yields what a running cluster tells about when its revisions were made, the best evidence first.
+ * etcd stores no times. A member that runs etcdkit keeps a record of them, and in a Kubernetes
+ * cluster each renewal of a Lease has a time in its value.
+ */
 export async function* clusterTimes(
   source: KeySource,
-  { client, callOptions }: { readonly client: Client; readonly callOptions: () => CallOptions },
-  { current, compacted }: SourceRevisions,
-  { decoding, registryPrefix }: TimesRequest,
+  access: ClusterAccess,
+  revisions: SourceRevisions,
+  request: TimesRequest,
 ): AsyncGenerator<TimeEvidence> {
+  const record = await recordOfMember(access, revisions);
+  if (record !== undefined) yield record;
+  yield await timesOfLeases(source, revisions.current, request);
+}
+
+/** Returns undefined if the server keeps no record: it is etcd, a proxy, or an older etcdkit. */
+async function recordOfMember(
+  { client, callOptions }: ClusterAccess,
+  { current, compacted }: SourceRevisions,
+): Promise<TimeEvidence | undefined> {
   try {
     const spans: TimeSpan[] = [];
     for (let afterRevision = Math.max(0, compacted - 1); ; ) {
@@ -28,18 +47,26 @@ export async function* clusterTimes(
       const last = spans.at(-1)?.last ?? 0;
       if (!page.more || last <= afterRevision || last >= current) {
         const { nowMillis } = page;
-        // The member has read its clock during the call, so only a time outside of it is an offset.
+        // The member has read its clock at some moment during the call. Its clock differs from ours
+        // only by as much as that reading lies before the start or after the end of the call.
         const nearest = Math.min(Math.max(nowMillis, askedMillis), nodeClock.wallMillis());
         const clockOffsetMillis = nowMillis - nearest;
-        yield { name: "the member's record", spans, nowMillis, clockOffsetMillis };
-        break;
+        return { name: "the member's record", spans, nowMillis, clockOffsetMillis };
       }
       afterRevision = last;
     }
   } catch (error) {
-    // The server is etcd, a proxy, or an older etcdkit.
-    if (!(error instanceof RpcError && error.code === GrpcCode.Unimplemented)) throw error;
+    if (error instanceof RpcError && error.code === GrpcCode.Unimplemented) return undefined;
+    throw error;
   }
+}
+
+/** Reads all changes of Kubernetes' Leases that the cluster still has. */
+async function timesOfLeases(
+  source: KeySource,
+  current: number,
+  { decoding, registryPrefix }: TimesRequest,
+): Promise<TimeEvidence> {
   const clocks = new LeaseClocks(decoding);
   const notes: string[] = [];
   try {
@@ -59,5 +86,5 @@ export async function* clusterTimes(
   const localMillis = nodeClock.wallMillis();
   const evidence = clocks.evidence(localMillis);
   const clockOffsetMillis = (evidence.nowMillis ?? localMillis) - localMillis;
-  yield { ...evidence, clockOffsetMillis, notes: [...notes, ...(evidence.notes ?? [])] };
+  return { ...evidence, clockOffsetMillis, notes: [...notes, ...(evidence.notes ?? [])] };
 }

@@ -1,5 +1,12 @@
 import { ToolError } from '../../base/tool-error.js';
 
+/*
+ * A source reads on past damage, because half an answer helps on a bad day. It must then say what
+ * the answer may lack. Each such reason is a `Shortfall`, and all of them together are the
+ * `Completeness` of an answer. `cli/sources/completeness-report.ts` prints them, and chooses the
+ * exit code.
+ */
+
 /** The reasons for which an answer may be incomplete, the gravest first. */
 const SHORTFALL_KINDS = [
   // A database is read past its damage, and may then lack keys or have outdated ones.
@@ -10,7 +17,8 @@ const SHORTFALL_KINDS = [
   'unusable-backup',
   // A log lacks changes, or does not prove them.
   'missing-in-log',
-  // Something may be missing, but seldom is, or may have been removed on purpose.
+  // Something may be missing, but that is unlikely or may be intended. For example, the newest file
+  // of changes is gone, and a user may have removed it on purpose.
   'caveat',
   // Some of the revisions that were asked for are compacted, or are in no backup.
   'lost-changes',
@@ -25,11 +33,14 @@ export interface Shortfall {
   readonly text: string;
 }
 
-/** A source that reads on after a loss, and tells about it. */
+/** A source that reads on after it has met damage, and remembers what it has skipped. */
 export interface CheckedSource {
   /** Returns what the reads so far may have missed. */
   shortfalls(): readonly Shortfall[];
-  /** Waits for the check that runs beside the reads. It may find further shortfalls. */
+  /**
+   * Waits for the check that runs in the background, such as that of a snapshot's hash. It may find
+   * further shortfalls.
+   */
   checked(): Promise<void>;
 }
 
@@ -44,7 +55,10 @@ export class Completeness {
     this.shortfalls = [...distinct.values()].sort((a, b) => rank(a) - rank(b));
   }
 
-  /** Waits for the checks of some sources, and covers all that has been read from them. */
+  /**
+   * Returns the completeness of all that has been read from some sources. Waits for their
+   * background checks.
+   */
   static async of(...sources: readonly CheckedSource[]): Promise<Completeness> {
     for (const source of sources) await source.checked();
     return Completeness.soFar(...sources);

@@ -50,11 +50,16 @@ export interface DatabaseSourceOptions {
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
   /** Whether to verify a snapshot's hash while the snapshot is read. Default: false. */
   readonly checksHash?: boolean | undefined;
-  /** Returns the times that the backups have from which the file was unpacked. */
+  /**
+   * If the file was unpacked from a backup: returns the times of its revisions that the store has.
+   */
   readonly storedTimes?: ((request: TimesRequest) => Promise<TimeEvidence | undefined>) | undefined;
 }
 
-/** The index of one generation of the database. */
+/**
+ * The sorted keys of the database. `generation` tells from which replacement they were read, see
+ * {@link ReadableDatabase.generation}.
+ */
 interface Index {
   readonly generation: number;
   readonly rows: KeyRowIndex;

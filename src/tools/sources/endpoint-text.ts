@@ -1,9 +1,17 @@
 import type { Fs } from '../../base/platform/files/fs.js';
 
+/*
+ * A user names a source with one word, which may be a path or a cluster. These functions tell the
+ * two apart.
+ */
+
 /** Matches `host:port` or a URL. */
 const ENDPOINT = /^(https?:\/\/.+|unixs?:\/\/.+|\[[0-9a-fA-F:]+\]:\d+|[^/]+:\d+)$/;
 
-/** Returns the name in `context:NAME`. It begins with a letter, so that it is no port. */
+/**
+ * Returns the name in `context:NAME`. A name begins with a letter, so that `context:2379` is still
+ * a host and a port.
+ */
 export function contextNameIn(text: string): string | undefined {
   return /^context:([A-Za-z][\w.-]*)$/.exec(text)?.[1];
 }

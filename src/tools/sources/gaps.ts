@@ -11,6 +11,15 @@ import {
   type SourceRevisions,
 } from './source.js';
 
+/*
+ * A joined history may have gaps: ranges of revisions whose changes no source has. If one backup
+ * ends at revision 200 and the next was made at 300, the gap is 201 to 300. The states 200 and 300
+ * can be read, and those between them cannot.
+ *
+ * This file has the errors for reads that need something unknown, and the functions with which
+ * operations find their way around gaps.
+ */
+
 /** A state was asked for that lies inside a gap. */
 export class GapError extends ToolError {
   override readonly name = 'GapError';
@@ -34,7 +43,10 @@ export class UnknownValueError extends ToolError {
   }
 }
 
-/** Returns undefined if a joined history lacks what a read asks for. Only for showing it. */
+/**
+ * Turns the error of a read that a joined history cannot answer into undefined. That looks like an
+ * absent key, so use it only for what is shown, and never to decide a write.
+ */
 export function unlessUnknown<T>(reading: Promise<T>): Promise<T | undefined> {
   return reading.catch((error: unknown) => {
     // A backup may have been left out during the read, with a warning.
@@ -44,7 +56,10 @@ export function unlessUnknown<T>(reading: Promise<T>): Promise<T | undefined> {
   });
 }
 
-/** Like `keyAt`, with {@link unlessUnknown}. */
+/**
+ * Like `keyAt`, but also returns undefined if a joined history does not know the key at that
+ * revision. See {@link unlessUnknown}.
+ */
 export function knownKey(
   source: KeySource,
   key: Buffer,
@@ -97,7 +112,11 @@ export function requireStates(
   }
 }
 
-/** Yields all revisions of a history in spans. Older ones are opened when they are asked for. */
+/**
+ * Yields all revisions of a history, newest first, in spans that each come from one place. Backups
+ * and logs are opened only when the caller gets that far, so a search that ends early never touches
+ * them.
+ */
 export async function* newestFirst(source: KeySource): AsyncGenerator<RevisionSpan> {
   let { current: to, compacted } = await source.revisions();
   while (to > 1) {
@@ -113,8 +132,9 @@ export async function* newestFirst(source: KeySource): AsyncGenerator<RevisionSp
 }
 
 /**
- * Makes the changes from a revision on readable. Without a first revision, a data directory by
- * itself stands for its database.
+ * Makes the changes from a revision on readable. If no revision is given, a joined history is
+ * opened in full. A single data directory then offers only the history in its database, because
+ * reading its log as well is slow.
  */
 export async function reachBack(source: KeySource, from = 0): Promise<void> {
   if (from > 0 || isJoined(source)) await extendTo(source, Math.max(0, from - 1));

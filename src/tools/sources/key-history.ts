@@ -22,11 +22,20 @@ export interface KeyChange extends SourceChange {
 }
 
 export interface HistoryRequest extends ChangesRequest {
-  /** The first compacted revision whose puts are wanted, as far as their keys have kept them. */
+  /**
+   * Also asks for compacted revisions from this one on. Their changes are gone, but the oldest
+   * state still has each key's last put, which is yielded if it lies in these revisions.
+   */
   readonly keptFrom?: number | undefined;
-  /** Whether the earlier values decide what is written, so that an unreadable backup is an error. */
+  /**
+   * Whether the caller writes the earlier values back, as `revert` does. A backup that has such a
+   * value and cannot be read is then an error.
+   */
   readonly needsPrevious?: boolean | undefined;
-  /** A version of a key that the caller has read. It saves the search for it, which may take a backup. */
+  /**
+   * A version of a key that the caller has already read. If the first change replaces it, no backup
+   * needs to be fetched for that earlier value.
+   */
   readonly knownVersion?: KeyValue | undefined;
 }
 
@@ -44,43 +53,51 @@ export async function* keyHistory(
 ): AsyncGenerator<KeyChange[]> {
   const { range, keptFrom = Infinity, to = compacted } = request;
   const kept = { from: keptFrom, to: Math.min(to, compacted) };
-  for await (const puts of kept.from > kept.to
-    ? []
-    : lastPuts({ source, revision: compacted }, range, kept))
-    yield puts.filter(isWanted).map((put) => ({ ...put, previous: undefined }));
+  if (kept.from <= kept.to) {
+    for await (const puts of lastPuts({ source, revision: compacted }, range, kept))
+      yield puts.filter(isWanted).map((put) => ({ ...put, previous: undefined }));
+  }
   const last = new LastValues();
+  const readPrevious = (change: SourceChange): Promise<KeyValue | undefined> =>
+    isJoined(source)
+      ? source.before(change, request.needsPrevious)
+      : keyAt(source, change.keyValue.key, change.keyValue.modRevision - 1);
   for await (const changes of source.changes(request)) {
     const found: KeyChange[] = [];
     for (const change of changes) {
       if (!isWanted(change)) continue;
-      const { isDelete, keyValue } = change;
-      const { key, modRevision, version } = keyValue;
-      const { knownVersion } = request;
-      let previous =
-        last.of(key) ?? (isReplacedBy(change, knownVersion) ? knownVersion : undefined);
-      // Within a gap, a key may have been deleted and created again.
-      const existed = isDelete || version !== 1 || change.gap !== undefined;
-      if (!existed) previous = undefined;
-      else if (previous === undefined && modRevision > Math.max(1, compacted)) {
-        previous = isJoined(source)
-          ? await source.before(change, request.needsPrevious)
-          : await keyAt(source, key, modRevision - 1);
+      let previous: KeyValue | undefined;
+      if (mayReplaceValue(change)) {
+        previous = last.of(change.keyValue.key) ?? ifReplacedBy(change, request.knownVersion);
+        const isStateBeforeKept = change.keyValue.modRevision > Math.max(1, compacted);
+        if (previous === undefined && isStateBeforeKept) previous = await readPrevious(change);
       }
       found.push({ ...change, previous });
-      if (isDelete) last.delete(key);
-      else last.set(keyValue);
+      if (change.isDelete) last.delete(change.keyValue.key);
+      else last.set(change.keyValue);
     }
     yield found;
   }
 }
 
-function isReplacedBy(
+/**
+ * Whether the key may have existed before a change. Version 1 creates a key, but the net change of a
+ * gap may stand for a deletion and a new creation.
+ */
+function mayReplaceValue({ isDelete, keyValue, gap }: SourceChange): boolean {
+  return isDelete || keyValue.version !== 1 || gap !== undefined;
+}
+
+/** Returns `old` if the change is the put of its very next version. */
+function ifReplacedBy(
   { isDelete, keyValue, gap }: SourceChange,
   old: KeyValue | undefined,
-): boolean {
+): KeyValue | undefined {
   if (old === undefined || isDelete || gap !== undefined || !old.key.equals(keyValue.key))
-    return false;
-  return old.createRevision === keyValue.createRevision && old.version + 1 === keyValue.version;
+    return undefined;
+  const isNextVersion =
+    old.createRevision === keyValue.createRevision && old.version + 1 === keyValue.version;
+  return isNextVersion ? old : undefined;
 }
 
 /** The current values of the keys that were changed most recently. */

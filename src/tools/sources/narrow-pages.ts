@@ -11,25 +11,33 @@ import {
 } from './source.js';
 
 /*
+ * Lists a large range of a cluster in pages, without making the server slow.
+ *
  * etcd visits every key of a range to count them, whatever the limit of the request. Paging through
- * a million keys with the same range end would visit each hundreds of times. So the rest of a large
- * range is cut into disjoint parts along the last key that was read: after `a/17`, into `a/18`,
- * `a/19`, ..., `a/2`, `a/3`, ..., `b`. Each key is then visited a few times.
+ * a million keys with the same range end would visit each key hundreds of times. So the rest of a
+ * large range is cut into narrow, disjoint ranges, whose bounds come from the last key that was
+ * read. After `a/17` these are `a/18`, `a/19`, ..., then `a/2`, `a/3`, ..., then `b`. Each key is
+ * then visited only a few times. The count in each response tells when no key is left, so that most
+ * of these ranges are never asked for.
  */
 
 const FIRST_PAGE_KEYS = 20;
 const MAX_PAGE_KEYS = 10_000;
 const PAGE_BYTES = 4 * 1024 * 1024;
-/** A rest of at most this many keys, or of at most four pages, is not cut. */
+/**
+ * If at most this many keys are left, or at most four pages, they are read without cutting the
+ * range.
+ */
 const UNCUT_KEYS = 4_000;
-/** Number of bytes of a key along which one range is cut. */
+/** The bounds of the narrow ranges use at most this many further bytes of the last key. */
 const MAX_CUT_BYTES = 128;
 const BYTE_VALUES = 256;
 
 export interface NarrowRequest extends Omit<PageRequest, 'limit'> {
   /**
-   * May return a prefix of the page's last key. The further keys with it are only counted. Only a
-   * cluster asks.
+   * Lets the caller skip a directory, as `ls` does. It may return a prefix of the page's last key,
+   * and the further keys with that prefix are then counted, but not read. It is called only if the
+   * source is a cluster.
    * @param total the number of keys in the whole range
    */
   readonly skip?: ((page: KeyPage, total: number) => KeyText | undefined) | undefined;
@@ -55,6 +63,9 @@ export async function* narrowPages(
   for await (const page of keyPages(whole, request)) yield { ...page, skipped: 0, total: 0 };
 }
 
+/**
+ * One listing of a cluster. All its requests read the same revision, and share the size of a page.
+ */
 class Walk {
   readonly #source: CountingSource;
   readonly #request: NarrowRequest;
@@ -68,11 +79,11 @@ class Walk {
     this.#revision = request.revision;
   }
 
-  /** Returns the number of keys within the bounds. */
+  /** Yields the pages within the bounds, and then returns the number of keys within them. */
   async *read(bounds: RangeBounds): AsyncGenerator<NarrowPage, number> {
     const { keysOnly, skip } = this.#request;
     const { end } = bounds;
-    /** The number of bytes that the bounds have in common. */
+    /** The length of the prefix that both bounds, and so all keys between them, have in common. */
     const level = commonLength(bounds.start, end ?? '');
     let [{ start }, count] = [bounds, 0];
     for (;;) {
@@ -96,17 +107,14 @@ class Walk {
       if (directory === undefined) this.#resize(page);
       else {
         this.#limit = Math.min(this.#limit, FIRST_PAGE_KEYS);
-        const after = endOf(directory);
-        // Bounds that lie this close to the directory hold little else, which is counted faster.
-        const fillsBounds = directory.length <= level + 2;
-        if (!isBefore(after, end)) skipped = left;
-        else if (fillsBounds) skipped = left - (await this.#count(after, end));
-        else skipped = await this.#count(start, after);
-        start = after ?? start;
+        skipped = await this.#countInDirectory(directory, { start, end }, level, left);
+        start = endOf(directory) ?? start;
         left -= skipped;
       }
       yield { revision, keyValues, skipped, total };
       if (left <= 0) return count;
+      // The range is cut after the keys that begin like those of this page. These are read first,
+      // and then the narrow ranges that follow them.
       const path = directory ?? last.slice(0, commonLength(first, last) + 1);
       const cut = path.slice(0, level + MAX_CUT_BYTES);
       const cutEnd = endOf(cut);
@@ -117,7 +125,12 @@ class Walk {
     }
   }
 
-  /** Reads the `keys` keys that follow all those with the prefix `path`. */
+  /**
+   * Reads the keys that follow all those with the prefix `path`, in narrow ranges. It counts up the
+   * last byte of `path`, then the byte before it, and so on.
+   * @param limit the end of the whole range
+   * @param keys how many keys are left, so that it can stop after the last
+   */
   async *#readAfter(
     path: KeyText,
     limit: KeyText | undefined,
@@ -134,16 +147,37 @@ class Walk {
         const end = byte < BYTE_VALUES ? stem + String.fromCharCode(byte) : endOf(stem);
         const found = yield* this.read({ start, end: isBefore(end, limit) ? end : limit });
         left -= found;
-        // Far from the byte in which the bounds differ, a gap is most often the end of the keys.
+        // After an empty range the next one is wider. Near the common prefix the width doubles.
+        // Deeper in the key, an empty range most often means that no key with this stem is left, so
+        // the next range takes all remaining values of the byte.
         step = found > 0 ? 1 : at <= level + 1 ? 2 * step : BYTE_VALUES;
       }
     }
+  }
+
+  /**
+   * Counts the unread keys of a directory.
+   * @param rest the unread part of the range, which has `left` keys and begins inside the directory
+   */
+  async #countInDirectory(
+    directory: KeyText,
+    { start, end }: RangeBounds,
+    level: number,
+    left: number,
+  ): Promise<number> {
+    const after = endOf(directory);
+    if (!isBefore(after, end)) return left;
+    // If the directory's name is hardly longer than the range's common prefix, the directory has
+    // most of the keys, and counting the others is faster.
+    const fillsRange = directory.length <= level + 2;
+    return fillsRange ? left - (await this.#count(after, end)) : this.#count(start, after);
   }
 
   #count(start: KeyText, end: KeyText | undefined): Promise<number> {
     return this.#source.count(rangeOf(start, end), this.#revision);
   }
 
+  /** Lets the pages grow fourfold, up to {@link PAGE_BYTES}. */
   #resize({ keyValues, rest }: KeyPage): void {
     if (keyValues.length === 0) return;
     let bytes = 0;
@@ -159,6 +193,7 @@ function isBefore(bound: KeyText | undefined, other: KeyText | undefined): bound
   return bound !== undefined && (other === undefined || bound < other);
 }
 
+/** Returns the first key after all those with a prefix; undefined if there is none. */
 function endOf(prefix: KeyText): KeyText | undefined {
   let at = prefix.length - 1;
   while (at >= 0 && prefix[at] === '\xff') at--;

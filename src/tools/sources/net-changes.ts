@@ -14,6 +14,12 @@ import {
 } from './source.js';
 import type { SourceState } from './source-diff.js';
 
+/*
+ * Works out changes from states, where the changes themselves are lost. Across a gap in a history,
+ * the difference between the states on both sides is the *net change*: for each key its last put,
+ * or its deletion. Comparing two states also shows whether they can belong to one history at all.
+ */
+
 /** Number of keys that are read at the same time. */
 const BATCH_KEYS = 32;
 /** The keys that differ across a gap are sorted by revision in memory. */
@@ -39,13 +45,19 @@ export async function* keysOf(
     yield* page.keyValues;
 }
 
-/** Whether a key cannot have become `after`, if it was `before` at a revision. */
+/**
+ * Whether two versions of a key cannot be of one history. For example, a key that says it was
+ * created at revision 5 must be in the state of revision 200, with the same create revision.
+ * @param before the key at `revision`
+ * @param after the key at that or a later revision
+ */
 export function contradicts(
   before: KeyValue | undefined,
   after: KeyValue | undefined,
   revision: number,
 ): boolean {
-  // A log does not tell the version of a key that is older than itself.
+  // Version 0 means unknown: a log does not tell the version of a key that was created before the
+  // log begins.
   if (after === undefined || after.version === 0 || before?.version === 0) return false;
   if (after.createRevision > revision) return false;
   if (before?.createRevision !== after.createRevision) return true;
@@ -68,17 +80,21 @@ export async function* netChanges(
   const found = new ChangedKeys(wanted);
   const pairs = joinKeys(keysOf(early, range), keysOf(late, range), 'value');
   for await (const { key, before, after } of pairs) {
-    const isOdd = contradicts(before, after, early.revision);
-    // A log may lack a key that is older than itself.
-    if ((isOdd || after === undefined) && (await isUncertainIn([early, late], key))) continue;
-    if (isOdd)
+    const isContradiction = contradicts(before, after, early.revision);
+    // A state that was rebuilt from a log may lack a key that was written before the log begins.
+    // That is neither a deletion nor a contradiction.
+    if ((isContradiction || after === undefined) && (await isUncertainIn([early, late], key))) continue;
+    if (isContradiction)
       throw new OtherHistoryError(early.source.name, late.source.name, differenceText(key));
     found.add(key, after?.modRevision ?? gap.to);
   }
   for await (const changes of found.read(late)) yield changes.map((change) => ({ ...change, gap }));
 }
 
-/** Yields what the oldest state tells of the revisions that led to it: the last put of each key. */
+/**
+ * Yields the last put of each key of a state, if it was made in the wanted revisions. That is all
+ * that a compacted state tells about the changes before it.
+ */
 export async function* lastPuts(
   state: SourceState,
   range: SourceRange,
@@ -95,6 +111,7 @@ export function differenceText(key: Buffer): string {
   return `they disagree about ${shownKey(key)}`;
 }
 
+/** Whether one of the states comes from a log that leaves it open what the key was. */
 export async function isUncertainIn(states: readonly SourceState[], key: Buffer): Promise<boolean> {
   const range = { key, rangeEnd: Buffer.alloc(0) };
   for (const { source, revision } of states)
@@ -102,6 +119,7 @@ export async function isUncertainIn(states: readonly SourceState[], key: Buffer)
   return false;
 }
 
+/** Collects changed keys in key order, and reads their values in revision order. */
 class ChangedKeys {
   readonly #wanted: RevisionSpan;
   readonly #keys: [key: KeyText, revision: number][] = [];

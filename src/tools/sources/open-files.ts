@@ -24,23 +24,21 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
   const files =
     walDirectory === undefined ? await logAt(fs, path) : await findLog(fs, walDirectory);
   if (files === undefined) return DatabaseSource.open(options);
-  const isLog = walDirectory === undefined && (!files.isWhole || files.directory === path);
+  const pathIsLog = walDirectory === undefined && (!files.isWhole || files.directory === path);
+  const isLogNamed = pathIsLog || walDirectory !== undefined;
   const directory = walDirectory === undefined ? files.dataDirectory : path;
   const hasKeys = directory !== undefined && (await hasDatabase(fs, directory));
   const dataDirectory = hasKeys ? directory : undefined;
-  const isNamed = isLog || walDirectory !== undefined;
-  let database = dataDirectory;
-  if (dataDirectory !== undefined && isNamed && files.isWhole) {
-    const { writeCaughtUp } = await import('../replay/examination/later-changes.js');
-    const caughtUp = join(options.temporary, 'caught-up');
-    if (await writeCaughtUp(fs, dataDirectory, files.directory, caughtUp)) database = caughtUp;
-  }
+  const database =
+    dataDirectory !== undefined && isLogNamed && files.isWhole
+      ? await caughtUpDatabase(options, dataDirectory, files.directory)
+      : dataDirectory;
   const stored = database && (await DatabaseSource.open({ ...options, path: database }));
   const { LogSource } = await import('./log-source.js');
   const log = walDirectory ?? path;
   const source = new LogSource({ ...options, log, dataDirectory }, stored || undefined);
   try {
-    const needsLog = !stored || isNamed || revision < (await stored.revisions()).compacted;
+    const needsLog = !stored || isLogNamed || revision < (await stored.revisions()).compacted;
     if (needsLog) await source.extend();
     return source;
   } catch (error) {
@@ -49,12 +47,28 @@ export async function openFiles(options: FileSourceOptions): Promise<KeySource> 
   }
 }
 
+/**
+ * A member's database may lag behind its log. Returns the path of a temporary copy with the missing
+ * changes, or the data directory itself if no copy was written.
+ */
+async function caughtUpDatabase(
+  { fs, temporary }: FileSourceOptions,
+  dataDirectory: string,
+  walDirectory: string,
+): Promise<string> {
+  const { writeCaughtUp } = await import('../replay/examination/later-changes.js');
+  const copy = join(temporary, 'caught-up');
+  return (await writeCaughtUp(fs, dataDirectory, walDirectory, copy)) ? copy : dataDirectory;
+}
+
+/** Returns the log that a path is or contains; undefined if there is none that can be read. */
 async function logAt(fs: Fs, path: string): Promise<LogFiles | undefined> {
   if ((await fs.stat(path)) === undefined) return undefined;
   try {
     return await findLog(fs, path);
   } catch (error) {
-    // The database may be readable, and otherwise opening it reports the same error.
+    // Without permission for the log, the database may still be readable. If it is not, opening it
+    // reports the same error.
     if (error instanceof NoLogError || isErrno(error, 'EACCES')) return undefined;
     throw error;
   }

@@ -16,6 +16,12 @@ import {
 import type { SourceDamage } from './completeness.js';
 import { ReadableDatabase } from './readable-database.js';
 
+/*
+ * Makes a temporary data directory from a snapshot, a database or a data directory, so that a
+ * server can be started on a copy of a past state. Any client can then look at that state, and the
+ * source stays untouched.
+ */
+
 const AUTH_ENABLED = Buffer.from('authEnabled');
 /** Number of rows that are deleted in one turn of the event loop. */
 const CHUNK_ROWS = 2_000;
@@ -72,7 +78,7 @@ export async function copyData(options: CopyDataOptions): Promise<CopiedData> {
       }
       return wanted;
     });
-    await amend(join(dataDirectory, 'member', 'snap'), options);
+    await trimCopy(join(dataDirectory, 'member', 'snap'), options);
     return { dataDirectory, revision, damage: [...database.damage, ...mismatches] };
   } finally {
     await database.close();
@@ -117,7 +123,7 @@ async function restore(
 }
 
 /** Deletes the revisions after `atRevision`, and disables authentication if requested. */
-async function amend(
+async function trimCopy(
   directory: string,
   { atRevision, withoutAuth }: CopyDataOptions,
 ): Promise<void> {
@@ -129,7 +135,9 @@ async function amend(
     const start = encodeMainRevision(atRevision + 1);
     const [change] = backend.range('key', encodeMainRevision(atRevision), start, 1);
     if (change === undefined) {
-      // The history of a cluster that has followed another has revisions without a row.
+      // The history of a standby has revisions without a row. If the wanted revision is one of
+      // them, the copy would start at a lower one, so it is recorded the way a standby records its
+      // revision.
       const state = FollowState.create({ revision: atRevision });
       backend.put('meta', FOLLOW_STATE_KEY, FollowState.encode(state).finish());
     }

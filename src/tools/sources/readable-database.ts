@@ -102,7 +102,10 @@ export class ReadableDatabase {
     }
   }
 
-  /** Changes when the database is replaced. Earlier reads may not match the new database. */
+  /**
+   * Counts how often the database was replaced by a temporary one. What was read in an earlier
+   * generation may not match the present database.
+   */
   get generation(): number {
     return this.#replaced.length;
   }
@@ -138,38 +141,13 @@ export class ReadableDatabase {
     pick: (key: KeyText, row: Row) => T | undefined,
     onProgress?: ((read: number, total: number) => void) | undefined,
   ): AsyncGenerator<T[]> {
-    let after: Buffer | undefined;
+    const position: RowPosition = { after: undefined };
     for (;;) {
       const database = this.#database;
       let failure: unknown;
       try {
-        const { bucket, userKeyOf } = await openKeyspace(database);
-        let picked: T[] = [];
-        let bytes = 0;
-        let isChanged = false;
-        const visit = pageProgress(database, onProgress);
-        for await (const rows of bucket?.rows({ visit, reuses: true }) ?? []) {
-          for (const row of rows) {
-            if (after !== undefined && row[0].compare(after) <= 0) continue;
-            const item = pick(userKeyOf(row).toString('latin1'), row);
-            if (item === undefined) continue;
-            picked.push(item);
-            bytes += row[1].length;
-          }
-          if (picked.length < BATCH_ROWS && bytes < BATCH_BYTES) continue;
-          // Yield nothing that may come from overwritten pages.
-          isChanged = await database.isChanged();
-          if (isChanged) break;
-          const last = rows.at(-1);
-          if (last !== undefined) after = Buffer.from(last[0]);
-          yield picked;
-          picked = [];
-          bytes = 0;
-        }
-        if (!isChanged && !(await database.isChanged())) {
-          if (picked.length > 0) yield picked;
-          return;
-        }
+        const isFinished = yield* pickedRows(database, position, pick, onProgress);
+        if (isFinished) return;
       } catch (error) {
         failure = error;
       }
@@ -195,8 +173,8 @@ export class ReadableDatabase {
   async #openReplacement(database: Database, failure: unknown): Promise<void> {
     const isDamage = isDatabaseDamage(failure) || failure instanceof DatabaseRowError;
     if (failure !== undefined && !isDamage) throw failure;
-    // Two replacements are enough: nobody writes to a replacement, and the second replacement
-    // contains only readable rows.
+    // Two replacements are enough: first a copy, to which no server writes, and then, if that copy
+    // is damaged, a database with only its readable rows.
     if (this.#replaced.length > 1) throw failure ?? new DatabaseChangedError(database.path);
     const directory = join(this.#temporary, `database-${this.#replaced.length}`);
     await this.#fs.makeDirectory(directory, { mode: 0o700 });
@@ -216,6 +194,49 @@ export class ReadableDatabase {
   }
 }
 
+/** How far the rows have been yielded, so that a replaced database can continue there. */
+interface RowPosition {
+  /** The key of the last row in the bucket `key` that has been dealt with. */
+  after: Buffer | undefined;
+}
+
+/**
+ * Yields batches for {@link ReadableDatabase.rows} from one database, and moves the position on.
+ * Returns false if a server has written to the database meanwhile. The batch that was being collected
+ * is then dropped, because it may come from overwritten pages.
+ */
+async function* pickedRows<T>(
+  database: Database,
+  position: RowPosition,
+  pick: (key: KeyText, row: Row) => T | undefined,
+  onProgress: ((read: number, total: number) => void) | undefined,
+): AsyncGenerator<T[], boolean> {
+  const { bucket, userKeyOf } = await openKeyspace(database);
+  let picked: T[] = [];
+  let bytes = 0;
+  const visit = pageProgress(database, onProgress);
+  for await (const rows of bucket?.rows({ visit, reuses: true }) ?? []) {
+    const { after } = position;
+    for (const row of rows) {
+      if (after !== undefined && row[0].compare(after) <= 0) continue;
+      const item = pick(userKeyOf(row).toString('latin1'), row);
+      if (item === undefined) continue;
+      picked.push(item);
+      bytes += row[1].length;
+    }
+    if (picked.length < BATCH_ROWS && bytes < BATCH_BYTES) continue;
+    if (await database.isChanged()) return false;
+    const last = rows.at(-1);
+    if (last !== undefined) position.after = Buffer.from(last[0]);
+    yield picked;
+    picked = [];
+    bytes = 0;
+  }
+  if (await database.isChanged()) return false;
+  if (picked.length > 0) yield picked;
+  return true;
+}
+
 /**
  * Copies a database that a server is writing to.
  * @throws DatabaseChangedError if there was a commit during each copy
@@ -225,7 +246,9 @@ async function copySettled(fs: Fs, { path }: Database, directory: string): Promi
   for (let attempt = 0; attempt < MAX_COPIES; attempt++) {
     const source = await openDatabase(fs, path);
     try {
-      // The copy of a pinned file may begin with the meta page of a later commit, which is longer.
+      // An open reader keeps LMDB from overwriting its pages, but the server may still commit. The
+      // copy may then begin with the meta page of that later commit, which needs more pages than
+      // the file had when it was opened. So an LMDB file is copied to its very end.
       const bytes = source.kind === 'lmdb' ? Number.POSITIVE_INFINITY : source.bytes;
       await copyFile(fs, path, copy, bytes);
       if (!(await source.isChanged())) return copy;

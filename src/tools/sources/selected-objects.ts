@@ -16,6 +16,13 @@ import type { SelectionMatches } from '../decoding/selection-matches.js';
 import { isJoined } from './abilities.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from './source.js';
 
+/*
+ * Turns a selection of Kubernetes objects, such as `-n shop --kind deployments`, into ranges of
+ * keys. That needs the source: it tells under which prefix the API server stores its objects (the
+ * registry prefix, usually `/registry/`), which custom resources are defined, and which directories
+ * exist. A directory is the part of a key that names a resource, such as `deployments`.
+ */
+
 /** Number of keys that are read to find the next directories. */
 const PROBE_KEYS = 100;
 /** Maximum number of directories in which a registry is looked for. */
@@ -72,8 +79,9 @@ export async function selectKeys(
 }
 
 /**
- * Like {@link selectKeys}, for reading the changes between states. Listing a past state may take a
- * whole backup, so that is done only for what a running cluster does not tell.
+ * Like {@link selectKeys}, for a caller that reads the changes between some revisions, and so needs
+ * no ranges. Listing a past state may mean fetching a whole backup, so the present state of a
+ * running cluster is asked first, and past states only if that leaves a kind or the prefix unknown.
  */
 export async function selectChanges(
   source: KeySource,
@@ -107,7 +115,10 @@ export async function* selectedObjects(
   }
 }
 
-/** Shows the selected objects of a state to `matches`, until no part is unmatched. */
+/**
+ * Checks that each part of a selection, such as each namespace, names something: passes the
+ * selected objects of a state to `matches`, and stops as soon as every part has matched one.
+ */
 export async function findMatches(
   { source, revision }: ReadState,
   { selector, ranges, decoding }: SelectedKeys,
@@ -148,7 +159,7 @@ export async function findRegistryPrefix(
   return first;
 }
 
-/** Searches the directories breadth first. */
+/** Returns the prefixes that have a directory `namespaces/`, searching breadth first. */
 async function searchRegistries(state: ReadState): Promise<string[]> {
   const found: string[] = [];
   const queue = [''];
@@ -191,7 +202,8 @@ async function* directoriesOf(
       last = path;
     }
     range = page.rest;
-    // A directory that is not UTF-8 has no name to skip by.
+    // The next page begins after the last directory. If the name of that directory is not valid
+    // UTF-8, its bytes cannot be recovered from the text, so its keys are read and not skipped.
     if (range === undefined || last === undefined || last.includes('\ufffd')) continue;
     range = { ...range, key: prefixEnd(Buffer.from(last)) };
   }
@@ -204,7 +216,7 @@ async function definitionsOf(
 ): Promise<Resource[]> {
   const resources: Resource[] = [];
   const range = prefixRange(Buffer.from(`${prefix}${DEFINITIONS_DIRECTORY}/`));
-  // A definition may have more than a megabyte.
+  // The first page is small, because one CustomResourceDefinition may have more than a megabyte.
   for await (const { keyValues } of keyPages(source, { range, revision, firstPage: 4 })) {
     resources.push(
       ...keyValues.flatMap(({ key, value }) => definedResource(key, value, options) ?? []),

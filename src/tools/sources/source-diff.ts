@@ -8,6 +8,11 @@ import { summaryOf } from './entry-summary.js';
 import { GapError, gapAround } from './gaps.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
 
+/*
+ * Compares two states, of one source or of two, as `diff` does. Both are listed in key order with
+ * hashes in place of values, and only the values of the keys that differ are fetched.
+ */
+
 /** Maximum number of keys and bytes in a batch of differences whose values are fetched together. */
 const BATCH_KEYS = 1_000;
 const BATCH_BYTES = 4 * 1024 * 1024;

@@ -8,6 +8,12 @@ import type { DecodeOptions } from '../decoding/decode-value.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
 import type { CheckedSource } from './completeness.js';
 
+/*
+ * The interface through which every reading operation sees keys and their history, `KeySource`,
+ * with its requests and results, and helpers that page through any source. `open/open-source.ts`
+ * opens one. DESIGN.md explains how several are joined.
+ */
+
 /**
  * A key and the end of the range that starts there, as in etcd's requests: an empty `rangeEnd`
  * selects only `key`, and a zero byte selects all keys from `key` on.
@@ -40,7 +46,7 @@ export interface HistoryPart extends RevisionSpan {
   readonly isLive: boolean;
 }
 
-/** What tells one history from another, besides its keys. */
+/** Facts that show whether two sources belong to one history, without comparing their keys. */
 export interface SourceIdentity {
   readonly clusterId?: bigint | undefined;
   /** Members that the cluster has or had. */
@@ -58,7 +64,10 @@ export interface SourceRevisions {
    * this revision and at all later ones; changes up to it are gone.
    */
   readonly compacted: number;
-  /** Later revisions whose changes are gone. The keys before and at the end of each can be read. */
+  /**
+   * Ranges of revisions after `compacted` whose changes are gone. For a gap from 201 to 300, the
+   * states 200 and 300 can be read, and none between them.
+   */
   readonly gaps?: readonly RevisionSpan[];
 }
 
@@ -114,8 +123,8 @@ export interface ChangesRequest {
   /** The last revision. Default: the current revision. */
   readonly to?: number | undefined;
   /**
-   * Whether the changes are only shown, so that an unreadable backup may become a gap. The caller
-   * asks for the gaps afterwards.
+   * Whether a backup that cannot be read may become a gap, and need not fail the read. A caller
+   * sets it if it only shows the changes, and asks for the gaps afterwards.
    */
   readonly acceptsLoss?: boolean | undefined;
   /**
@@ -124,7 +133,10 @@ export interface ChangesRequest {
    * for a key must not change.
    */
   readonly keyFilter?: ((key: Buffer) => boolean) | undefined;
-  /** Gets the size of each part of the stored changes that has been dealt with. */
+  /**
+   * For showing progress: is called with the size of each file of stored changes that has been read
+   * or skipped.
+   */
   readonly onStoredBytes?: ((bytes: number) => void) | undefined;
 }
 
@@ -134,8 +146,9 @@ export interface SourceChange {
   /** For a deletion only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
   /**
-   * Set for the net difference across a gap, which may stand for several changes. A put has its
-   * true revision, and a deletion the last one of the gap.
+   * Set if this is the net change of a key across a gap, which may stand for several changes. A put
+   * has its true revision. The revision of a deletion is not known, so it has the last one of the
+   * gap.
    */
   readonly gap?: RevisionSpan | undefined;
   /** Set if the time is stored with the change. */
@@ -176,11 +189,17 @@ export interface RequestOrigin {
   readonly notBefore: number | undefined;
 }
 
-/** Which times are wanted, and how to read Kubernetes' Leases, which date revisions. */
+/**
+ * Which times a caller needs. The first two fields say how to read Kubernetes' Leases, whose
+ * renewals date the revisions around them.
+ */
 export interface TimesRequest {
   readonly decoding?: DecodeOptions | undefined;
   readonly registryPrefix?: string | undefined;
-  /** The times that will be turned into revisions. Weeks of backups are read only around them. */
+  /**
+   * The times that the caller will turn into revisions, in ms since 1970. Of weeks of stored
+   * changes, only the files around these times are read.
+   */
   readonly moments?: readonly number[] | undefined;
   /** The changes that will be shown with their times: between two times, and after a revision. */
   readonly listed?: Partial<Record<'since' | 'until' | 'after', number | undefined>> | undefined;
@@ -202,7 +221,7 @@ interface KeyStates {
   liftScope(): void;
 }
 
-/** What has changed the keys, and when. */
+/** The changes of the keys, and their times. */
 interface KeyChanges {
   /** Yields the changes of a range in batches, in revision order. */
   changes(request: ChangesRequest): AsyncIterable<readonly SourceChange[]>;

@@ -364,7 +364,7 @@ it('--reindex adds indexes to a store without them, for no key that the changes 
     passphrase: undefined,
   });
   for (const path of await indexPaths(directory))
-    await expect(reader.readBeside(segment, basename(path))).rejects.toThrow(
+    await expect(reader.readCompanion(segment, basename(path))).rejects.toThrow(
       'another age recipient',
     );
 }, 60_000);

@@ -18,19 +18,23 @@ import { indexFile } from './segment-index.js';
 import { segmentDecryption } from './segment-keys.js';
 import { SegmentReader } from './segment-store.js';
 
-/** The start of an encrypted file that has its header. */
+/** This much of an encrypted file is read to get its header. */
 const HEAD_BYTES = 128 * 1024;
 
 export interface IndexCheckOptions {
   readonly keys?: DecryptionKeys | undefined;
   /** Whether the indexes that are missing or cannot be used are written. */
   readonly reindexes?: boolean | undefined;
-  /** Default: those of a follower. */
+  /** Default: the limits of the backup follower. */
   readonly indexLimits?: IndexLimits | undefined;
   readonly onNotice?: ((line: string) => void) | undefined;
 }
 
-/** Compares the indexes of one backup with their segments. No restore needs them, so it only warns. */
+/**
+ * The part of `backup verify` that checks the indexes and extracts of one backup: it computes each
+ * again from its segment, and compares. No restore needs them, so a fault is only a warning. With
+ * `--reindex` it writes those that are missing or wrong.
+ */
 export class IndexCheck {
   readonly #store: BackupStore;
   readonly #manifest: Manifest;
@@ -56,11 +60,12 @@ export class IndexCheck {
   }
 
   /**
-   * Takes a segment that has been found sound.
+   * Checks the index of a segment. Call it only for a segment that has itself passed its check.
    * @throws StoreError
    */
   readonly see = async (segment: Segment, { header, body }: SegmentContent): Promise<void> => {
-    // The segment is empty, or other files have stood in for it.
+    // There is nothing to compare with: the segment is empty, or is lost and its changes came from
+    // other files.
     if (body === undefined) return;
     const { clusterId, backup, firstRevision, lastRevision, previousHash } = header;
     const facts = { clusterId, backup, firstRevision, lastRevision, previousHash };
@@ -116,15 +121,16 @@ export class IndexCheck {
   }
 
   /**
-   * A file does not name its recipients. So an index is encrypted for those of the given identities
-   * that open its segment, and nobody can read it who cannot read the segment.
+   * Returns the keys for a new index. Nobody should be able to read an index who cannot read its
+   * segment, but an encrypted file does not name its recipients. So the index is encrypted for
+   * those of the user's identities that open the segment.
    */
   async #keysLike(segment: Segment): Promise<EncryptionKeys> {
     this.#identities ??= segmentDecryption(this.#store, this.#manifest, this.#options.keys).then(
       (keys) => keys?.identities ?? [],
     );
     const identities = await this.#identities;
-    // The only identity has just opened the segment.
+    // A single identity needs no trial, because the segment has just been read with it.
     const head = identities.length > 1 && (await readStored(this.#store, segment.file, HEAD_BYTES));
     const recipients: string[] = [];
     for (const identity of identities)

@@ -7,9 +7,15 @@ import type { SegmentContent } from './segment-content.js';
 import { extractFile, indexFile, SegmentIndex } from './segment-index.js';
 import type { SegmentReader } from './segment-store.js';
 
+/*
+ * Fetches and checks the index and the extract of a segment (see `segment-index.ts`). Neither is
+ * ever needed for a right answer, so callers use `isIndexLoss` to tell when to read the segment
+ * instead.
+ */
+
 /** @throws what {@link isIndexLoss} accepts; StoreError */
 export async function readIndex(reader: SegmentReader, segment: Segment): Promise<SegmentIndex> {
-  return new SegmentIndex(await reader.readBeside(segment, indexFile(segment)), segment);
+  return new SegmentIndex(await reader.readCompanion(segment, indexFile(segment)), segment);
 }
 
 /** @throws what {@link isIndexLoss} accepts; StoreError */
@@ -18,7 +24,7 @@ export async function readExtract(
   segment: Segment,
   index: SegmentIndex,
 ): Promise<SegmentContent> {
-  return index.decodeExtract(await reader.readBeside(segment, extractFile(segment)));
+  return index.decodeExtract(await reader.readCompanion(segment, extractFile(segment)));
 }
 
 /** Whether an error concerns only an index or an extract, so that its segment may be readable. */

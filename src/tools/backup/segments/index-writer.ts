@@ -9,20 +9,36 @@ import { type KeyCount, SegmentCensus } from './segment-census.js';
 import { recordsSha256, type SegmentHeader } from './segment-content.js';
 import { encodeExtract, encodeIndex, extractFile, indexFile } from './segment-index.js';
 
+/*
+ * Makes the index and the extract of a segment (see `segment-index.ts`). The backup follower calls
+ * it when a segment will not be merged again, and `backup verify --reindex` for existing stores.
+ * The work is to choose which keys go into the extract, so that both files stay within a fixed
+ * share of the segment's size.
+ */
+
 /** How much room an index and its extract may take. */
 export interface IndexLimits {
-  /** A segment with fewer bytes of records is read as fast as its index would be. */
+  /**
+   * A segment with fewer bytes of records gets no index, because it is read as fast as an index
+   * would be.
+   */
   readonly minBytes: number;
-  /** Of the segment's size in the store, for both files together. */
+  /** The fraction of the segment's stored size that both files may take together. */
   readonly share: number;
-  /** Of the segment's records, for the extract. It limits the time that compression takes. */
+  /**
+   * The fraction of the segment's uncompressed records that the extract may copy. It limits the
+   * time spent on compressing them again.
+   */
   readonly extractShare: number;
 }
 
 const LIMITS: IndexLimits = { minBytes: 128 * 1024, share: 0.12, extractShare: 0.12 };
 /** How often an extract that is too large is made again with fewer keys. */
 const MAX_EXTRACT_ATTEMPTS = 3;
-/** An index grows by its extract's hash, and compresses worse with marked keys. */
+/**
+ * How much larger an index is estimated to be with an extract than without: it gets the extract's
+ * hash, and compresses worse when some keys are marked as extracted.
+ */
 const MARKED_INDEX = { bytes: 128, factor: 1.1 };
 
 /** A published segment with its content. */
@@ -58,23 +74,27 @@ export async function publishIndex(
       encodeIndex(segment, header, census.entries(extract?.keys ?? new Set()), extract?.sha256),
       keys,
     );
-  const bare = await packIndex();
+  const withoutExtract = await packIndex();
   const room = share * segment.bytes;
-  if (bare.length > room) return false;
+  if (withoutExtract.length > room) return false;
   const limits = {
     recordBytes: extractShare * recordBytes,
-    storedBytes: room - MARKED_INDEX.factor * bare.length - MARKED_INDEX.bytes,
+    storedBytes: room - MARKED_INDEX.factor * withoutExtract.length - MARKED_INDEX.bytes,
   };
   const extract = await fittingExtract(census, limits, (records) =>
     pack(encodeExtract(header, records), keys),
   );
   // The extract comes first, so that no index names one that is not there yet.
   if (extract !== undefined) await writeStored(store, extractFile(segment), extract.file);
-  await writeStored(store, indexFile(segment), extract ? await packIndex(extract) : bare);
+  await writeStored(store, indexFile(segment), extract ? await packIndex(extract) : withoutExtract);
   return true;
 }
 
-/** Only compression tells how large an extract is, so it may take several attempts. */
+/**
+ * Returns an extract with the most wanted keys that fit into the limits, or undefined. Its stored
+ * size is known only after compression, so an extract that is too large is made again with
+ * proportionally fewer bytes.
+ */
 async function fittingExtract(
   census: SegmentCensus,
   limits: { readonly recordBytes: number; readonly storedBytes: number },
@@ -100,8 +120,9 @@ async function fittingExtract(
 }
 
 /**
- * People ask about what people have changed, and such keys change seldom. Kubernetes' events come
- * after them, and its heartbeats are never copied.
+ * Orders the keys by how likely somebody asks for their history. People ask about what people have
+ * changed, and such keys change seldom, so the keys with the fewest changes come first. Kubernetes'
+ * events come after all others. Its Leases, the heartbeats, are left out.
  */
 function mostWantedFirst(keys: readonly KeyCount[]): KeyCount[] {
   const ranked = keys.flatMap((count) => {

@@ -13,7 +13,11 @@ export interface KeyCount {
   bytes: number;
 }
 
-/** Counts the changes of each key in a segment. An index and its extract are made from it. */
+/**
+ * Counts the changes of each key in a segment, and copies those of chosen keys. `index-writer.ts`
+ * makes the segment's index and extract from the result, and `index-check.ts` compares stored ones
+ * with it.
+ */
 export class SegmentCensus {
   /** Sorted by key. */
   readonly keys: readonly KeyCount[];
@@ -44,6 +48,7 @@ export class SegmentCensus {
     this.#parts = parts;
   }
 
+  /** Returns the entries of an index whose extract has the keys `extracted`. */
   entries(extracted: ReadonlySet<KeyText>): IndexEntry[] {
     return this.keys.map(({ key, changes, deletions }) => ({
       key,
@@ -53,7 +58,10 @@ export class SegmentCensus {
     }));
   }
 
-  /** Returns the encoded records with all changes of some keys, each after its time. */
+  /**
+   * Returns the records of an extract: all changes of some keys, and the time records that date
+   * them.
+   */
   extract(keys: ReadonlySet<KeyText>): readonly Buffer[] {
     const buffer = new SegmentBuffer();
     let unwritten: TimeRecord | undefined;

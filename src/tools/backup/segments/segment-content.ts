@@ -5,6 +5,12 @@ import { isError } from '../../../base/errors.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { BackupDamage } from '../damage.js';
 
+/*
+ * The content of a segment, before it is compressed and encrypted: one line of JSON with the
+ * revisions and a SHA-256, and then binary records. A record is a row of the database, or the time
+ * of the rows after it. docs/reference/backup-stores.md describes the format.
+ */
+
 /** Version of the format. A reader refuses any other version. */
 const FORMAT = 1;
 const LINE_END = 0x0a;
@@ -35,7 +41,8 @@ export interface TimeRecord {
   /** Upper bound: the time at which the changes were received. */
   readonly millis: number;
   /**
-   * Lower bound. It is less than `millis` if no follower was watching when the changes were made.
+   * Lower bound. It is less than `millis` if no backup follower was watching when the changes were
+   * made.
    */
   readonly sinceMillis: number;
 }
@@ -123,7 +130,10 @@ export function* segmentContent(
 export interface SegmentContent {
   readonly header: SegmentHeader;
   records(): Iterable<SegmentRecord>;
-  /** The encoded records, if they come from one file. */
+  /**
+   * The encoded records. Absent if the segment is empty, or if its changes were taken from other
+   * files because it is lost.
+   */
   readonly body?: Buffer;
 }
 
@@ -165,7 +175,11 @@ function parseHeader(
   return fields as unknown as ReturnType<typeof parseHeader>;
 }
 
-/** Calls `visit` with the place of each row of the bucket `key`. Much faster than `records`. */
+/**
+ * Calls `visit` for each row of the bucket `key`. The row's key is `bytes[keyAt, valueAt)`, and its
+ * value `bytes[valueAt, end)`. This creates no object for a row, and so is much faster than
+ * `records`.
+ */
 export function visitKeyRows(
   { body, records }: Omit<SegmentContent, 'header'>,
   visit: (bytes: Buffer, keyAt: number, valueAt: number, end: number) => void,

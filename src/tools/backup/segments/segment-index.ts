@@ -9,15 +9,22 @@ import {
 } from './segment-content.js';
 
 /*
- * Two files may stand beside a segment. Its index lists the keys that change in it. Its extract has a
- * copy of all changes of some of these keys, with their times. Both are framed, compressed and
- * encrypted like the segment. docs/reference/backup-stores.md has the details.
+ * The formats of the two files that let a reader skip a segment, which is mostly heartbeats:
+ * - The *index* lists the keys that change in the segment, with their numbers of changes.
+ * - The *extract* has a copy of all changes of some of these keys, with their times. It holds the
+ *   keys that change seldom, which are those that people ask about.
+ *
+ * Both are framed, compressed and encrypted like the segment, and can be made again from it.
+ * docs/reference/backup-stores.md has the details.
  */
 
 /** Versions of the formats. They differ from a segment's, so neither is ever taken for one. */
 const INDEX_FORMAT = 'index 1';
 const EXTRACT_FORMAT = 'extract 1';
-/** An entry begins with the key's length, changes and deletions (4 bytes each), and one of flags. */
+/**
+ * The offsets within an entry: the key's length, its changes and its deletions (4 bytes each), one
+ * byte of flags, and the key.
+ */
 const Field = { keyLength: 0, changes: 4, deletions: 8, flags: 12, key: 13 } as const;
 const IS_EXTRACTED = 1;
 
@@ -27,16 +34,16 @@ export interface IndexEntry {
   /** The number of its puts and deletions. */
   readonly changes: number;
   readonly deletions: number;
-  /** Whether the extract has all of them. */
+  /** Whether the extract has all changes of this key. Otherwise it has none. */
   readonly isExtracted: boolean;
 }
 
 /** The first line of an index. */
 interface IndexHeader extends SegmentHeader {
-  /** The name and the stored size of the segment that it was made from. */
+  /** The name and the stored size of the segment that the index was made from. */
   readonly segment: string;
   readonly segment_bytes: number;
-  /** Of the records of the extract, if there is one. */
+  /** The SHA-256 of the extract's records, if there is an extract. */
   readonly extract_sha256?: string | undefined;
 }
 
@@ -87,7 +94,10 @@ export function encodeIndex(
   return segmentContent(facts, [body], INDEX_FORMAT);
 }
 
-/** The keys that change in a segment. They stay encoded, because a reader holds many indexes. */
+/**
+ * An index that has been read. Its entries stay encoded and are searched in place, because a reader
+ * holds hundreds of indexes.
+ */
 export class SegmentIndex {
   readonly header: IndexHeader;
   readonly #body: Buffer;

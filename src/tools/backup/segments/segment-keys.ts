@@ -61,7 +61,8 @@ export async function segmentDecryption(
 ): Promise<DecryptionKeys | undefined> {
   if (keys?.passphrase === undefined) return keys;
   const files = keyFiles(await store.list(), name);
-  // An earlier release may have extended the backup for a recipient, so identities are tried.
+  // The key file is missing. That is damage only if the user has given no identity either: an
+  // earlier release may have encrypted the segments of such a backup for a recipient.
   if (files.length === 0 && key_kind === 'passphrase' && keys.identities.length === 0) {
     throw new BackupDamage(`the file with its key, ${name}.*${KEY_SUFFIX}, is missing`);
   }

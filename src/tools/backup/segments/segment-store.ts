@@ -29,14 +29,26 @@ import {
 } from './segment-content.js';
 import { segmentDecryption } from './segment-keys.js';
 
+/*
+ * Moves single segments into and out of a store: compresses, encrypts and publishes one, and
+ * fetches, unpacks and checks one. A reader may meet a file that the backup follower has merged
+ * into a larger one since the listing, so it can take the same changes from other files.
+ */
+
 /** Limits of what is fetched ahead: the number of files, and their size in the store. */
 const AHEAD_FILES = 32;
 const AHEAD_BYTES = 16 * 1024 * 1024;
-/** For a smaller file, another thread costs more than it saves. */
+/**
+ * A smaller file is decompressed on the main thread, because handing it to another costs more than
+ * it saves.
+ */
 const SMALL_BYTES = 32 * 1024;
-/** Room for the content of a file. What fits is decompressed in one step, and not copied again. */
+/**
+ * The size of zlib's output buffer: this many times the file's size, up to a limit. Content that
+ * fits is decompressed in one step, and not copied again.
+ */
 const ROOM = { factor: 16, bytes: 9 * 1024 * 1024 };
-/** Number of files that are tried in vain in place of one. */
+/** The search for files that replace a lost one ends after this many unreadable ones. */
 const MAX_REPLACEMENTS = 8;
 
 /**
@@ -65,7 +77,9 @@ export async function publishSegment(
     await file.publish();
     return { ...facts, file: name, bytes };
   } catch (error) {
-    // The hash would not be that of the stored file.
+    // A failed call may have stored the file all the same, or an earlier attempt has. The listing
+    // then shows it, and it is used. A caller that wants the hash gets the error, because the
+    // stored file may have other bytes than those hashed here.
     if (hash !== undefined) throw error;
     return { ...facts, file: name, bytes: (await listedInstead(store, name, error)).bytes };
   } finally {
@@ -82,7 +96,10 @@ export class SegmentReader {
   readonly #keys: DecryptionKeys | undefined;
   readonly #fetchFile: (name: string) => Promise<Buffer>;
   #segmentKeys: Promise<DecryptionKeys | undefined> | undefined;
-  /** The file that has last replaced another. It probably replaces the next ones too. */
+  /**
+   * The file that has last supplied the changes of a lost one. A merged file replaces many small
+   * ones, so it probably has the next ones too.
+   */
   #replacement: { readonly segment: Segment; readonly content: SegmentContent } | undefined;
   #replacing: Promise<unknown> = Promise.resolve();
 
@@ -108,16 +125,17 @@ export class SegmentReader {
     return this.#contentOf(segment, this.#fetch(segment));
   }
 
-  /** Like {@link read}, but no other file stands in. */
+  /** Checks one file as {@link read} does, but fails if that very file is damaged or missing. */
   async check(segment: Segment): Promise<void> {
     await this.#decode(segment, this.#fetch(segment));
   }
 
   /**
-   * Returns the content of another file that is packed and encrypted like a segment.
+   * Returns the content of a segment's index or extract, which are packed and encrypted like the
+   * segment.
    * @throws BackupDamage, BackupKeyError, StoreError, or an error of zlib
    */
-  async readBeside(segment: Segment, file: string): Promise<Buffer> {
+  async readCompanion(segment: Segment, file: string): Promise<Buffer> {
     return this.#unpack(await this.#fetchFile(file), segment);
   }
 
@@ -143,7 +161,10 @@ export class SegmentReader {
     }
   }
 
-  /** An empty segment has nothing but its name, and a follower replaces it at any time. */
+  /**
+   * An empty segment is not fetched: its name tells all, and the backup follower may have replaced
+   * it already.
+   */
   async #fetch(segment: Segment): Promise<Buffer> {
     return isEmptySegment(segment) ? EMPTY_BYTES : this.#fetchFile(segment.file);
   }
@@ -157,7 +178,7 @@ export class SegmentReader {
       this.#replacing = Promise.allSettled([replacing]);
       const content = await replacing;
       if (content === undefined) throw error;
-      // A file that is missing was merged meanwhile.
+      // A missing file is no damage, because it was merged since the listing.
       if (error instanceof SegmentDamage && !isFileRefusal(error.cause))
         this.replacedDamage ??= error;
       return content;
@@ -202,6 +223,7 @@ export class SegmentReader {
   async #fromOthers(lost: Segment): Promise<SegmentContent | undefined> {
     const failed = new Set([lost.file]);
     const start = { revision: lost.firstRevision - 1, hash: undefined };
+    // Returns consecutive files that together have all revisions of the lost one, or none.
     const coverOf = (all: readonly Segment[]): readonly Segment[] => {
       const usable = all.filter(({ backup, file }) => backup === lost.backup && !failed.has(file));
       const { segments } = longestRun(start, Number.POSITIVE_INFINITY, usable);
@@ -235,7 +257,10 @@ export class SegmentReader {
   }
 }
 
-/** A store does not hand out a segment, which may be sound. */
+/**
+ * The store refuses to hand out a segment, for example an archived one. The file itself may be
+ * sound.
+ */
 export class SegmentRefusal extends StoreError {
   readonly segment: Segment;
 

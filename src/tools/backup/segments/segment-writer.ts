@@ -10,7 +10,10 @@ import { checksumFile, isEmptySegment, type Segment } from './segment.js';
 import { type SegmentHeader, segmentContent } from './segment-content.js';
 import { publishSegment } from './segment-store.js';
 
-/** This many files of one level are merged into one of the next. */
+/**
+ * This many files of one level are merged into one file of the next level. A new segment has level
+ * 0.
+ */
 const MERGED_FILES = 16;
 /** Limit of the uncompressed size of a merged file, and so of the records that stay in memory. */
 const MERGED_BYTES = 8 * 1024 * 1024;
@@ -20,7 +23,10 @@ interface SegmentWriterOptions {
   readonly manifest: Pick<Manifest, 'name' | 'clusterId'>;
   /** See segmentEncryption. */
   readonly keys: EncryptionKeys | undefined;
-  /** The last segment of the backup, if it is empty. The next one replaces it. */
+  /**
+   * The last stored segment of the backup, if it is empty. It only records a time, so it is removed
+   * when the next segment is published.
+   */
   readonly idleFile?: string | undefined;
   /** Gets failures that leave needless files, but lose nothing. */
   readonly onUntidy: (error: StoreError) => void;
@@ -28,7 +34,7 @@ interface SegmentWriterOptions {
   readonly onUnindexed?: ((error: StoreError) => void) | undefined;
 }
 
-/** A published segment with its records. */
+/** A published segment whose records are still held in memory, for merging and for its index. */
 interface HeldSegment {
   readonly segment: Segment;
   readonly previousHash: number | undefined;
@@ -40,8 +46,13 @@ interface HeldSegment {
 }
 
 /**
- * Publishes the segments of a backup, and replaces small ones with larger ones. It keeps their
- * records in memory for that, because it may have no key to read them.
+ * Publishes the segments of a backup for the backup follower, and merges small ones into larger
+ * ones.
+ *
+ * The backup follower publishes a small file every few seconds, which would make thousands a day.
+ * So 16 small files are merged into one, 16 of those into a larger one, and so on up to 8 MiB of
+ * records. A file that will not be merged again gets an index. The records stay in memory until
+ * then, because the backup follower may have only the public key, and so cannot read its own files.
  */
 export class SegmentWriter {
   readonly #options: SegmentWriterOptions;
@@ -63,7 +74,8 @@ export class SegmentWriter {
   async publish(open: OpenSegment, previousHash: number | undefined): Promise<Segment> {
     const { store, manifest } = this.#options;
     const { start, end, untilMillis, isBehind, untimed, buffer } = open;
-    // The marks come first, so that no listing promises these times.
+    // The marks of periods without times are written first. Otherwise a listing between the two
+    // writes would show the segment, and promise a restore to any time in it.
     for (const period of untimed) {
       await writeMark(store, { backup: manifest.name, kind: 'untimed', ...period });
     }
@@ -74,8 +86,12 @@ export class SegmentWriter {
   }
 
   /**
-   * Merges and removes files from before the newest segment. That one always stays, so a listing
-   * that runs meanwhile shows a gap, and not an earlier end. Returns how many bytes are saved.
+   * Merges and removes files from before the newest segment, and returns how many bytes of the
+   * store that has saved.
+   *
+   * The newest segment is never merged. A listing that runs meanwhile may miss both a merged file
+   * and the files that it replaces. With the newest segment in place, its reader sees a gap and
+   * lists again. Without it, the reader would take the history to end earlier.
    */
   async tidy(): Promise<number> {
     const [newest, idle] = [this.#newest, this.#idleFile];
@@ -89,14 +105,21 @@ export class SegmentWriter {
     const merging = this.#mergeable.splice(isFull ? 0 : this.#firstToMerge());
     const merged = merging.length > 1 ? await this.#merge(merging) : undefined;
     if (merged !== undefined && !isFull) this.#mergeable.push(merged);
+    // After a refused merge the files before it stay too, because only neighbours can be merged.
     else if (merging.length > 0) this.#mergeable = [];
-    // The copy frees the unused rest of the buffer.
-    if (bytes <= MERGED_BYTES)
-      this.#mergeable.push({ ...newest, parts: [Buffer.concat(newest.parts)] });
-    else await this.#index(newest);
-    const final = isFull ? (merged ?? (merging.length === 1 ? merging[0] : undefined)) : undefined;
-    if (final !== undefined) await this.#index(final);
+    await this.#holdOrIndex(newest);
+    if (isFull) {
+      const finished = merging.length === 1 ? merging[0] : merged;
+      if (finished !== undefined) await this.#index(finished);
+    }
     return merged ? sumOf(merging.map((each) => each.segment)) - merged.segment.bytes : 0;
+  }
+
+  /** Keeps a new segment for a later merge. One that is too large for that gets its index at once. */
+  async #holdOrIndex(newest: HeldSegment): Promise<void> {
+    if (newest.bytes > MERGED_BYTES) await this.#index(newest);
+    // The copy has the exact size, so the unused rest of the last buffer is freed.
+    else this.#mergeable.push({ ...newest, parts: [Buffer.concat(newest.parts)] });
   }
 
   /** Call it after the last segment. Writes the indexes of those that were still to be merged. */
@@ -121,7 +144,11 @@ export class SegmentWriter {
     }
   }
 
-  /** A full level is merged, together with the higher ones that this would fill. */
+  /**
+   * Returns the position from which the held segments are merged now; their number if no merge is
+   * due. Sixteen files of level 0 are due. If their result would be the sixteenth of level 1, those
+   * fifteen are merged in the same step, and so on upwards.
+   */
   #firstToMerge(): number {
     let first = this.#mergeable.length;
     for (let level = 0, count = MERGED_FILES; ; level++, count = MERGED_FILES - 1) {
@@ -140,6 +167,8 @@ export class SegmentWriter {
     const segment = await this.#write(facts, previousHash, parts, hash).catch(this.#report);
     if (segment === undefined) return undefined;
     const areRemoved = await this.#remove(held.map((each) => each.segment.file));
+    // The store now has these changes twice, and a later prune may remove the small files. It has
+    // no key to check the merged file first, so it gets a checksum.
     if (!areRemoved && segment.isEncrypted) {
       const checksum = checksumFile(segment, hash.digest('hex'));
       await writeStored(this.#options.store, checksum).catch(this.#report);
@@ -147,7 +176,10 @@ export class SegmentWriter {
     return { segment, previousHash, parts, bytes: sumOf(held), level: level + 1 };
   }
 
-  /** Returns true if all are gone. A store that refuses the first is not asked for the others. */
+  /**
+   * Removes files, and returns true if all are gone. The first is removed alone, so that a store
+   * that forbids deletions gets one request and not hundreds.
+   */
   #remove(files: readonly string[]): Promise<boolean | undefined> {
     const remove = (some: readonly string[]) =>
       mapInParallel(some, PARALLEL_REQUESTS, (file) => this.#options.store.remove(file));

@@ -1,5 +1,11 @@
 import type { StoredFile } from '../store.js';
 
+/*
+ * A *segment* is a file of changes that the backup follower stores after a full backup. This file
+ * has what the segment's name tells, so that a listing of the store shows the whole history without
+ * any key. `segment-content.ts` has what is inside.
+ */
+
 /** A place in the history of a cluster. */
 export interface Position {
   /** All changes up to this revision are included. */
@@ -23,8 +29,9 @@ export interface Segment {
   /** The history is complete up to this time, in milliseconds since the Unix epoch. */
   readonly untilMillis: number;
   /**
-   * Whether the segment was written while older changes were still being fetched. If so,
-   * `untilMillis` is the same as in the previous segment.
+   * Whether the backup follower was still catching up with the cluster when it wrote the segment.
+   * It then cannot say up to which time the history is complete, so `untilMillis` is the same as in
+   * the previous segment.
    */
   readonly isBehind: boolean;
   readonly isEncrypted: boolean;
@@ -76,7 +83,10 @@ export function parseSegment({ name, bytes }: StoredFile): Segment | undefined {
   };
 }
 
-/** Returns the name of an empty file with which an encrypted segment is checked without its key. */
+/**
+ * Returns the name of an empty file that records the SHA-256 of an encrypted segment, so that the
+ * segment can be checked without its key.
+ */
 export function checksumFile({ file }: Segment, sha256: string): string {
   return `${file}.${sha256}.sha256`;
 }
@@ -86,10 +96,12 @@ export function checkedFile(name: string): string | undefined {
   return /^(.+\.log\.gz\.age)\.[0-9a-f]{64}\.sha256$/.exec(name)?.[1];
 }
 
+/** Parses a time in a file's name, which has hyphens in place of colons. */
 export function millisOfName(time: string): number {
   return Date.parse(time.replace(/T(\d\d)-(\d\d)-/, 'T$1:$2:'));
 }
 
+/** An empty segment records that the cluster had no change until its time. */
 export function isEmptySegment({ firstRevision, end }: Segment): boolean {
   return end.revision < firstRevision;
 }

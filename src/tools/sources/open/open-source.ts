@@ -19,9 +19,14 @@ import { ALL_KEYS, type KeySource } from '../source.js';
 import { needsUnpacking, requireNoBackups } from './source-kind.js';
 
 /*
- * Everything that is read is opened here. An endpoint, a data directory, a log or a plain database
- * file is read where it is. Everything else is first unpacked into a snapshot, except for
- * backups that are read as a history. The code for each kind is loaded when it is needed.
+ * Opens whatever a user names as a source. There are three ways:
+ * - An endpoint, a data directory, a log or a plain database file is read where it is.
+ * - Several locations, a cluster with its backups, or a store whose changes are wanted become the
+ *   *places* of a joined history (`history/`), which reads only the files that it needs.
+ * - Everything else, such as a compressed snapshot or one state of a store, is first unpacked into
+ *   a temporary snapshot.
+ *
+ * The code for each kind is loaded when it is needed, to keep the start of a command fast.
  */
 
 /** A cluster with a client that the caller closes. */
@@ -50,7 +55,11 @@ export interface ClusterPast {
 export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
   /** The state to take from a directory or bucket of backups. Default: the latest. */
   readonly state?: RecoveryTarget | undefined;
-  /** Whether the caller reads `state.revision` by itself, so that any source may have it. */
+  /**
+   * Whether the caller passes `state.revision` to its own reads. Any source may then be opened with
+   * a revision. Otherwise only a store of backups may, because only that is rebuilt at the
+   * revision.
+   */
   readonly readsRevisions?: boolean | undefined;
   /** The directory of the log, if the location is a data directory without it. */
   readonly walDirectory?: string | undefined;
@@ -177,7 +186,10 @@ class OpenedSource implements Source {
   #unpacked: string | undefined;
   #temporary: Promise<TemporaryDirectory> | undefined;
   #kept: TemporaryDirectory | undefined;
-  /** Whether the location is one of the places of a history, and so is not opened by itself. */
+  /**
+   * Whether the location is read in place, as a part of a joined history. It is then unpacked only
+   * if {@link path} is called.
+   */
   #isPlace = false;
   /** The backups at the location, if they have been listed. */
   #backups: readonly BackupTarget[] | undefined;
@@ -252,13 +264,15 @@ class OpenedSource implements Source {
       '../../../base/platform/files/temporary-directory.js'
     );
     return temporaryDirectory(basename(keptPrefix), dirname(keptPrefix)).catch((error: unknown) => {
-      // The caller writes there too, and reports the refusal in its own words.
+      // The caller is going to write into the same directory, and then reports the same error with
+      // its own path.
       if (isSystemError(error)) return undefined;
       throw error;
     });
   }
 
-  async #tellLag(path: string): Promise<void> {
+  /** Warns if a member's database lacks changes that its log has. */
+  async #warnOfLag(path: string): Promise<void> {
     const { onNotice } = this.#request;
     if (onNotice === undefined || this.#unpacked !== undefined) return;
     const { lagWarning } = await import('../../replay/examination/later-changes.js');
@@ -293,6 +307,7 @@ class OpenedSource implements Source {
     return keys === undefined ? this.#ownKeys(options) : this.#keep(keys);
   }
 
+  /** Returns the places to join: those that the user has named, and then those of the context. */
   #places(options: KeysOptions): Place[] {
     const { others = [], walDirectory } = this.#request;
     const past = this.#client && this.#request.past;
@@ -339,7 +354,8 @@ class OpenedSource implements Source {
       );
     }
     const log = (await nodeFs.stat(location))?.isDirectory ? walDirectory : undefined;
-    // That a database is behind its log does not matter beside the cluster itself.
+    // Beside the running cluster, a warning that a database lags behind its log is needless: the
+    // cluster has the newer changes.
     const onNotice = this.#client === undefined ? shared.onNotice : undefined;
     const source = await openSource({
       ...shared,
@@ -356,6 +372,7 @@ class OpenedSource implements Source {
     }
   }
 
+  /** Opens the keys of the location alone, without any other place. */
   async #ownKeys(options: KeysOptions): Promise<KeySource> {
     const { name = this.name, scope, checksHash = true } = options;
     if (this.#client !== undefined) {
@@ -369,7 +386,7 @@ class OpenedSource implements Source {
     const { walDirectory, state } = this.#request;
     const temporary = await this.temporaryDirectory();
     const path = await this.path();
-    await this.#tellLag(path);
+    await this.#warnOfLag(path);
     const storedTimes = this.#storedTimes();
     const request = { ...options, fs: nodeFs, path, name, temporary, checksHash, storedTimes };
     const original = path === this.#unpacked ? this.name : undefined;
@@ -377,6 +394,10 @@ class OpenedSource implements Source {
     return this.#keep(await openFiles({ ...request, original, walDirectory, revision }));
   }
 
+  /**
+   * If the snapshot came from a store, returns a function that reads the times of its revisions
+   * there.
+   */
   #storedTimes(): DatabaseSourceOptions['storedTimes'] {
     const { location } = this.#request;
     const isStored = typeof location !== 'string' && 'unpack' in location;

@@ -12,6 +12,11 @@ import { indexFilesOf, storedExtents } from '../history/stored-extents.js';
 import type { KeySource, SourceRange, TimesRequest } from '../source.js';
 import { storeShortfalls } from './store-shortfalls.js';
 
+/*
+ * Opens the places of a joined history, and returns their extents (see `history/extent.ts`). A
+ * store has one or two for each backup. Any other source is a single extent.
+ */
+
 interface StoreRequest extends Omit<StoreAccess, 'store'> {
   readonly location: string;
   readonly scope: SourceRange;
@@ -19,7 +24,10 @@ interface StoreRequest extends Omit<StoreAccess, 'store'> {
   readonly clusterId?: bigint | undefined;
   /** The last revision that will be read, if the caller has chosen one. */
   readonly revision?: number | undefined;
-  /** The history ends at this time, and may so be one from before a restore. */
+  /**
+   * Lets the history end at this time. If the cluster was restored later, this chooses the history
+   * from before the restore.
+   */
   readonly timeMillis?: number | undefined;
 }
 
@@ -61,7 +69,11 @@ export async function extentsOfStore(
   return { ...group, extents, shortfalls };
 }
 
-/** Leaves out each backup for another key whose revisions the other backups have, too. */
+/**
+ * Leaves out each backup that is encrypted for a key that the user has not given, if readable
+ * backups have all its revisions too. Any other such backup stays, so that reading it fails with a
+ * clear error and does not look like a gap.
+ */
 async function withoutOtherKeys(
   chains: readonly Chain[],
   trial: KeyTrial,
@@ -114,7 +126,8 @@ export async function timesOfBackup(
   if (store === undefined || last === undefined) return undefined;
   const group = storedExtents(lineageOf(chains, last), { ...access, store }, scope);
   try {
-    // What follows comes from Kubernetes' Leases, which the unpacked state has too.
+    // Only the first evidence is taken. The rest comes from Kubernetes' Leases, which the caller
+    // finds in the unpacked state too.
     for await (const evidence of group.times({ listed: {}, ...request })) return evidence;
     return undefined;
   } finally {

@@ -10,7 +10,15 @@ import { isLatest, type RecoveryTarget } from '../../backup/recovery-target.js';
 import { DatabaseNotFoundError, databasePath } from '../../files/database/database.js';
 import { isEndpoint } from '../endpoint-text.js';
 
-/** @throws ToolError if a state is chosen, which only backups have */
+/*
+ * Tells backups and packed files, which must be unpacked, from the sources that are read where they
+ * are.
+ */
+
+/**
+ * Checks the flags for a source that is no store of backups.
+ * @throws ToolError if a revision or time is chosen, because only a store can be opened at one
+ */
 export function requireNoBackups(name: string, state: RecoveryTarget): void {
   if (isLatest(state)) return;
   const flag = state.revision === undefined ? '--time' : '--rev';

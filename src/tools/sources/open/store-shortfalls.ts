@@ -6,8 +6,12 @@ import { millisOfName } from '../../backup/segments/segment.js';
 import type { Shortfall } from '../completeness.js';
 
 /**
- * Says what a store has of a history, but cannot offer. A loss after the last usable backup makes
- * the latest state stale, unless the caller has chosen a state before it.
+ * Returns the reasons for which answers from a store may be incomplete: backups with an unusable
+ * manifest, missing files of changes, and changes whose backup is gone.
+ *
+ * A loss *after* the last usable backup is graver than one before it, because the store's latest
+ * state is then silently an older one (`stale-end`). That does not matter if the caller has chosen
+ * a state before the loss.
  * @param targets all backups of the store, oldest first
  * @param last the last usable backup of the history
  */

@@ -7,7 +7,15 @@ import type { KeySource } from '../source.js';
 import { backupsAt, openSource, type SourceOptions, unpacking } from './open-source.js';
 import { needsUnpacking } from './source-kind.js';
 
-/** Each must be unpacked, so a mistyped name must not visit all backups of a year. */
+/*
+ * Questions about the backups at a location that need more than one opened state: the older
+ * backups, for a search that goes back in time, and what the manifests say.
+ */
+
+/**
+ * Maximum number of older backups in a search. Each must be unpacked, so the search for a mistyped
+ * name must not visit all backups of a year.
+ */
 const MAX_OLDER_BACKUPS = 30;
 
 /**
@@ -58,8 +66,8 @@ export async function hasManifests(location: string): Promise<boolean> {
 }
 
 /**
- * Returns the revision of the latest full backup at a location. Later ones come from stored changes.
- * Infinite if the location has no manifests.
+ * Returns the revision of the latest full backup at a location. Any later revision of that store
+ * comes from its stored changes. Returns infinity if the location has no manifests.
  * @throws ToolError
  */
 export async function lastBackupRevision(location: string): Promise<number> {
