@@ -11,12 +11,17 @@ export interface WantedKeys extends RangeBounds {
   readonly keyFilter?: ((key: Buffer) => boolean) | undefined;
 }
 
-/** The least that has all changes of some keys in a segment. */
+/**
+ * The smallest file that has all changes of some keys in a segment. It is `nothing` if the keys do
+ * not change there.
+ */
 type Needed = 'nothing' | 'extract' | 'segment';
 
 /**
- * Says what must be read of one segment. While its index is unread, and if the index or the extract
- * turns out to be lost, that is the whole segment.
+ * The index of one file of stored changes (a segment), as `chain-rows.ts` uses it. It fetches the
+ * index, and then says what must be read for some keys: nothing, the extract, or the whole segment.
+ * While the index is unread, and if it or the extract turns out to be missing or damaged, the
+ * answer is the whole segment. So an index can save time, but cannot change a result.
  */
 export class BlockIndex {
   /** Whether {@link read} has ended, with or without an index. */
@@ -36,12 +41,16 @@ export class BlockIndex {
     this.#previousHash = isAdjacent ? previous.end.hash : undefined;
   }
 
-  /** The result need not be awaited: a later call returns it again. */
+  /**
+   * Fetches the index, once. A caller that only reads ahead need not await the result, because a
+   * later call returns the same promise.
+   */
   read(): Promise<void> {
     if (this.reading !== undefined) return this.reading;
     this.reading = unlessLost(readIndex(this.#reader, this.#segment)).then((index) => {
       const expected = this.#previousHash;
-      // A segment that does not continue the one before is reported when it is read itself.
+      // The index records which revision its segment continues. If that is not the end of the file
+      // before, the index is ignored. The segment is then read itself, which reports the mismatch.
       const fits = expected === undefined || expected === (index?.header.previousHash ?? expected);
       this.#index = fits ? index : undefined;
       this.isRead = true;
@@ -50,7 +59,10 @@ export class BlockIndex {
     return this.reading;
   }
 
-  /** Yields none while the index is unread, and if it is lost. */
+  /**
+   * Yields the entries of a range of keys. Yields none while the index is unread, and if it is
+   * lost.
+   */
   *entriesIn(keys: RangeBounds): Generator<IndexEntry> {
     for (const entry of this.#index?.entriesFrom(keys.start) ?? []) {
       if (!isWithin(entry.key, keys)) return;
@@ -58,7 +70,7 @@ export class BlockIndex {
     }
   }
 
-  /** Undefined until it has been read, and if it is lost. */
+  /** The index; undefined until it has been read, and if it is lost. */
   get content(): SegmentIndex | undefined {
     return this.#index;
   }
@@ -80,7 +92,10 @@ export class BlockIndex {
     return entry === undefined ? 'nothing' : this.#placeOf(entry);
   }
 
-  /** Returns undefined if the extract is lost. */
+  /**
+   * Fetches the extract. Returns undefined if it is lost, and from then on its keys need the whole
+   * segment.
+   */
   async extract(): Promise<SegmentContent | undefined> {
     const index = this.#index;
     const content = index && (await unlessLost(readExtract(this.#reader, this.#segment, index)));
@@ -93,7 +108,10 @@ export class BlockIndex {
   }
 }
 
-/** The segment has all that these files have, so their loss only costs time. */
+/**
+ * Turns the failure to read an index or an extract into undefined. The segment has all that these
+ * files have, so their loss only costs time.
+ */
 function unlessLost<T>(reading: Promise<T>): Promise<T | undefined> {
   return reading.catch((error: unknown) => {
     if (isIndexLoss(error)) return undefined;

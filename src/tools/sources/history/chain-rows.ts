@@ -34,9 +34,27 @@ import { KeySearch } from './key-search.js';
 import type { ReadAhead } from './read-ahead.js';
 import { RowFile } from './row-file.js';
 
-/** A block ends with the file that reaches one of these limits. */
+/*
+ * Fetches as little as possible of one full backup and its stored changes to answer a read.
+ *
+ * The files are grouped into *blocks*, each of which is fetched as a whole or not at all. What is
+ * read goes into a `RowFile`. There are four ways to read a block, from the cheapest to the
+ * dearest:
+ * - Its *extract* is loaded, if the index says that this has all changes of the wanted keys.
+ * - It is *searched*: only the last rows of a fixed set of keys are kept, to find earlier values.
+ * - It is *skimmed*: only the last row of each key is kept, which is enough for a later state.
+ * - It is *loaded*: all rows are kept, with their times.
+ *
+ * Each of these runs at most once for a block. The promise is kept in the block, so that concurrent
+ * reads share it.
+ */
+
+/**
+ * Small files without an index are grouped into one block, up to the file that reaches one of these
+ * limits.
+ */
 const BLOCK = { files: 32, revisions: 2000 };
-/** A key that is in none of this many blocks is also looked for in the full backup. */
+/** After a key was not found in this many blocks, the search starts to fetch further ones ahead. */
 const NEAR_BLOCKS = 2;
 /** Indexes and extracts are small, so those of this many blocks are fetched at the same time. */
 const AHEAD_INDEXES = 32;
@@ -52,30 +70,42 @@ export interface StoreAccess extends UnpackSettings {
   readonly temporaryDirectory: () => Promise<string>;
 }
 
-/** Changes that are added to the file of rows together. */
+/** The rows that have been loaded from one block, or from its extract. */
 export interface Changes {
-  /** Their rows, in order. Each run excludes its end. */
+  /**
+   * The numbers of the rows in the `RowFile`, in the order of their revisions. Each run excludes
+   * its end. There may be several, because blocks that load at the same time add their rows in
+   * turn.
+   */
   readonly runs: [start: number, end: number][];
-  /** For each receipt of stored changes: its last revision, and both bounds of its time. */
+  /**
+   * When the backup follower received the changes. There are three numbers for each run of
+   * revisions with one time: its last revision, and the lower and the upper bound of the time.
+   */
   readonly receipts: number[];
   loading?: Promise<void>;
   isLoaded?: boolean;
 }
 
-/** What is read at once: the full backup, a file of stored changes with an index, or some without. */
+/**
+ * What is fetched as a whole: the full backup, one file of changes with an index, or several small
+ * files without.
+ */
 export interface Block extends RevisionSpan, Changes {
   /** Empty for the full backup. */
   readonly segments: readonly Segment[];
-  /** The file before its first one. */
+  /** The file of changes before this block, which its first file must continue. */
   readonly previous?: Segment | undefined;
   readonly index?: BlockIndex | undefined;
   /** The changes of the keys that the index marks as extracted. */
   readonly extract: Changes;
   searching?: Promise<void>;
-  /** Whether its last row of each searched key is known. */
+  /**
+   * Whether the block has been searched, so that its last row of each key of the search is known.
+   */
   isSearched?: boolean;
   skimming?: Promise<void>;
-  /** Whether its last row of every key is known. */
+  /** Whether the block has been skimmed, so that its last row of every key is known. */
   isSkimmed?: boolean;
 }
 
@@ -92,9 +122,13 @@ export class ChainRows {
   readonly #reader: SegmentReader;
   readonly #clocks: LeaseClocks;
   readonly #closing = new AbortController();
-  /** For the keys that were known when the first earlier value was needed. They are asked for next. */
+  /**
+   * The keys that a search looks for. A history asks for the earlier value of one changed key after
+   * another, so the first search also looks for all other keys that have been seen so far. One pass
+   * then serves them all.
+   */
   #search: KeySearch | undefined;
-  /** The full backup, until all its rows are read. */
+  /** The unpacked full backup. It stays open until all its rows are loaded. */
   #database: Promise<BboltFile> | undefined;
 
   constructor(chain: Chain, scope: RangeBounds, access: StoreAccess, readAhead: ReadAhead) {
@@ -111,7 +145,10 @@ export class ChainRows {
     this.#clocks = new LeaseClocks(access.decoding);
   }
 
-  /** The result need not be awaited: a later call returns it again. */
+  /**
+   * Loads all rows of a block, once. A caller that only reads ahead need not await the result,
+   * because a later call returns the same promise.
+   */
   load(block: Block): Promise<void> {
     if (block.loading !== undefined) return block.loading;
     const reading = block === this.blocks[0] ? this.#readBackup(block) : this.#readChanges(block);
@@ -122,9 +159,13 @@ export class ChainRows {
     return block.loading;
   }
 
-  /** Yields some blocks in order, each with loaded changes that include those of the wanted keys. */
+  /**
+   * Yields some blocks in order. With each come loaded changes that include all those of the wanted
+   * keys: none, those of its extract, or the block itself. The next block is fetched while the
+   * caller works on one.
+   */
   async *changesOf(blocks: readonly Block[], wanted: WantedKeys): AsyncGenerator<[Block, Changes]> {
-    const choose = this.#chooser(blocks, () => wanted);
+    const choose = this.#partsAhead(blocks, () => wanted);
     for (const [at, block] of blocks.entries()) {
       const changes = await choose(at);
       if (changes === block) void this.load(block);
@@ -139,19 +180,21 @@ export class ChainRows {
     await mapInParallel(blocks, AHEAD_INDEXES, async ({ index }) => index?.read());
   }
 
-  /** Reads all that some keys depend on at a revision. */
+  /** Reads all rows that are needed to list a range of keys as it was at a revision. */
   async loadUpTo(revision: number, keys: RangeBounds): Promise<void> {
     const [backup, ...later] = this.blocks;
     const unpacking = this.load(backup);
-    const unread = later.filter((block) => lacks(block, revision));
+    const unread = later.filter((block) => mayHaveUnreadRow(block, revision));
     await this.readIndexes(unread);
-    // Only the last row of a key counts, so a block is not read for a key that a later one has.
+    // Only the last row of a key counts, so a block is not fetched for a key that changes again in
+    // a later one. `lastEnds` has, for each key, the last revision of the last block that changes
+    // it.
     const lastEnds = new Map<KeyText, number>();
     for (const { index, to } of unread.length > 0 ? later : []) {
       for (const { key } of index && to <= revision ? index.entriesIn(keys) : [])
         lastEnds.set(key, to);
     }
-    const choose = this.#chooser(unread, ({ to }) => ({
+    const choose = this.#partsAhead(unread, ({ to }) => ({
       ...keys,
       keyFilter: (key) => (lastEnds.get(keyText(key)) ?? 0) <= to,
     }));
@@ -162,27 +205,31 @@ export class ChainRows {
     await unpacking;
   }
 
-  /** Returns a key as it was at a revision. Reads backwards until the answer is certain. */
+  /**
+   * Returns a key as it was at a revision. It reads one block after another, going backwards from that
+   * revision, until no unread block can have a newer row of the key.
+   */
   async keyAt(key: KeyText, revision: number): Promise<KeyValue | undefined> {
     const { file, blocks } = this;
     const mayHaveRow = (block: Block): boolean =>
-      lacks(block, revision, this.#search?.has(key)) && !isSettledByIndex(block, key);
-    for (let tries = 0; ; ) {
+      mayHaveUnreadRow(block, revision, this.#search?.has(key)) && !isSettledByIndex(block, key);
+    for (let blocksRead = 0; ; ) {
       const unread = blocks.findLast(mayHaveRow);
       const { last, next } = file.around(key, revision);
       const found = last === undefined ? undefined : await file.read(last);
       const keyValue = found?.isDelete ? undefined : found?.keyValue;
       if (unread === undefined || (found?.keyValue.modRevision ?? 0) > unread.to) return keyValue;
-      // Versions that follow each other have no change between them.
+
+      // The first known row after the revision may settle the question, or say where to look.
       const later = next === undefined ? undefined : (await file.read(next)).keyValue;
       if (later?.createRevision === revision + 1) return undefined;
-      const isSameLife = keyValue && later?.createRevision === keyValue.createRevision;
-      if (isSameLife && later?.version === keyValue.version + 1) return keyValue;
-      // The second version of a key tells where the first one is.
+      if (isNextVersion(keyValue, later)) return keyValue;
       const created = later && later.createRevision <= revision ? later.createRevision : 0;
       const origin = blocks.find(({ to }) => created <= to) ?? unread;
+      // Before version 2 comes version 1, which is in the block of the key's creation.
       const isAtOrigin = created > 0 && later?.version === 2 && mayHaveRow(origin);
       const block = isAtOrigin ? origin : unread;
+
       const consulting = this.#consultIndex(block, key);
       if (consulting !== undefined) {
         await consulting;
@@ -190,20 +237,38 @@ export class ChainRows {
       }
       if (unread.to <= revision && file.keys.length < MAX_SEARCHED_KEYS)
         this.#search ??= new KeySearch([key, ...file.keys]);
-      const search = this.#search?.has(key) ? this.#search : undefined;
-      const read = (each: Block): Promise<void> =>
-        each.loading ??
-        (search && each.to <= revision ? this.#searchIn(each, search) : this.load(each));
-      // Without indexes nothing says where the key is, so a long search reads ahead.
-      if (tries++ >= NEAR_BLOCKS && !isAtOrigin && blocks.every(({ index }) => !index)) {
-        if (origin === blocks[0]) void read(origin);
-        if (search) void read(blocks[blocks.indexOf(unread) - 1] ?? unread);
-      }
-      await read(block);
+      if (blocksRead++ >= NEAR_BLOCKS && !isAtOrigin)
+        this.#searchAhead(key, revision, unread, origin);
+      await this.#readForKey(block, key, revision);
     }
   }
 
-  /** Gives the unpacked full backup to other rows of the same chain, unless a read is using it. */
+  /** Searches a block for a key if its last row there is enough, and otherwise loads the block. */
+  #readForKey(block: Block, key: KeyText, revision: number): Promise<void> {
+    if (block.loading !== undefined) return block.loading;
+    const search = this.#search;
+    return search?.has(key) && block.to <= revision
+      ? this.#searchIn(block, search)
+      : this.load(block);
+  }
+
+  /**
+   * Without indexes nothing says where a key is. A long search therefore starts on the block before
+   * `current`, and on the full backup if the key may be that old.
+   * @param origin the oldest block that can have the key
+   */
+  #searchAhead(key: KeyText, revision: number, current: Block, origin: Block): void {
+    const { blocks } = this;
+    if (blocks.some(({ index }) => index)) return;
+    if (origin === blocks[0]) void this.#readForKey(origin, key, revision);
+    if (this.#search?.has(key))
+      void this.#readForKey(blocks[blocks.indexOf(current) - 1] ?? current, key, revision);
+  }
+
+  /**
+   * Gives the unpacked full backup to other rows of the same chain, which cover more keys, so that
+   * it is not fetched twice. Does nothing if a read may still be using it.
+   */
   handOverBackup(heir: ChainRows): void {
     const { isSearched, loading } = this.blocks[0];
     if (!isSearched || loading !== undefined || heir.#database !== undefined) return;
@@ -237,8 +302,12 @@ export class ChainRows {
     await this.file.close();
   }
 
-  /** Returns {@link #smallestPart} of a block by its position, and works on the next ones meanwhile. */
-  #chooser(
+  /**
+   * Returns a function that gives the {@link #smallestPart} of the block at a position. Each call
+   * also starts the choice for the next blocks, so that their indexes and extracts are fetched at
+   * the same time.
+   */
+  #partsAhead(
     blocks: readonly Block[],
     wantedIn: (block: Block) => WantedKeys,
   ): (at: number) => Promise<Changes> {
@@ -254,7 +323,10 @@ export class ChainRows {
     };
   }
 
-  /** Returns nothing or the loaded extract if that is enough, and else the block, which may be unread. */
+  /**
+   * Returns the cheapest changes that include those of the wanted keys: none, or the extract, which
+   * it loads, or else the block, which the caller must load.
+   */
   async #smallestPart(block: Block, wanted: WantedKeys): Promise<Changes> {
     const { index, extract } = block;
     if (index === undefined || block.loading !== undefined) return block;
@@ -274,14 +346,16 @@ export class ChainRows {
       if (needed === 'segment') return undefined;
       return needed === 'extract' ? this.#loadExtract(block) : Promise.resolve();
     }
-    // The search goes backwards.
+    // The search goes backwards, so the indexes before this one are fetched along with it.
     const at = this.blocks.indexOf(block);
     for (const earlier of this.blocks.slice(Math.max(0, at - AHEAD_INDEXES), at))
       void earlier.index?.read();
     return index.read();
   }
 
-  /** The extract stays unloaded if it is lost. */
+  /**
+   * Loads the extract of a block. If the extract is lost, this succeeds without setting `isLoaded`.
+   */
   #loadExtract(block: Block): Promise<void> {
     const { index, extract, segments, from, to } = block;
     const read = async (): Promise<void> => {
@@ -341,7 +415,11 @@ export class ChainRows {
     if (bucket !== undefined) await database.eachLeaf(bucket, undefined, take);
   }
 
-  /** The name of the file before tells what each must continue, so that one need not be read. */
+  /**
+   * Yields the files of a block, and checks that each continues the one before. The name of a plain
+   * file has the hash of its last revision, so the file before the block need not be fetched for
+   * that.
+   */
   async *#contentsOf({ segments, previous }: Block): AsyncGenerator<[Segment, SegmentContent]> {
     let end = previous?.end;
     for await (const [segment, content] of this.#reader.readAll(segments)) {
@@ -371,6 +449,7 @@ export class ChainRows {
     }
   }
 
+  /** Fetches and unpacks the full backup, once. */
   #openDatabase(): Promise<BboltFile> {
     const { store, temporaryDirectory } = this.#access;
     this.#database ??= temporaryDirectory().then(async (directory) => {
@@ -379,7 +458,8 @@ export class ChainRows {
         const options = { ...this.#access, directory, signal: this.#closing.signal };
         return await BboltFile.open(nodeFs, await unpackPlan(store, plan, options));
       } finally {
-        // An open file stays readable without its name.
+        // The unpacked file is unlinked at once, so that a killed process leaves nothing decrypted
+        // behind. It stays readable while it is open.
         for (const name of await nodeFs.readDirectory(directory))
           await nodeFs.remove(join(directory, name));
       }
@@ -390,7 +470,7 @@ export class ChainRows {
   async #closeDatabase(): Promise<void> {
     const opening = this.#database;
     this.#database = undefined;
-    // Its readers have had the error.
+    // If unpacking has failed, the reads that needed the backup have reported that.
     await (await opening?.catch(() => undefined))?.close();
   }
 
@@ -432,7 +512,7 @@ export class ChainRows {
     return this.#endRun(changes, start);
   }
 
-  /** Returns the key of the row. */
+  /** Adds a row to the file if its key is within the scope, and returns the key. */
   #add([rowKey, value]: Row): KeyText {
     const key = plain.read(value, 0, value.length)
       ? value.toString('latin1', plain.keyStart, plain.keyEnd)
@@ -447,6 +527,7 @@ export class ChainRows {
     this.#leases.set(ID, TTL);
   }
 
+  /** Records that the rows from `start` on belong to some changes, and ends the batch. */
   #endRun({ runs }: Changes, start: number): Promise<void> {
     const last = runs.at(-1);
     if (last?.[1] === start) last[1] = this.file.count;
@@ -454,6 +535,7 @@ export class ChainRows {
     return this.#endBatch();
   }
 
+  /** Writes the new rows to disk, and stops here if the read was aborted. */
   #endBatch(): Promise<void> {
     this.#closing.signal.throwIfAborted();
     this.#access.signal?.throwIfAborted();
@@ -464,9 +546,15 @@ export class ChainRows {
 const plain = new PlainKeyValue();
 
 /** Whether a block may have an unread row that is the last of a key at a revision. */
-function lacks(block: Block, revision: number, isKeySearched = false): boolean {
+function mayHaveUnreadRow(block: Block, revision: number, isKeySearched = false): boolean {
   const hasLastRow = block.isSkimmed || (isKeySearched && block.isSearched);
   return block.from <= revision && !block.isLoaded && !(hasLastRow && block.to <= revision);
+}
+
+/** Whether two versions of a key follow each other, so that no change lies between them. */
+function isNextVersion(earlier: KeyValue | undefined, later: KeyValue | undefined): boolean {
+  if (earlier === undefined || later === undefined) return false;
+  return later.createRevision === earlier.createRevision && later.version === earlier.version + 1;
 }
 
 /** Whether a block's index shows that all its rows of a key, if there are any, have been read. */
@@ -480,7 +568,8 @@ function noChanges(): Changes {
 }
 
 function addReceipt(receipts: number[], revision: number, time: TimeRecord): void {
-  // A change is received within a second, or else has a lower bound of its own.
+  // A watching backup follower receives a change within a second after it was made. If none was
+  // watching, the record has an earlier lower bound.
   const notBefore = Math.min(time.sinceMillis, time.millis - EXACT_MILLIS);
   if (receipts.at(-3) === revision) return;
   if (receipts.at(-2) === notBefore && receipts.at(-1) === time.millis) receipts.length -= 3;
@@ -497,6 +586,7 @@ export function receivedSpans({ from, receipts }: Block): TimeSpan[] {
   return spans;
 }
 
+/** Groups the files of a chain into blocks. A file with an index is a block of its own. */
 function blocksOf(
   { manifest, segments }: Chain,
   indexOf: (segment: Segment, previous: Segment | undefined) => BlockIndex | undefined,
@@ -515,7 +605,8 @@ function blocksOf(
   };
   let previous: Segment | undefined;
   for (const segment of segments) {
-    // A follower replaces a file without changes at any time.
+    // A file without changes is skipped. It has nothing to read, and the backup follower may have
+    // replaced it already.
     if (segment.end.revision <= (previous?.end.revision ?? manifest.revision)) continue;
     const index = indexOf(segment, previous);
     if (index !== undefined) endBlock();

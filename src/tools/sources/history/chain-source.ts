@@ -34,7 +34,15 @@ import {
 import { withMissingKeyHint } from './missing-key.js';
 import { ReadAhead } from './read-ahead.js';
 
-/** The rows of this many backups are kept after their use. A gap has one on each side. */
+/*
+ * Reads a *chain*, which is a full backup with the changes that were stored after it, as a
+ * `KeySource`. No database is rebuilt: `chain-rows.ts` fetches only the files that a read needs.
+ */
+
+/**
+ * The rows of this many backups are kept after their use. Two are needed to compare the states on
+ * both sides of a gap.
+ */
 const KEPT_CHAINS = 2;
 const BATCH = { changes: 1000, bytes: 4 * 1024 * 1024 };
 const EVERY_KEY: RangeBounds = { start: '', end: undefined };
@@ -42,8 +50,9 @@ const EVERY_KEY: RangeBounds = { start: '', end: undefined };
 interface OpenRows {
   readonly chain: Chain;
   readonly rows: ChainRows;
+  /** The number of running reads. Rows that are in use are not closed. */
   users: number;
-  /** A failed read is tried again with new rows. */
+  /** Rows remember a failed fetch, so after a failure the next read gets new ones. */
   hasFailed: boolean;
 }
 
@@ -64,7 +73,10 @@ export class RowCache {
     this.scope = boundsOf(scope);
   }
 
-  /** The caller lowers `users` when it is done. */
+  /**
+   * Returns rows of a backup that cover some keys, new ones if none are open. The caller lowers
+   * `users` when it is done.
+   */
   async hold(chain: Chain, keys: RangeBounds = this.scope): Promise<OpenRows> {
     const held = this.#open.find(
       (each) => each.chain === chain && !each.hasFailed && contains(each.rows.scope, keys),
@@ -74,7 +86,8 @@ export class RowCache {
       users: 0,
       hasFailed: false,
     };
-    // Rows of fewer keys may have fetched the full backup already.
+    // If rows for fewer keys have fetched the full backup already, the new rows take that file
+    // over.
     if (!this.#open.includes(held)) {
       for (const other of this.#open)
         if (other.chain === chain) other.rows.handOverBackup(held.rows);
@@ -114,6 +127,7 @@ export class ChainSource implements KeySource {
     this.#cache = cache;
   }
 
+  /** Forgets the files of changes after a revision, because one of them cannot be read. */
   readonly cutAt = (revision: number): void => {
     const { manifest, segments } = this.chain;
     this.chain = chainOf(
@@ -210,7 +224,7 @@ export class ChainSource implements KeySource {
     });
   }
 
-  /** Returns the usable indexes that count only changes of some revisions. */
+  /** Returns the readable indexes of the files that lie wholly within a span. */
   indexes(span: RevisionSpan): Promise<(RevisionSpan & { readonly index: SegmentIndex })[]> {
     return this.#using(undefined, async (rows) => {
       // The index of a file that overlaps the one before it also counts changes of that one.
@@ -229,7 +243,10 @@ export class ChainSource implements KeySource {
     return this.#using(undefined, (rows) => rows.leaseTimes());
   }
 
-  /** Knows the leases of the keys that were read: each is stored in the same file as its key. */
+  /**
+   * Knows only the leases of keys that {@link page} has returned, because a lease is stored in the
+   * same file as the change that uses it.
+   */
   async leaseSeconds(id: bigint): Promise<number | undefined> {
     const revision = this.#leased.get(id);
     return revision === undefined
@@ -244,7 +261,7 @@ export class ChainSource implements KeySource {
   /** Yields nothing: the backups of a store are dated together, in `stored-extents.ts`. */
   async *times(): AsyncGenerator<TimeEvidence> {}
 
-  /** A damaged backup fails its hash, and is not read at all. */
+  /** Returns none. A damaged backup is not read in part: it fails its hash, and the read throws. */
   shortfalls(): Shortfall[] {
     return [];
   }
@@ -280,6 +297,7 @@ function blocksIn({ blocks }: ChainRows, { from, to }: RevisionSpan): Block[] {
   return blocks.filter((block) => Math.max(from, block.from) <= Math.min(to, block.to));
 }
 
+/** Yields the loaded changes of a block that lie in a range of keys and a span of revisions. */
 async function* changesIn(
   rows: ChainRows,
   block: Block,
@@ -305,7 +323,11 @@ async function* changesIn(
   yield batch;
 }
 
-/** Returns a function that dates the revisions of a block, in ascending order. */
+/**
+ * Returns a function that dates the revisions of a block. It must be called in ascending order.
+ * Stored changes have their times with them, and the history inside a full backup is dated by
+ * Kubernetes' Leases.
+ */
 async function clockOf(
   rows: ChainRows,
   block: Block,

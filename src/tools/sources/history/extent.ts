@@ -3,10 +3,26 @@ import { hasLog } from '../abilities.js';
 import type { Shortfall } from '../completeness.js';
 import type { CountedChanges, KeySource, RevisionSpan, TimesRequest } from '../source.js';
 
-/** The kinds of extents, the best first. A log comes last, because it may leave doubts. */
+/*
+ * The building blocks of a joined history (`joined-history.ts`, and ../DESIGN.md with an example).
+ *
+ * A *place* is something that may have a part of a cluster's history: a store of backups, a
+ * snapshot, a data directory. Opening it gives *extents*. An extent is a range of revisions for
+ * which one source has every state and every change. A full backup at revision 100 with stored
+ * changes up to 200 gives two: 100 to 100, and 100 to 200. Extents may overlap, and the functions
+ * here choose the best one for each revision.
+ */
+
+/**
+ * The kinds of extents, the best first. A log comes last, because it may not show what a key was
+ * before the log begins.
+ */
 const KINDS = ['cluster', 'stored changes', 'database', 'full backup', 'log'] as const;
 
-/** Has the keys of the revisions `first` to `last`, and every change between them. */
+/**
+ * A source with the revisions for which it is complete: it has the keys of the revisions `first` to
+ * `last`, and every change between them.
+ */
 export interface Extent {
   readonly kind: (typeof KINDS)[number];
   readonly source: KeySource;
@@ -14,9 +30,12 @@ export interface Extent {
   readonly last: number;
   /** Tells the source that its files after a revision cannot be read. */
   readonly cutAt?: (revision: number) => void;
-  /** Returns what the indexes of its files count, for those that lie within some revisions. */
+  /**
+   * Only for stored changes: returns the counts in the indexes of the files that lie wholly within
+   * a span.
+   */
   readonly counts?: (span: RevisionSpan) => Promise<CountedChanges[]>;
-  /** Returns the size of the stored changes of some revisions. */
+  /** Only for stored changes: returns the size of the files that have changes of a span. */
   readonly storedBytes?: (span: RevisionSpan) => number;
 }
 
@@ -24,7 +43,7 @@ export interface Extent {
 export interface ExtentGroup {
   /** Never empty when it is opened. */
   readonly extents: readonly Extent[];
-  /** Says what the place has, but cannot offer. */
+  /** What is in the place but cannot be used, such as a backup with a damaged manifest. */
   readonly shortfalls: readonly Shortfall[];
   times(request: TimesRequest): AsyncIterable<TimeEvidence>;
   close(): Promise<void>;
@@ -34,27 +53,39 @@ export interface ExtentGroup {
 export interface Place {
   readonly name: string;
   /**
-   * A `named` place is opened at once, and must fit the others. The other two are opened when they
-   * are needed, and are left out with a warning if they cannot be used.
+   * A `named` place is one that the user has given with `--from`. It is opened at once, and it is
+   * an error if it cannot be read or is of another history. The `backups` and the `member` (a data
+   * directory) come from the context. They are opened when a read needs them, and are left out with
+   * a warning if they cannot be used.
    */
   readonly role: 'named' | 'backups' | 'member';
-  /** Whether a named place, too, is left out if it does not answer. */
+  /**
+   * Whether a named place, too, is left out with a warning if it does not answer. That holds for a
+   * server or a bucket among several sources.
+   */
   readonly mayBeAway?: boolean;
-  /** @param clusterId of the places before it, if they tell it */
+  /** @param clusterId the id of the cluster, if a source that is already open tells it */
   open(clusterId: bigint | undefined): Promise<ExtentGroup>;
 }
 
-/** Changes that are read from one extent. A gap has none. */
+/**
+ * Consecutive revisions whose changes are all read from one extent. For a gap, `extent` is
+ * undefined.
+ */
 export interface AssignedRange extends RevisionSpan {
   readonly extent: Extent | undefined;
 }
 
+/** Returns all that a single source has as one extent. */
 export async function extentOf(source: KeySource): Promise<Extent> {
   const { compacted: first, current: last } = await source.revisions();
   return { kind: hasLog(source) ? 'log' : source.kind, source, first, last };
 }
 
-/** Of two equal extents the one that reaches further is better, so that few are opened. */
+/**
+ * Returns the extent of the best kind. Of two of one kind, the one that reaches further is better,
+ * so that a long read opens few of them.
+ */
 function best(extents: readonly Extent[]): Extent | undefined {
   const order = (a: Extent, b: Extent): number =>
     KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || b.last - a.last;
@@ -73,22 +104,26 @@ export function extentsUpTo(extents: readonly Extent[], revision: number): Exten
     .map((extent) => ({ ...extent, last: Math.min(extent.last, revision) }));
 }
 
+/** Returns the last revision that any of the extents has; 0 if there are none. */
 export function lastOf(extents: readonly Extent[]): number {
   return extents.reduce((most, { last }) => Math.max(most, last), 0);
 }
 
-/** Divides all revisions between the oldest and the newest state. A known state divides a gap. */
+/**
+ * Assigns every revision between the oldest and the newest known state to the best extent that has
+ * its change, or to a gap. A single known state, such as a snapshot, divides a gap into two.
+ */
 export function assignRanges(extents: readonly Extent[]): AssignedRange[] {
   const waiting = extents.toSorted((a, b) => b.first - a.first);
   const ends = [...new Set(extents.flatMap(({ first, last }) => [first, last]))];
   const ranges: AssignedRange[] = [];
-  let open: Extent[] = [];
+  let covering: Extent[] = [];
   for (const [at, start] of ends.sort((a, b) => a - b).entries()) {
     const to = ends[at + 1];
     if (to === undefined) break;
-    while (waiting.at(-1)?.first === start) open.push(waiting.pop() as Extent);
-    open = open.filter(({ last }) => last >= to);
-    const extent = best(open);
+    while (waiting.at(-1)?.first === start) covering.push(waiting.pop() as Extent);
+    covering = covering.filter(({ last }) => last >= to);
+    const extent = best(covering);
     const before = extent && ranges.at(-1)?.extent === extent ? ranges.pop() : undefined;
     ranges.push({ from: before?.from ?? start + 1, to, extent });
   }

@@ -36,7 +36,13 @@ import {
 import { type AssignedRange, type Extent, extentAt, lastOf } from './extent.js';
 import { type JoinOptions, KnownExtents } from './known-extents.js';
 
-/** All that some places know of one cluster, joined by revision. See DESIGN.md. */
+/**
+ * One history of a cluster, joined by revision from the running cluster, its backups, snapshots and
+ * logs. It is a `KeySource` like any other, so `history`, `revert` and the page need not know where
+ * a revision comes from. Each read goes to the best extent that has the revision (`extent.ts`). If
+ * that read fails, the extent is dropped and the read is repeated with what is left. ../DESIGN.md
+ * follows an example.
+ */
 export class JoinedHistory implements JoinedSource {
   readonly kind: KeySource['kind'];
   readonly name: string;
@@ -67,7 +73,8 @@ export class JoinedHistory implements JoinedSource {
 
   shortfalls(): Shortfall[] {
     const { sources, open } = this.#known;
-    // Beside a cluster an unusable backup is only a warning, because what it hides shows as a gap.
+    // Beside a running cluster, an unusable backup was only a warning when the store was opened.
+    // The latest state comes from the cluster, and the revisions of that backup show as a gap.
     const ofStores = this.#cluster ? [] : open.flatMap(({ group }) => group.shortfalls);
     return [...sources.flatMap((source) => source.shortfalls()), ...ofStores];
   }
@@ -103,7 +110,7 @@ export class JoinedHistory implements JoinedSource {
       try {
         counted.push(...((await extent?.counts?.(span)) ?? []));
       } catch (error) {
-        await this.#replace(extent, error);
+        await this.#prepareRetry(extent, error);
       }
     }
     return counted;
@@ -129,7 +136,9 @@ export class JoinedHistory implements JoinedSource {
     const reading = this.#keyAt(change.keyValue.key, revisionBefore(change));
     if (!isNeeded) return unlessUnknown(reading);
     return reading.catch((error: unknown) => {
-      // A purged log lacks the earlier values of many keys that nobody wants back.
+      // An unreadable backup is an error here, but a value that a log does not show is not. A log
+      // whose old files are purged lacks the earlier values of many keys, and that must not stop a
+      // revert of the others.
       if (error instanceof UnknownValueError) return undefined;
       throw error;
     });
@@ -149,44 +158,56 @@ export class JoinedHistory implements JoinedSource {
   }
 
   async *changes(request: ChangesRequest): AsyncGenerator<readonly SourceChange[]> {
-    const { range, from = 0, acceptsLoss } = request;
-    const known = this.#known;
-    if (request.to === undefined || request.to > (known.live?.last ?? 0)) await known.refresh();
-    if (from > 0) await known.reach(from - 1);
-    const { current, compacted } = known.revisions;
-    if (from > 0 && from <= compacted && !acceptsLoss) throw etcdError('Compacted');
-    const progress = new Progress(Math.max(from, compacted + 1));
-    const to = await this.#lastOfInterest(
-      range,
-      progress.next,
-      Math.min(request.to ?? current, current),
-    );
-    const tracked = { ...request, onStoredBytes: this.#tracker(progress.next, to) };
+    const { acceptsLoss } = request;
+    const { from, to } = await this.#spanToRead(request);
+    const position = new ReadPosition(from);
+    const tracked = { ...request, onStoredBytes: this.#progressListener(from, to) };
     for (;;) {
-      const assigned = known.ranges.find((each) => each.to >= progress.next);
-      const [span] = assigned ? clipped([assigned], progress.next, to) : [];
-      // Another read may have found a backup unreadable.
-      const isLost = progress.next <= to && span?.from !== progress.next;
+      const assigned = this.#known.ranges.find((each) => each.to >= position.next);
+      const [span] = assigned ? clipped([assigned], position.next, to) : [];
+      // The next revision is gone if another read has meanwhile found its backup unreadable.
+      const isLost = position.next <= to && span?.from !== position.next;
       if (isLost && !acceptsLoss) throw etcdError('Compacted');
       if (assigned === undefined || span === undefined) return;
       const reading = { extent: assigned.extent };
       try {
         for await (const changes of this.#changesIn(assigned, span, tracked, reading))
-          yield progress.fresh(changes);
-        progress.moveTo(span.to + 1);
+          yield position.fresh(changes);
+        position.moveTo(span.to + 1);
       } catch (error) {
-        await this.#replace(reading.extent, error);
-        progress.rewind();
-        await known.reach(progress.next - 1);
-        const parts = this.parts(progress.next, span.to);
-        const isWhole = parts[0]?.from === progress.next && parts.every(({ isGap }) => !isGap);
-        if (!isWhole && !acceptsLoss) throw error;
+        await this.#prepareRetry(reading.extent, error);
+        position.rewind();
+        const isCovered = await this.#canRead({ from: position.next, to: span.to });
+        if (!isCovered && !acceptsLoss) throw error;
       }
     }
   }
 
+  /**
+   * Opens the places that a request needs, and returns the revisions that can have its changes.
+   * @throws EtcdError Compacted
+   */
+  async #spanToRead({ range, from = 0, to, acceptsLoss }: ChangesRequest): Promise<RevisionSpan> {
+    const known = this.#known;
+    if (to === undefined || to > (known.live?.last ?? 0)) await known.refresh();
+    if (from > 0) await known.reach(from - 1);
+    const { current, compacted } = known.revisions;
+    if (from > 0 && from <= compacted && !acceptsLoss) throw etcdError('Compacted');
+    const first = Math.max(from, compacted + 1);
+    const last = await this.#lastOfInterest(range, first, Math.min(to ?? current, current));
+    return { from: first, to: last };
+  }
+
+  /** Opens further places if that is needed, and returns whether a span then has no gap. */
+  async #canRead({ from, to }: RevisionSpan): Promise<boolean> {
+    await this.#known.reach(from - 1);
+    const parts = this.parts(from, to);
+    return parts[0]?.from === from && parts.every(({ isGap }) => !isGap);
+  }
+
   async leaseSeconds(id: bigint): Promise<number | undefined> {
-    // Writers ask this to learn whether a lease is alive.
+    // Only the running cluster is asked if there is one, because commands that write use the answer
+    // to learn whether a lease is still alive.
     if (this.#cluster !== undefined) return this.#cluster.leaseSeconds(id);
     for (const source of this.#known.sources) {
       const seconds = await source.leaseSeconds(id);
@@ -204,7 +225,10 @@ export class JoinedHistory implements JoinedSource {
     return origins;
   }
 
-  /** Records come before estimates. A reader that has enough stops, so that no place is opened. */
+  /**
+   * Yields the cluster's exact times first, then those of the places, and last the cluster's
+   * estimates. A caller stops as soon as it has enough, so the places are often not opened at all.
+   */
   async *times(_: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
     const known = this.#known;
     const { first: compacted = 0, last: current = 0 } = known.live ?? {};
@@ -215,14 +239,15 @@ export class JoinedHistory implements JoinedSource {
     }
     await known.openAll('backups');
     if (known.all.every(({ kind }) => kind !== 'stored changes')) await known.openAll('member');
-    // Stored changes bring their times along, so only the others need them from here.
+    // A change that is read from a store carries its own time. So the places are asked only for the
+    // times of the changes that the cluster itself supplies, which are those after its compaction.
     const listed = request.listed ?? (request.moments ? undefined : {});
     const asked = { ...request, listed: listed && { ...listed, after: compacted } };
-    const isFollowed = ({ extents }: { readonly extents: readonly Extent[] }): number =>
+    const hasStoredChanges = ({ extents }: { readonly extents: readonly Extent[] }): number =>
       Number(extents.some(({ kind }) => kind === 'stored changes'));
     // A place of which nothing could be read may be of another history.
     const usable = known.open.filter(({ extents }) => extents.length > 0);
-    for (const { place, group } of usable.toSorted((a, b) => isFollowed(b) - isFollowed(a))) {
+    for (const { place, group } of usable.toSorted((a, b) => hasStoredChanges(b) - hasStoredChanges(a))) {
       try {
         yield* group.times(asked);
       } catch (error) {
@@ -241,7 +266,7 @@ export class JoinedHistory implements JoinedSource {
   }
 
   /** Returns a function that reports how far a read of the stored changes of some revisions is. */
-  #tracker(from: number, to: number): ChangesRequest['onStoredBytes'] {
+  #progressListener(from: number, to: number): ChangesRequest['onStoredBytes'] {
     const onProgress = this.#onProgress;
     if (onProgress === undefined) return undefined;
     let [done, total] = [0, 0];
@@ -253,7 +278,11 @@ export class JoinedHistory implements JoinedSource {
     };
   }
 
-  /** @throws GapError, EtcdError Compacted or FutureRev */
+  /**
+   * Returns the extent from which the keys of a revision are read (default: the newest). Before it
+   * settles for a log, it opens further places, because these may have a better one.
+   * @throws GapError, EtcdError Compacted or FutureRev
+   */
   async #extentAt(wanted: number | undefined): Promise<Extent> {
     const known = this.#known;
     if (known.all.length === 0) await known.refresh();
@@ -269,19 +298,24 @@ export class JoinedHistory implements JoinedSource {
     throw etcdError(revision > known.revisions.current ? 'FutureRev' : 'Compacted');
   }
 
+  /** Runs a read of one state, and repeats it with another extent if it fails. */
   async #reading<T>(revision: number, read: (extent: Extent) => Promise<T>): Promise<T> {
     for (;;) {
       const extent = await this.#extentAt(revision);
       try {
         return await read(extent);
       } catch (error) {
-        await this.#replace(extent, error);
+        await this.#prepareRetry(extent, error);
       }
     }
   }
 
-  /** @throws the error of a read, unless the extents have changed so that it is worth repeating */
-  async #replace(extent: Extent | undefined, error: unknown): Promise<void> {
+  /**
+   * Handles a failed read, so that it can be repeated: drops a backup that cannot be read, or asks
+   * the cluster again if it has compacted meanwhile.
+   * @throws the error, if repeating the read would not help
+   */
+  async #prepareRetry(extent: Extent | undefined, error: unknown): Promise<void> {
     if (extent === undefined || error instanceof UnknownValueError) throw error;
     if (extent.source !== this.#cluster) return this.#known.lose(extent, error);
     if (!isEtcdError(error, 'Compacted') && !(error instanceof CompactedError)) throw error;
@@ -289,7 +323,10 @@ export class JoinedHistory implements JoinedSource {
     if (this.#known.live?.first === extent.first) throw error;
   }
 
-  /** Returns a key that the cluster has had since a compacted revision. That needs no backup. */
+  /**
+   * Returns the present version of a key if it was written at or before a compacted revision. It is
+   * then also the version of that revision, and no backup must be fetched.
+   */
   async #unchangedSince(key: Buffer, revision: number): Promise<KeyValue | undefined> {
     if (this.#known.all.length === 0) await this.#known.refresh();
     const { live } = this.#known;
@@ -298,7 +335,10 @@ export class JoinedHistory implements JoinedSource {
     return present !== undefined && present.modRevision <= revision ? present : undefined;
   }
 
-  /** A single key that the cluster still has needs no search after its last change. */
+  /**
+   * Returns the last revision to read. For a single key that the cluster still has, that is its
+   * last change, so the later backups are skipped.
+   */
   async #lastOfInterest(range: SourceRange, from: number, to: number): Promise<number> {
     const { live } = this.#known;
     if (live === undefined || from > live.first || range.rangeEnd.length > 0) return to;
@@ -318,7 +358,13 @@ export class JoinedHistory implements JoinedSource {
     });
   }
 
-  /** Takes a key that a log has not seen written from a backup that ends within the log. */
+  /**
+   * Returns a key whose value a log does not show, because it was last written before the log
+   * begins. If a backup ends within the log, and the log has no change of the key after that, the
+   * backup has the value. That does not hold if the log is incomplete, or if the key has a lease
+   * that may have expired unseen.
+   * @throws UnknownValueError
+   */
   async #olderThan(log: Extent, key: Buffer, revision: number): Promise<KeyValue | undefined> {
     const earlier = this.#known.all.filter(({ kind, last }) => kind !== 'log' && last < revision);
     const backup = extentAt(earlier, lastOf(earlier));
@@ -338,7 +384,11 @@ export class JoinedHistory implements JoinedSource {
     throw new UnknownValueError(log.source, key, revision);
   }
 
-  /** @param reading gets the extent that a failure is due to */
+  /**
+   * Yields the changes of a span from its extent, or the net changes if it lies in a gap.
+   * @param reading is set to the extent that is being read, so that the caller knows which has
+   *   failed
+   */
   async *#changesIn(
     assigned: AssignedRange,
     { from, to }: RevisionSpan,
@@ -351,6 +401,7 @@ export class JoinedHistory implements JoinedSource {
     const open = async (revision: number) => {
       reading.extent = await this.#extentAt(revision);
       const { source } = reading.extent;
+      // This read loads the state now, while `reading` names its extent.
       await source.page({ range, revision, limit: 1, keysOnly: true });
       return { source, revision };
     };
@@ -358,8 +409,12 @@ export class JoinedHistory implements JoinedSource {
   }
 }
 
-/** How far the changes have been yielded, so that another extent can take over within a revision. */
-class Progress {
+/**
+ * Remembers how far the changes have been yielded. If an extent fails in the middle of a revision
+ * with many changes, another one reads that revision again, and the keys that were already yielded
+ * must be skipped.
+ */
+class ReadPosition {
   /** The first revision that may have further changes. */
   next: number;
   #keys: Buffer[] = [];
@@ -373,7 +428,7 @@ class Progress {
     [this.next, this.#keys, this.#yielded] = [revision, [], undefined];
   }
 
-  /** Call it before {@link next} is read again. */
+  /** Call it before the revision {@link next} is read a second time. */
   rewind(): void {
     this.#yielded = new Set(this.#keys.map((key) => keyText(key)));
   }

@@ -3,20 +3,28 @@ import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { keyOf, PlainKeyValue } from '../../../protocol/proto/hot/key-value.js';
 import type { RowFile } from './row-file.js';
 
-/** A key that is searched, and where its last row so far is. */
+/**
+ * A key that is searched for, and where its last row so far is: in `bytes[start, end)`, which is
+ * empty for a deletion.
+ */
 interface Wanted {
   readonly key: KeyText;
   readonly name: Buffer;
   /** Another key with the same hash. */
   readonly other: Wanted | undefined;
-  /** Undefined if no row waits to be kept. */
+  /** Undefined if no row has been seen since the last call of `keep`. */
   bytes: Buffer | undefined;
   start: number;
   end: number;
   revision: number;
 }
 
-/** Picks the last rows of some keys out of many, and makes no object for the others. */
+/**
+ * Picks the last row of each of some keys out of a backup or a file of changes. `chain-rows.ts`
+ * uses it to find earlier values. A backup may have a million rows, of which a few are wanted, so
+ * keys are compared as bytes through a hash table, and no string or object is made for the other
+ * rows.
+ */
 export class KeySearch {
   /** Undefined for all keys. */
   readonly #keys: ReadonlySet<KeyText> | undefined;
@@ -33,7 +41,10 @@ export class KeySearch {
     return this.#keys?.has(key) ?? true;
   }
 
-  /** Takes the KeyValue in `bytes[start, end)`. Call {@link keep} before the next `await`. */
+  /**
+   * Looks at one row, whose encoded KeyValue is `bytes[start, end)`. The bytes are not copied, and
+   * their owner may reuse them, so call {@link keep} before the next `await`.
+   */
   see(bytes: Buffer, start: number, end: number, revision: number, isDelete: boolean): void {
     const plain = this.#plain;
     const wanted = plain.read(bytes, start, end)
@@ -73,7 +84,7 @@ export class KeySearch {
   }
 }
 
-/** FNV-1a, cut to what V8 keeps as a small integer. */
+/** The hash FNV-1a, cut to 30 bits so that V8 needs no object for the number. */
 function hashOf(bytes: Buffer, start: number, end: number): number {
   let hash = 0x811c9dc5 | 0;
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);

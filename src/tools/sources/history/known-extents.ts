@@ -17,7 +17,10 @@ import {
 } from './extent.js';
 import { disagreement } from './same-history.js';
 
-/** A place of which this many extents could not be read is given up. */
+/**
+ * After this many failed reads, a whole place is left out, so that a broken store is not tried file
+ * by file.
+ */
 const MAX_LOSSES = 4;
 
 export interface JoinOptions {
@@ -27,7 +30,10 @@ export interface JoinOptions {
   /** Without a cluster, at least one is `named`. */
   readonly places: readonly Place[];
   readonly scope: SourceRange;
-  /** Gets the bytes of stored changes that a read has passed, and those that it will pass in all. */
+  /**
+   * Gets the size of the stored changes that a read has dealt with, and the size of all that it
+   * must deal with.
+   */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly onNotice?: ((line: string) => void) | undefined;
 }
@@ -35,30 +41,43 @@ export interface JoinOptions {
 interface OpenPlace {
   readonly place: Place;
   readonly group: ExtentGroup;
-  /** Those of the group that can be read. */
+  /** The extents of the group, without what has turned out to be unreadable. */
   extents: readonly Extent[];
+  /** The number of failed reads. */
   losses: number;
 }
 
+/** A place that was accepted earlier, and the proof that it is of another history. */
 type Refutation = [OpenPlace, OtherHistoryError];
 
-/** The extents of one history that have been found so far. */
+/**
+ * Keeps track of what a `JoinedHistory` can read. It opens a place only when a read needs revisions
+ * that the open ones lack, checks that the place is of the same history, and drops what turns out
+ * to be unreadable. After each such step it works out again which extent serves which revisions.
+ */
 export class KnownExtents {
   all: readonly Extent[] = [];
+  /** Which extent has the changes of which revisions, in order, with the gaps. */
   ranges: readonly AssignedRange[] = [];
   open: readonly OpenPlace[] = [];
-  /** What the cluster had when it was last asked. */
+  /** The extent of the running cluster, as of the last time it was asked. */
   live: Extent | undefined;
   readonly #options: JoinOptions;
   readonly #tried = new Set<Place>();
+  /** The data directories whose logs have been read. */
   readonly #extended = new Set<KeySource>();
+  /** The warnings so far. Each is printed only once. */
   readonly #told = new Set<string>();
   /** The places that were replaced or refuted. Reads may still use them. */
   #retired: readonly OpenPlace[] = [];
-  /** The questions to the cluster are numbered, so that a late answer does not replace a newer one. */
+  /**
+   * The requests for the cluster's revisions are numbered, so that a late answer does not replace a
+   * newer one.
+   */
   #asked = 0;
   #answered = 0;
-  #isLifted = false;
+  #isScopeLifted = false;
+  /** Places are opened one at a time. This is the end of that queue. */
   #turn: Promise<unknown> = Promise.resolve();
 
   constructor(options: JoinOptions) {
@@ -75,7 +94,11 @@ export class KnownExtents {
     return [...new Set(this.all.map(({ source }) => source))];
   }
 
-  /** Asks the cluster again, and also the places if it has left them behind or was restored. */
+  /**
+   * Asks the cluster for its revisions again. The places are opened anew if the cluster was
+   * restored, or if it has compacted revisions that they did not have when they were listed. A
+   * backup follower may have stored these since.
+   */
   async refresh(): Promise<void> {
     const { live: before, open } = this;
     await this.#askCluster();
@@ -84,6 +107,7 @@ export class KnownExtents {
     const reached = lastOf(open.flatMap(({ extents }) => extents));
     if (last >= before.last && first <= Math.max(reached, before.first)) return;
     await this.#inTurn(async () => {
+      // Another call has opened them anew while this one was waiting.
       if (this.open[0] !== open[0]) return;
       for (const { group } of this.#retired) await group.close();
       [this.#retired, this.open] = [this.open, []];
@@ -104,16 +128,17 @@ export class KnownExtents {
   /** Opens places, and then logs, until all changes after a revision are known. */
   async reach(revision: number): Promise<void> {
     if (this.live === undefined) await this.#askCluster();
-    if (this.#isWhole(revision)) return;
+    if (this.#hasAllChangesAfter(revision)) return;
     await this.#inTurn(async () => {
-      for (const place of this.#untried()) if (!this.#isWhole(revision)) await this.#open(place);
+      for (const place of this.#untried()) if (!this.#hasAllChangesAfter(revision)) await this.#open(place);
       await this.#readLogs(revision);
     });
   }
 
   /**
-   * Goes on without what could not be read, with a warning.
-   * @throws the error, if the user has named the extent's place, or the error is not the extent's
+   * Drops the part of an extent that could not be read, with a warning, so that the read can go on
+   * without it.
+   * @throws the error, if the user has named the place, or if the extent belongs to no open place
    */
   lose(extent: Extent, error: unknown): void {
     const isOwner = ({ group }: OpenPlace): boolean =>
@@ -121,10 +146,13 @@ export class KnownExtents {
     const owner = this.open.find(isOwner);
     if (owner === undefined) throw error;
     this.#drop(owner, extent, error);
-    this.#arrange();
+    this.#assignRanges();
   }
 
-  /** @throws the error, unless the history can do without the place */
+  /**
+   * Warns that a place has failed.
+   * @throws the error, if it is unexpected or the user has named the place
+   */
   warn(place: Place, error: unknown, consequence: string): void {
     const known = backupError(error);
     if (!(known instanceof ToolError)) throw error;
@@ -138,7 +166,7 @@ export class KnownExtents {
   }
 
   liftScope(): void {
-    this.#isLifted = true;
+    this.#isScopeLifted = true;
     for (const source of this.sources) source.liftScope();
   }
 
@@ -151,7 +179,7 @@ export class KnownExtents {
     return this.#options.places.filter((place) => !this.#tried.has(place));
   }
 
-  #isWhole(revision: number): boolean {
+  #hasAllChangesAfter(revision: number): boolean {
     const { compacted, gaps = [] } = this.revisions;
     return compacted <= revision && gaps.every(({ to }) => to <= revision);
   }
@@ -163,7 +191,7 @@ export class KnownExtents {
     const live = await extentOf(cluster);
     if (question < this.#answered) return;
     [this.live, this.#answered] = [live, question];
-    this.#arrange();
+    this.#assignRanges();
   }
 
   async #open(place: Place): Promise<void> {
@@ -172,10 +200,11 @@ export class KnownExtents {
     let refuted: Refutation[] = [];
     try {
       group = await place.open(identity?.clusterId);
-      // The cluster is asked last, so that no place of its own history is ahead of it.
+      // The cluster is asked after the place was listed. A place of the same history can then not
+      // be ahead of the cluster, so being ahead proves another history.
       await this.#askCluster();
       const opened = { place, group, extents: group.extents, losses: 0 };
-      for (const { source } of this.#isLifted ? group.extents : []) source.liftScope();
+      for (const { source } of this.#isScopeLifted ? group.extents : []) source.liftScope();
       refuted = await this.#requireSameHistory(opened);
       this.open = [...this.open, opened];
       for (const { text } of this.live ? group.shortfalls : []) this.#tell(`Warning: ${text}`);
@@ -183,21 +212,24 @@ export class KnownExtents {
       await group?.close();
       this.warn(place, error, `${place.name} is left out`);
     } finally {
-      this.#arrange();
+      this.#assignRanges();
     }
     this.#tried.add(place);
     for (const [other] of refuted) {
       this.open = this.open.filter((each) => each !== other);
       this.#retired = [...this.#retired, other];
-      this.#arrange();
+      this.#assignRanges();
     }
     for (const [other, error] of refuted)
       this.warn(other.place, error, `${other.place.name} is left out`);
   }
 
   /**
-   * A place that agrees with the cluster where that still has its history is proven. It overrules
-   * those that have only fitted across a gap, which are returned.
+   * Compares a new place with the cluster and with the open places. A place that overlaps the
+   * cluster's own revisions, and agrees with them, is proven to be of its history. A comparison
+   * across a gap proves less. So if a proven place disagrees with an earlier unproven one, the
+   * earlier one is wrong, and is returned.
+   * @throws OtherHistoryError if the new place is the one that does not fit
    */
   async #requireSameHistory(opened: OpenPlace): Promise<Refutation[]> {
     const { live } = this;
@@ -218,7 +250,10 @@ export class KnownExtents {
     return refuted;
   }
 
-  /** If the newest extent of the place cannot be read, the one before it is compared. */
+  /**
+   * Returns why a place and other extents cannot be one history. If the newest extent of the place
+   * cannot be read, it is dropped and the one before it is compared.
+   */
   async #compare(opened: OpenPlace, others: readonly Extent[]): Promise<string | undefined> {
     for (;;) {
       const newest = extentAt(opened.extents, lastOf(opened.extents));
@@ -226,13 +261,17 @@ export class KnownExtents {
       try {
         return await disagreement(others, opened.extents, this.#options.scope);
       } catch (error) {
-        // The key of the backups is missing or wrong.
+        // The key of the backups is missing or wrong, so trying an older backup would not help.
         if (error instanceof ToolError && error.kind === 'invalid-input') throw error;
         this.#drop(opened, newest, error);
       }
     }
   }
 
+  /**
+   * Removes what a failed read has shown to be unusable. If one file of changes has failed, the
+   * revisions before that file stay. Otherwise all extents of that source go.
+   */
   #drop(owner: OpenPlace, extent: Extent, error: unknown): void {
     if (error instanceof OtherHistoryError) throw error;
     this.warn(owner.place, error, `a part of ${owner.place.name} is left out`);
@@ -240,21 +279,22 @@ export class KnownExtents {
     if (!owner.extents.includes(extent)) return;
     const cause = error instanceof ToolError ? error.cause : undefined;
     const isOfFile = cause instanceof SegmentDamage || cause instanceof SegmentRefusal;
-    const sound = isOfFile ? cause.segment.firstRevision - 1 : -1;
+    const lastReadable = isOfFile ? cause.segment.firstRevision - 1 : -1;
     owner.extents = owner.extents.flatMap((each) => {
       if (each.source !== extent.source) return each;
-      if (isOfFile) each.cutAt?.(sound);
-      return each.first > sound ? [] : { ...each, last: Math.min(each.last, sound) };
+      if (isOfFile) each.cutAt?.(lastReadable);
+      return each.first > lastReadable ? [] : { ...each, last: Math.min(each.last, lastReadable) };
     });
     if (++owner.losses < MAX_LOSSES) return;
     owner.extents = [];
     this.warn(owner.place, error, `all of ${owner.place.name} is left out`);
   }
 
+  /** Reads the logs of open data directories, until all changes after a revision are known. */
   async #readLogs(revision: number): Promise<void> {
     for (const owner of this.open) {
       const source = owner.extents.find(({ kind }) => kind === 'log')?.source;
-      if (source === undefined || this.#extended.has(source) || this.#isWhole(revision)) continue;
+      if (source === undefined || this.#extended.has(source) || this.#hasAllChangesAfter(revision)) continue;
       this.#extended.add(source);
       try {
         await extendTo(source);
@@ -262,11 +302,11 @@ export class KnownExtents {
       } catch (error) {
         this.warn(owner.place, error, `the log of ${owner.place.name} is left out`);
       }
-      this.#arrange();
+      this.#assignRanges();
     }
   }
 
-  #arrange(): void {
+  #assignRanges(): void {
     this.all = [...(this.live ? [this.live] : []), ...this.open.flatMap(({ extents }) => extents)];
     this.ranges = assignRanges(this.all);
   }

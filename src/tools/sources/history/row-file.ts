@@ -8,18 +8,24 @@ import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { deletionOf, type SourceChange } from '../source.js';
 
 const PAGE_BYTES = 1024 * 1024;
-/** So many pages are never written, so that a small history needs no file. */
+/** The first pages stay in memory, so that a small history needs no file. */
 const MEMORY_PAGES = 8;
 /** Maximum number of written pages whose memory waits to be used again. */
 const SPARE_PAGES = 8;
-/** Each key takes about 100 bytes of memory in addition to its length. */
+/** Maximum number of keys. Each takes about 100 bytes of memory in addition to its length. */
 const MAX_KEYS = 10_000_000;
+/** The table of contents grows by this many rows at a time. */
 const BLOCK_ROWS = 4096;
 
-/** The columns of the table. `earlier` is the row of the same key that was added before, or -1. */
+/**
+ * The columns of the table of contents, which has one line of numbers for each row. `earlier` is
+ * the row of the same key that was added before, or -1, so that the rows of a key form a linked
+ * list.
+ */
 const Column = { revision: 0, key: 1, earlier: 2, page: 3, offset: 4, bytes: 5 } as const;
 const COLUMNS = Object.keys(Column).length;
 
+/** Holds the values of consecutive rows, first in memory and later in the file at `position`. */
 interface Page {
   /** Undefined once the page is in the file. */
   memory: Buffer | undefined;
@@ -28,8 +34,12 @@ interface Page {
 }
 
 /**
- * Versions of keys, which are added in any order and numbered from 0. The keys are in memory. The
- * values are in a file without a name, so that even a killed process leaves nothing behind.
+ * Temporary storage for the versions of keys that have been read from a backup and its changes.
+ * Each version is a *row*. Rows are added in any order, and are numbered from 0.
+ *
+ * The keys and a table of contents are in memory. The values may be gigabytes, and are appended to
+ * a file. That file is unlinked as soon as it is open, so that even a killed process leaves no
+ * decrypted value behind.
  */
 export class RowFile {
   count = 0;

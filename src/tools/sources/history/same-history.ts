@@ -14,12 +14,20 @@ import {
 import type { SourceState } from '../source-diff.js';
 import { type Extent, extentAt, lastOf } from './extent.js';
 
+/*
+ * Checks that two places belong to one history before they are joined. Ids and revisions do not
+ * prove that: after a restore, a cluster can have its old id and reach the same revisions again
+ * with other changes. Mixing the two would show, or write back, values that this cluster never had.
+ */
+
 /** Number of revisions, and of keys, whose values are compared. The newest ones are taken. */
 const SAMPLE = 32;
 
 /**
- * Returns why two groups of extents cannot be one history. A restored cluster may have the id and
- * the revisions that it had before, so the keys are compared where the older group ends.
+ * Returns why two groups of extents cannot be one history, or undefined if nothing speaks against
+ * it. After the ids, the keys are compared where the older group ends. If the newer group has that
+ * revision too, the last changes of the older one must be in its state. If a gap lies between them,
+ * no key of the later state may contradict the earlier state.
  * @param scope the keys to compare if the user may not read all
  */
 export async function disagreement(
@@ -55,13 +63,19 @@ export async function disagreement(
   });
 }
 
-/** A database file does not name its cluster. */
+/**
+ * Whether two sources have no member in common. This stands in for the cluster's id, which a
+ * database file does not record.
+ */
 function areStrangers(one: SourceIdentity, other: SourceIdentity): boolean {
   const [some = [], others = []] = [one.members, other.members];
   return some.length > 0 && others.length > 0 && !some.some((id) => others.includes(id));
 }
 
-/** A restore starts the Raft log again. Otherwise each revision takes an entry of it. */
+/**
+ * Whether the Raft log was started anew between two sources, as a restore does. Without a restore
+ * the term never falls, and each revision takes at least one entry of the log.
+ */
 function hasNewLog(one: SourceIdentity, other: SourceIdentity): boolean {
   const [before, after] = [one.position, other.position];
   if (before === undefined || after === undefined || after.revision <= before.revision)
@@ -72,6 +86,10 @@ function hasNewLog(one: SourceIdentity, other: SourceIdentity): boolean {
   );
 }
 
+/**
+ * Returns the last change of each of the keys that changed last in an extent, as a sample to
+ * compare.
+ */
 async function lastChanges(
   { source, first, last }: Extent,
   range: SourceRange,
@@ -88,11 +106,14 @@ async function lastChanges(
     }
   }
   const changes = [...found.values()];
-  // A key that is absent in both proves nothing.
+  // Deletions alone prove nothing, because an unrelated history lacks those keys too.
   return changes.every(({ isDelete }) => isDelete) ? [] : changes;
 }
 
-/** Returns a key that a state does not have as its last change left it. */
+/**
+ * Returns a key whose value in a state is not the one that its change has written; undefined if all
+ * agree.
+ */
 async function differingChange(
   changes: readonly SourceChange[],
   state: SourceState,
@@ -109,7 +130,11 @@ async function differingChange(
   return undefined;
 }
 
-/** Returns a key by which one state cannot have come from another. */
+/**
+ * Returns a key that proves that the later state has not come from the earlier one; undefined if
+ * there is none. The revisions and versions of all keys are compared, and the values of the newest
+ * unchanged ones.
+ */
 async function differingKey(
   early: SourceState,
   late: SourceState,
@@ -122,8 +147,8 @@ async function differingKey(
   const pairs = joinKeys(keysOf(early, range), keysOf(late, range), 'value');
   for await (const { key, before, after } of pairs) {
     const isLost = after === undefined && early.revision === late.revision;
-    const isOdd = isLost || contradicts(before, after, early.revision);
-    if (isOdd && !(await isUncertainIn([early, late], key))) return key;
+    const isContradiction = isLost || contradicts(before, after, early.revision);
+    if (isContradiction && !(await isUncertainIn([early, late], key))) return key;
     if (after === undefined || after.modRevision !== before?.modRevision) continue;
     if (shared.push(after) > 2 * SAMPLE) shared = newest(shared);
   }

@@ -7,14 +7,22 @@ import type { StoreAccess } from './chain-rows.js';
 import { ChainSource, RowCache, storedBytes } from './chain-source.js';
 import type { Extent, ExtentGroup } from './extent.js';
 
+/*
+ * Presents the backups of a store as the extents of a joined history, and dates their revisions.
+ * Each backup gives one extent for its snapshot, and one for its stored changes. Exact times are
+ * inside the files of changes, but the names of the files bound them, so only a few files are read
+ * for times.
+ */
+
 /**
- * Limits of the stored changes that are read only to date the cluster's own. The newest are read;
- * the others are dated by the names of their files.
+ * The changes that the running cluster still has carry no times, but the store has the same changes
+ * with times. At most this many backups, files and revisions are read only to get these times, the
+ * newest ones. The others are dated by the names of their files.
  */
 const DATED = { chains: 2, files: 200, revisions: 20_000 };
 
 /**
- * Returns the extents of a row of backups. Nothing is read.
+ * Returns the extents of some backups. No file is read until an extent is.
  * @param chains of one history, oldest first
  */
 export function storedExtents(
@@ -67,47 +75,79 @@ async function* storedTimes(
   sources: readonly ChainSource[],
   { moments = [], listed }: TimesRequest,
 ): AsyncGenerator<TimeEvidence> {
-  const spans = sources.map(({ chain }) => endsOf(chain));
-  const named = new Map<ChainSource, TimeSpan[]>();
-  const filesOf = (source: ChainSource): TimeSpan[] => {
-    const files = named.get(source) ?? fileSpans(source.chain);
-    named.set(source, files);
-    return files;
-  };
-  const unfollowed = new Set<ChainSource>();
-  for (const millis of moments) {
+  const times = new StoredTimes(sources);
+  for (const millis of moments) await times.readAround(millis);
+  if (listed !== undefined) await times.readListed(listed);
+  yield { name: 'the backups', spans: times.spans };
+  for (const source of times.backupsAfterPauses) {
+    const { revision, compactRevision } = source.chain.manifest;
+    const hasOwnHistory = compactRevision < revision;
+    if (hasOwnHistory) yield await source.leaseTimes();
+  }
+}
+
+/** Collects what a store tells about the times that one request asks for. */
+class StoredTimes {
+  /**
+   * For each wanted time at which no backup follower ran: the next full backup. The Kubernetes Leases
+   * in its history may date that time.
+   */
+  readonly backupsAfterPauses = new Set<ChainSource>();
+  readonly #sources: readonly ChainSource[];
+  /** The times from manifests and from the content of files. */
+  readonly #found: TimeSpan[][];
+  /** The times from the names of files, only for the backups that matter to the request. */
+  readonly #fromNames = new Map<ChainSource, TimeSpan[]>();
+
+  constructor(sources: readonly ChainSource[]) {
+    this.#sources = sources;
+    this.#found = sources.map(({ chain }) => endsOf(chain));
+  }
+
+  get spans(): TimeSpan[] {
+    return [...this.#found, ...this.#fromNames.values()].flat();
+  }
+
+  /** Reads the files whose changes may have been made at a time. */
+  async readAround(millis: number): Promise<void> {
+    const sources = this.#sources;
     const around = sources.filter(
       ({ chain }) => startOf(chain) <= millis + EXACT_MILLIS && millis <= chain.untilMillis,
     );
     for (const source of around) {
-      const files = filesOf(source);
+      const files = this.#addFileNames(source);
       const from = files.find(({ notAfter }) => millis <= notAfter)?.first ?? Infinity;
       const to = files.findLast(({ notBefore }) => notBefore <= millis)?.last ?? 0;
-      spans.push(await source.receipts({ from, to }));
+      this.#found.push(await source.receipts({ from, to }));
     }
-    if (around.some(({ chain }) => completeMillis(chain.manifest) <= millis)) continue;
+    if (around.some(({ chain }) => completeMillis(chain.manifest) <= millis)) return;
+    // No stored changes cover this time, so the backups on both sides must bound it.
     const earlier = sources.findLast(({ chain }) => chain.untilMillis < millis);
-    if (earlier !== undefined) filesOf(earlier);
+    if (earlier !== undefined) this.#addFileNames(earlier);
     const next = sources.find(({ chain }) => millis < completeMillis(chain.manifest));
-    if (next !== undefined) unfollowed.add(next);
+    if (next !== undefined) this.backupsAfterPauses.add(next);
   }
-  const { since = 0, until = Infinity, after = 0 } = listed ?? {};
-  const isListed = ({ chain }: ChainSource): boolean =>
-    chain.end.revision > after && chain.untilMillis >= since && startOf(chain) <= until;
-  for (const source of listed ? sources.filter(isListed).slice(-DATED.chains) : []) {
-    const files = filesOf(source)
-      .filter(
-        ({ last, notBefore, notAfter }) => last > after && notAfter >= since && notBefore <= until,
-      )
-      .slice(-DATED.files);
-    const to = files.at(-1)?.last ?? 0;
-    const from = Math.max(files[0]?.first ?? 1, to - DATED.revisions);
-    spans.push(await source.receipts({ from, to }));
+
+  /** Reads the newest files of the changes that will be listed, up to the limits {@link DATED}. */
+  async readListed(listed: NonNullable<TimesRequest['listed']>): Promise<void> {
+    const { since = 0, until = Infinity, after = 0 } = listed;
+    const isListed = ({ chain }: ChainSource): boolean =>
+      chain.end.revision > after && chain.untilMillis >= since && startOf(chain) <= until;
+    const isListedFile = ({ last, notBefore, notAfter }: TimeSpan): boolean =>
+      last > after && notAfter >= since && notBefore <= until;
+    for (const source of this.#sources.filter(isListed).slice(-DATED.chains)) {
+      const files = this.#addFileNames(source).filter(isListedFile).slice(-DATED.files);
+      const to = files.at(-1)?.last ?? 0;
+      const from = Math.max(files[0]?.first ?? 1, to - DATED.revisions);
+      this.#found.push(await source.receipts({ from, to }));
+    }
   }
-  yield { name: 'the backups', spans: [...spans, ...named.values()].flat() };
-  for (const source of unfollowed) {
-    const { revision, compactRevision } = source.chain.manifest;
-    if (compactRevision < revision) yield await source.leaseTimes();
+
+  /** Adds the times that the names of a backup's files tell, and returns them. */
+  #addFileNames(source: ChainSource): TimeSpan[] {
+    const files = this.#fromNames.get(source) ?? fileSpans(source.chain);
+    this.#fromNames.set(source, files);
+    return files;
   }
 }
 
@@ -115,6 +155,11 @@ function startOf({ manifest }: Chain): number {
   return Date.parse(manifest.startedAt);
 }
 
+/**
+ * Returns what is known without any file of changes: the backup's revision was made before the
+ * backup was complete, the next one after the backup began, and the revision after the last stored
+ * change after the time up to which the changes are complete.
+ */
 function endsOf(chain: Chain): TimeSpan[] {
   const { manifest, end, untilMillis } = chain;
   const { revision } = manifest;
@@ -135,7 +180,8 @@ function fileSpans(chain: Chain): TimeSpan[] {
   const spans: TimeSpan[] = [];
   let [first, since] = [chain.manifest.revision + 1, startOf(chain)];
   for (const { end, untilMillis, isBehind } of chain.segments) {
-    // A file that is behind has no time of its own, so it shares that of the next one.
+    // A file that was written while the backup follower was catching up has no time of its own, so
+    // it is dated together with the next file.
     if (isBehind && end.revision < chain.end.revision) continue;
     const times = { notBefore: since - EXACT_MILLIS, notAfter: isBehind ? Infinity : untilMillis };
     if (end.revision >= first) spans.push({ first, last: end.revision, ...times });
