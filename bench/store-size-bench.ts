@@ -81,7 +81,9 @@ async function storeChanges(directory: string, nodes: number, keys: EncryptionKe
 }
 
 /** Yields the writes of a cluster in the order of their times. Each kind takes its objects in turn. */
-function* writesOf(nodes: number): Generator<{ key: string; bytes: number; seconds: number }, never> {
+function* writesOf(
+  nodes: number,
+): Generator<{ key: string; bytes: number; seconds: number }, never> {
   const kinds = OBJECT_KINDS.map((kind) => ({ kind, writes: 0 }));
   const secondsOf = ({ kind, writes }: { kind: ObjectKind; writes: number }): number =>
     writes / (kind.rate * nodes);

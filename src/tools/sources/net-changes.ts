@@ -83,7 +83,8 @@ export async function* netChanges(
     const isContradiction = contradicts(before, after, early.revision);
     // A state that was rebuilt from a log may lack a key that was written before the log begins.
     // That is neither a deletion nor a contradiction.
-    if ((isContradiction || after === undefined) && (await isUncertainIn([early, late], key))) continue;
+    if ((isContradiction || after === undefined) && (await isUncertainIn([early, late], key)))
+      continue;
     if (isContradiction)
       throw new OtherHistoryError(early.source.name, late.source.name, differenceText(key));
     found.add(key, after?.modRevision ?? gap.to);

@@ -45,7 +45,9 @@ it('get of one key from a store answers like a rebuilt database, and needs none'
   for (const path of await fullBackups()) await zero(path);
   expect(await get(`--time=${time}`)).toEqual(before);
   expect((await get(`--time=${time}`, '--prefix')).stderr).toContain('is damaged');
-  expect(await get(`--rev=${revision - 1}`)).toEqual(await get(`--rev=${revision - 1}`, '--prefix'));
+  expect(await get(`--rev=${revision - 1}`)).toEqual(
+    await get(`--rev=${revision - 1}`, '--prefix'),
+  );
 }, 120_000);
 
 it('get of one key takes another backup if the one with its state is damaged', async () => {

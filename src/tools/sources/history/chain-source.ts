@@ -82,7 +82,12 @@ export class RowCache {
       (each) => each.chain === chain && !each.hasFailed && contains(each.rows.scope, keys),
     ) ?? {
       chain,
-      rows: new ChainRows(chain, contains(this.scope, keys) ? this.scope : EVERY_KEY, this.access, this.readAhead),
+      rows: new ChainRows(
+        chain,
+        contains(this.scope, keys) ? this.scope : EVERY_KEY,
+        this.access,
+        this.readAhead,
+      ),
       users: 0,
       hasFailed: false,
     };

@@ -247,7 +247,9 @@ export class JoinedHistory implements JoinedSource {
       Number(extents.some(({ kind }) => kind === 'stored changes'));
     // A place of which nothing could be read may be of another history.
     const usable = known.open.filter(({ extents }) => extents.length > 0);
-    for (const { place, group } of usable.toSorted((a, b) => hasStoredChanges(b) - hasStoredChanges(a))) {
+    for (const { place, group } of usable.toSorted(
+      (a, b) => hasStoredChanges(b) - hasStoredChanges(a),
+    )) {
       try {
         yield* group.times(asked);
       } catch (error) {

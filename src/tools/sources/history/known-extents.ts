@@ -130,7 +130,8 @@ export class KnownExtents {
     if (this.live === undefined) await this.#askCluster();
     if (this.#hasAllChangesAfter(revision)) return;
     await this.#inTurn(async () => {
-      for (const place of this.#untried()) if (!this.#hasAllChangesAfter(revision)) await this.#open(place);
+      for (const place of this.#untried())
+        if (!this.#hasAllChangesAfter(revision)) await this.#open(place);
       await this.#readLogs(revision);
     });
   }
@@ -294,7 +295,8 @@ export class KnownExtents {
   async #readLogs(revision: number): Promise<void> {
     for (const owner of this.open) {
       const source = owner.extents.find(({ kind }) => kind === 'log')?.source;
-      if (source === undefined || this.#extended.has(source) || this.#hasAllChangesAfter(revision)) continue;
+      if (source === undefined || this.#extended.has(source) || this.#hasAllChangesAfter(revision))
+        continue;
       this.#extended.add(source);
       try {
         await extendTo(source);
