@@ -5,6 +5,11 @@ import type { ConditionalWrite } from '../../client/bulk-write.js';
 import type { PlanBatch, WritePlan, Writer } from './apply-plan.js';
 import type { RecordWrite } from './import/record-decoder.js';
 
+/*
+ * Turns the records of a file into a write plan for `import`. `import/` parses the file, and
+ * `apply-plan.ts` writes the plan. This file decides which existing keys a record may replace.
+ */
+
 /** Number of keys that are read from the cluster at the same time. */
 const MAX_READS = 32;
 /** Number of keys that are remembered to find one that occurs twice. */
@@ -13,11 +18,14 @@ const MAX_REMEMBERED_KEYS = 2_000_000;
 type Batches = AsyncIterable<readonly RecordWrite[]>;
 
 export interface ImportOptions {
-  /** Reads the whole file, which is done twice. `isCheck` is true the first time. */
+  /** Reads the whole file. It is called twice: to check the file (`isCheck`), and to write it. */
   readonly read: (isCheck: boolean) => Batches;
   /**
-   * Which existing keys are replaced: none, unless a record names the very revision; those that
-   * have not changed since the revision in a file from the `same-cluster`; or all.
+   * Which existing keys are replaced:
+   * - `nothing`: none, unless a record states the key's exact revision as a condition.
+   * - `same-cluster`: the file comes from this cluster, so the keys that have not changed since the
+   *   revision in their record.
+   * - `all`: every key.
    */
   readonly replaces: 'nothing' | 'same-cluster' | 'all';
   /** Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out. */
@@ -36,7 +44,8 @@ export async function planImport(options: ImportOptions): Promise<WritePlan> {
   if (replaces === 'nothing') await refuseContradictions(read(true), options);
   else for await (const _writes of read(true)) signal?.throwIfAborted();
   async function* batches(writer: Writer): AsyncGenerator<PlanBatch> {
-    const records = replaces === 'nothing' ? withStrictGuards(read(false), writer) : read(false);
+    const records =
+      replaces === 'nothing' ? withStrictConditions(read(false), writer) : read(false);
     for await (const writes of records) {
       const isForced = replaces === 'all';
       yield {
@@ -46,24 +55,26 @@ export async function planImport(options: ImportOptions): Promise<WritePlan> {
   }
   return {
     dropsLostLeases,
-    // Only a flag or the condition of a record replaces a key.
+    // An existing key is replaced only if a flag or the record's condition asks for it. That is
+    // consent enough to replace a key that a live lease holds.
     takesLeased: true,
     write: (writer) => writer.keys(batches(writer), { newer: 'has changed, and stays as it is' }),
   };
 }
 
 /**
- * Guards the writes of a file that may come from another cluster, whose revisions say nothing about
- * this one. Even equal revisions prove nothing: two clusters that one script has filled have them.
- * - The copy of a stored key is written only if the key does not exist.
+ * Sets the conditions for the writes of a file that may come from another cluster, whose revisions
+ * say nothing about this one. Even equal revisions prove nothing, because two clusters that one
+ * script has filled have the same.
+ * - The copy of a stored key is written only if the key does not exist (`notAfter: 0`).
  * - A record with only a `mod_revision` states a condition: it replaces exactly that revision.
- * - A difference applies only to the revision and the value that it names.
+ * - A difference from `diff` applies only to the revision and the value that it names.
  */
-async function* withStrictGuards(
+async function* withStrictConditions(
   batches: Batches,
   writer: Writer,
 ): AsyncGenerator<ConditionalWrite[]> {
-  const guarded = async (write: RecordWrite): Promise<ConditionalWrite> => {
+  const withCondition = async (write: RecordWrite): Promise<ConditionalWrite> => {
     if (write.isCopy || write.notAfter === 0) return { ...write, notAfter: 0 };
     const now = await writer.read(write.key);
     if (now === undefined) return write.isExact ? write : { ...write, notAfter: 0 };
@@ -72,14 +83,15 @@ async function* withStrictGuards(
   };
   for await (const writes of batches) {
     for (let at = 0; at < writes.length; at += MAX_READS) {
-      yield await Promise.all(writes.slice(at, at + MAX_READS).map(guarded));
+      yield await Promise.all(writes.slice(at, at + MAX_READS).map(withCondition));
     }
   }
 }
 
 /**
- * Reads all writes. If a key has two values, the first would be written and would keep out the
- * second, which is usually the newer one.
+ * Refuses a file that has two different values for one key. The first value would be written, and
+ * the second, which is usually the newer one, would then be skipped because the key exists. Only
+ * hashes are kept in memory.
  */
 async function refuseContradictions(batches: Batches, options: ImportOptions): Promise<void> {
   const { signal, maxRememberedKeys = MAX_REMEMBERED_KEYS } = options;

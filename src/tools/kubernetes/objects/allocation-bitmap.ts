@@ -10,7 +10,12 @@ export const BITMAPS = [PORT_BITMAP, 'ranges/serviceips', 'ranges/secondaryservi
 /** The size of the largest range that an API server keeps in a bitmap. */
 const MAX_BITS = 2n ** 20n;
 
-/** A RangeAllocation: bit N of a big-endian number is set if the Nth item of a range is in use. */
+/**
+ * A RangeAllocation, the object in which an API server records the node ports or cluster IPs that
+ * are in use. Bit N of a big-endian number is set if the Nth item of the range is taken: in
+ * `30000-32767`, port 30002 has bit 2. A restore sets the bits of the Services that it brings back
+ * (`allocations.ts`).
+ */
 export class AllocationBitmap {
   /** `30000-32767` or `10.96.0.0/12`. */
   readonly #range: string;
@@ -48,6 +53,7 @@ export class AllocationBitmap {
     this.#bits |= 1n << bit;
   }
 
+  /** Returns the value to store, in the format that it was read in: JSON or protobuf. */
   encode(): Buffer {
     const hex = this.#bits.toString(16);
     const data = Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex');
@@ -61,7 +67,7 @@ export class AllocationBitmap {
   }
 }
 
-/** Encodes a protobuf message whose fields are numbered from 1 and have a length. */
+/** Encodes a protobuf message whose fields are length-delimited, and numbered from 1. */
 function message(...fields: readonly (string | Buffer)[]): Buffer {
   const writer = new BinaryWriter();
   for (const [index, field] of fields.entries()) {

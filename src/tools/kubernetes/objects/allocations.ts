@@ -25,17 +25,24 @@ export interface Reservation {
   readonly refused: ReadonlyMap<StoredObject, string>;
 }
 
+/** One of the API server's bitmaps, with the key that stores it. */
 interface Pool {
   readonly path: string;
   readonly stored: KeyValue;
-  /** Undefined if it cannot be read. */
+  /** Undefined if the value is encrypted or damaged. */
   readonly bitmap: AllocationBitmap | undefined;
 }
 
 /**
- * The node ports and cluster IPs of a cluster. An API server first reserves one, in a bitmap or
- * with an IPAddress object, and then writes the Service. It learns of our reservations because it
- * compares revisions, as we do.
+ * Reserves the node ports and cluster IPs of restored Services, so that the API server does not
+ * give them to other Services.
+ *
+ * An API server first reserves a port or an address, in a bitmap or with an IPAddress object, and
+ * then writes the Service. A restore writes the same reservations. Both use conditional writes, so
+ * neither can overwrite a reservation that the other has just made.
+ *
+ * The planner calls {@link admit} for each Service. The writer calls {@link reserve} before each
+ * transaction, {@link written} after it, and {@link lossOf} at the end.
  */
 export class Allocations {
   readonly #past: Registry;
@@ -44,12 +51,20 @@ export class Allocations {
   readonly #holders = new Map<Item, StoredObject>();
   /** The past IPAddress objects of the admitted Services. */
   readonly #addresses = new Map<Item, KeyValue>();
-  /** Items whose bits are still set for the Service that gets them back. */
+  /**
+   * Items whose bits are still set for the very Service that gets them back, and not for another.
+   */
   readonly #inherited = new Set<Item>();
-  /** The value of each bitmap for which {@link #inherited} is known to be true. */
+  /**
+   * For each bitmap, the value for which {@link #inherited} was worked out. If another client
+   * changes the bitmap, a set bit may have a new owner, so its entry here is removed.
+   */
   readonly #trusted = new Map<string, Buffer>();
   #pools: readonly Pool[] | undefined;
-  /** Since Kubernetes 1.33. The bitmaps of addresses may then be out of date. */
+  /**
+   * Whether addresses are reserved with IPAddress objects, as they are since Kubernetes 1.33. The
+   * bitmaps of addresses may then be out of date.
+   */
   #hasAddressObjects = false;
 
   constructor(past: Registry, now: Registry) {
@@ -66,9 +81,14 @@ export class Allocations {
     const items = itemsOf(service);
     for (const item of items) {
       const holder = this.#holders.get(item);
-      if (holder === undefined) await this.#inherit(item, service, this.#pools);
-      else if (holder.path === service.path) this.#inherited.add(item);
-      else return `${itemText(item)} now belongs to ${shownObject(holder)}`;
+      if (holder === undefined) {
+        await this.#inherit(item, service, this.#pools);
+      } else if (holder.path === service.path) {
+        // The Service in the cluster that has the item is the one that gets overwritten.
+        this.#inherited.add(item);
+      } else {
+        return `${itemText(item)} now belongs to ${shownObject(holder)}`;
+      }
       const obstacle = await this.#obstacle(item, service, this.#pools);
       if (obstacle !== undefined) return obstacle;
     }
@@ -82,7 +102,6 @@ export class Allocations {
 
   /** Reads the present reservations, and returns the puts that add those of admitted Services. */
   async reserve(services: readonly StoredObject[], nowMillis: number): Promise<Reservation> {
-    const puts: ConditionalPut[] = [];
     const refused = new Map<StoredObject, string>();
     const items: Item[] = [];
     const pools = services.length === 0 ? [] : await this.#readPools();
@@ -93,22 +112,23 @@ export class Allocations {
       if (obstacle === undefined) items.push(...own);
       else refused.set(service, obstacle);
     }
+    const puts = [...(await this.#addressPuts(items, nowMillis)), ...bitmapPuts(items, pools)];
+    return { puts, refused };
+  }
+
+  /** Returns the puts that bring back the missing IPAddress objects of the items. */
+  async #addressPuts(items: readonly Item[], nowMillis: number): Promise<ConditionalPut[]> {
+    const puts: ConditionalPut[] = [];
     for (const item of items) {
       const address = this.#addresses.get(item);
       if (address === undefined) continue;
       const present = await this.#now.get(`${ADDRESSES}/${item}`);
-      // If another Service has just taken the address, the condition fails.
       const isThere = present !== undefined && present.holder === this.#holders.get(item)?.path;
       if (isThere) continue;
+      // The key must not exist, so the put fails if another Service has just taken the address.
       puts.push({ key: address.key, value: createdAt(address, nowMillis), modRevision: 0 });
     }
-    for (const { stored, bitmap } of pools) {
-      const bits = items.flatMap((item) => bitmap?.bitOf(item) ?? []);
-      if (bitmap === undefined || bits.length === 0) continue;
-      for (const bit of bits) bitmap.add(bit);
-      puts.push({ key: stored.key, value: bitmap.encode(), modRevision: stored.modRevision });
-    }
-    return { puts, refused };
+    return puts;
   }
 
   /** Notes that a reservation has been written. */
@@ -151,7 +171,10 @@ export class Allocations {
     return pools;
   }
 
-  /** A Service that was deleted directly in etcd has left its bits set. */
+  /**
+   * Notes an item whose bit the Service itself has left behind, as it does when it is deleted
+   * directly in etcd. The proof is that the bitmap still has the bytes of the past state.
+   */
   async #inherit(item: Item, service: StoredObject, pools: readonly Pool[]): Promise<void> {
     for (const { stored, bitmap } of pools) {
       const bit = bitmap?.bitOf(item);
@@ -161,6 +184,7 @@ export class Allocations {
     }
   }
 
+  /** Returns why the cluster's reservations keep a Service from having an item, if they do. */
   async #obstacle(
     item: Item,
     service: StoredObject,
@@ -188,9 +212,22 @@ export class Allocations {
   }
 }
 
+/** Sets the bits of the items, and returns a put for each bitmap that covers one of them. */
+function bitmapPuts(items: readonly Item[], pools: readonly Pool[]): ConditionalPut[] {
+  const puts: ConditionalPut[] = [];
+  for (const { stored, bitmap } of pools) {
+    const bits = items.flatMap((item) => bitmap?.bitOf(item) ?? []);
+    if (bitmap === undefined || bits.length === 0) continue;
+    for (const bit of bits) bitmap.add(bit);
+    puts.push({ key: stored.key, value: bitmap.encode(), modRevision: stored.modRevision });
+  }
+  return puts;
+}
+
 /**
- * Returns an IPAddress with a new `creationTimestamp`. An API server that sees it before its Service
- * would delete it, if it were older than a minute. API servers read JSON wherever they write protobuf.
+ * Returns an IPAddress with a new `creationTimestamp`. An API server deletes an IPAddress that is
+ * older than a minute if it has not yet seen the address's Service. The result is JSON, which API
+ * servers read even where they write protobuf.
  */
 function createdAt({ key, value }: KeyValue, millis: number): Buffer {
   const decoded = decodeValue(key, value);

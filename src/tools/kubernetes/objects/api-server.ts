@@ -26,15 +26,27 @@ import {
   type StoredObject,
 } from './stored-object.js';
 
+/*
+ * Updates and deletes existing Kubernetes objects through the API server, by running `kubectl`.
+ * A write to etcd would skip validation, webhooks and finalizers, so the commands that change
+ * objects go this way whenever the user has a kubeconfig.
+ */
+
 /** How often a write is tried while controllers keep changing the object's status. */
 const MAX_ATTEMPTS = 10;
 const MAX_REASON_CHARACTERS = 400;
-/** How kubectl begins an answer of the server, unlike a failure to get one. */
+/**
+ * Matches kubectl's error output if the server has answered with a refusal, and not if kubectl
+ * could not reach the server. Captures the status, such as `Conflict`, and the message.
+ */
 const SERVER_ERROR =
   /^(?:Error from server(?: \((\w+)\))?: |(?=The .* is invalid|error: .* is invalid))(.*)/ms;
 /** How an API server says that a webhook has refused a request, or has not answered. */
 const WEBHOOK_ERROR = /failed calling webhook|admission webhook .* denied the request/s;
-/** By its beginning, `history` and `revert` take the write for that of a person. */
+/**
+ * The name under which our writes appear in `managedFields`. It begins with `kubectl` so that
+ * `history` and `revert` count such a write as a person's, and not as a controller's.
+ */
 const FIELD_MANAGER = 'kubectl-etcdkit';
 const WITHOUT_IT = '--kubeconfig=none writes what is safe directly to etcd';
 export const WRITTEN_MEANWHILE = 'another client has written it meanwhile';
@@ -47,13 +59,18 @@ export type Kubectl = (
 
 export interface ObjectChange {
   readonly now: Registry;
-  /** The object as it was judged. Only its status may differ by now. */
+  /**
+   * The object as the cluster had it when the change was planned. The change is refused if more
+   * than its status differs by now.
+   */
   readonly current: StoredObject;
-  /** Another version of it, or undefined to delete it. */
+  /** The version that the object is to get, or undefined to delete the object. */
   readonly wanted: StoredObject | undefined;
 }
 
+/** One change cannot be made. Unlike a ToolError, this does not end the command. */
 class Refusal extends Error {
+  /** The reason code of Kubernetes, such as `Conflict` or `NotFound`. */
   readonly status: string | undefined;
 
   constructor(message: string, status?: string) {
@@ -62,7 +79,11 @@ class Refusal extends Error {
   }
 }
 
-/** Whether enough is known of the objects to ask an API server for the change. */
+/**
+ * Whether the change can be sent to an API server. The server must be able to read the present
+ * value, and an update must keep the UID. A value that is not decrypted has no known UID, and can
+ * then only be deleted, and only if it is a Secret or a ConfigMap.
+ */
 export function isServable({ current, wanted }: Omit<ObjectChange, 'now'>): boolean {
   if (current.fault !== undefined) return false;
   if (wanted === undefined) return current.uid !== '' || isInert(current);
@@ -71,12 +92,12 @@ export function isServable({ current, wanted }: Omit<ObjectChange, 'now'>): bool
 
 /** Changes and deletes objects by the rules of Kubernetes. */
 export class ApiServer {
-  /** Aim a printed `kubectl` or `helm` command at this server, and not at the default one. */
+  /** The flags that aim a suggested `kubectl` or `helm` command at this server. */
   readonly flags: readonly string[];
   readonly #kubectl: Kubectl;
-  /** By the prefix of a registry. */
+  /** The check that this server uses our etcd. It runs once for each registry prefix. */
   readonly #checks = new Map<string, Promise<void>>();
-  /** By the wanted object, or by the one to delete. */
+  /** The results of dry runs, by the wanted version, or by the object to delete. */
   readonly #dryRuns = new WeakMap<StoredObject, Promise<string | undefined>>();
   readonly #versions = new ServedVersions((path) =>
     this.#request('get', path).catch((error: unknown) => {
@@ -101,7 +122,11 @@ export class ApiServer {
     return dryRun;
   }
 
-  /** Like {@link refusalOf}, but with `onRevision` it makes the change. */
+  /**
+   * Makes the change, and returns why it is refused, if it is.
+   * @param onRevision is told the revision of each write. Undefined makes this a dry run.
+   * @throws ToolError if the server cannot be reached, or uses another etcd
+   */
   async write(
     change: ObjectChange,
     onRevision: ((revision: number) => void) | undefined,
@@ -123,6 +148,10 @@ export class ApiServer {
     return 'it kept changing; repeat the command';
   }
 
+  /**
+   * Fetches the server's version of the object, merges into it the differences between the stored
+   * and the wanted version, and sends the result back.
+   */
   async #update(
     change: ObjectChange,
     wanted: StoredObject,
@@ -137,13 +166,15 @@ export class ApiServer {
       throw new Refusal(WRITTEN_MEANWHILE, 'Conflict');
     requireKnownFields(stored, wanted, now);
     const [present, earlier] = [servedForm(stored, now), servedForm(wanted, now)];
-    // The server's own version has the fields and defaults that this release does not know.
+    // The request starts from the server's own version, because that has the fields and defaults
+    // that this release of etcdkit does not know.
     const base = present.apiVersion === earlier.apiVersion ? present : live;
     if (base.apiVersion !== live.apiVersion) requireSameFields(earlier, base, live);
     const fields = objectAt(mergeValues([withPresentState(earlier, base), base, live]).value);
     const merged = withMembers(fields, { apiVersion: live.apiVersion });
-    const guard = { uid: stored.uid, resourceVersion, managedFields: undefined };
-    const body = editedAt(merged, ['metadata'], (metadata) => withMembers(metadata, guard));
+    // The UID and the resourceVersion make the update conditional.
+    const members = { uid: stored.uid, resourceVersion, managedFields: undefined };
+    const body = editedAt(merged, ['metadata'], (metadata) => withMembers(metadata, members));
     const query = `?fieldManager=${FIELD_MANAGER}&fieldValidation=Strict${onRevision ? '' : '&dryRun=All'}`;
     const answer = await this.#request('replace', url + query, body);
     const revision = Number(textAt(answer, 'metadata', 'resourceVersion'));
@@ -152,7 +183,11 @@ export class ApiServer {
     if (onRevision) await this.#returnFields(url + query, answer, earlier);
   }
 
-  /** Gives the fields back to their managers. A server-side apply, as in Helm 4, would conflict with ours. */
+  /**
+   * Restores the `managedFields` of the earlier version. Our update has made etcdkit the manager of
+   * the fields that it changed, so the next server-side apply, such as an upgrade by Helm 4, would
+   * fail with a conflict.
+   */
   async #returnFields(url: string, written: PlainObject, earlier: PlainObject): Promise<void> {
     const isOfStatus = (entry: PlainObject) => entry.subresource === 'status';
     const entriesOf = (object: PlainObject) =>
@@ -161,7 +196,7 @@ export class ApiServer {
     if (!managers.some(({ operation }) => operation === 'Apply')) return;
     let live = written;
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      // The record of a later writer must stay.
+      // If somebody has changed the object after us, their entry in `managedFields` must stay.
       if (!isSameValue(userContent(live), userContent(written))) return;
       const managedFields = [...managers, ...entriesOf(live).filter(isOfStatus)];
       try {
@@ -189,7 +224,7 @@ export class ApiServer {
     await this.#request('delete', await this.#urlOf(stored, change.now), {
       apiVersion: 'v1',
       kind: 'DeleteOptions',
-      // The default for a Job leaves its pods running.
+      // With the default policy, the deletion of a Job would leave its pods running.
       propagationPolicy: 'Background',
       preconditions: {
         resourceVersion: String(modRevision),
@@ -198,13 +233,15 @@ export class ApiServer {
       dryRun: onRevision ? [] : ['All'],
     });
     if (onRevision === undefined) return;
-    // The answer names no revision. By its precondition, the deletion is the next change of the key.
+    // The server's answer does not name the revision of the deletion. The precondition guarantees
+    // that the deletion is the next change of the key, so it is looked up in the history.
     const from = Math.max(before, modRevision) + 1;
     const { current: to } = await source.revisions();
-    for await (const [first] of from > to
-      ? []
-      : source.changes({ range: { key, rangeEnd: EMPTY_BYTES }, from, to })) {
-      if (first !== undefined) return onRevision(first.keyValue.modRevision);
+    const range = { key, rangeEnd: EMPTY_BYTES };
+    if (from <= to) {
+      for await (const [first] of source.changes({ range, from, to })) {
+        if (first !== undefined) return onRevision(first.keyValue.modRevision);
+      }
     }
     throw new ToolError(
       'failed',
@@ -212,10 +249,16 @@ export class ApiServer {
     );
   }
 
-  /** A copy from a backup has the same UIDs and resourceVersions, but not the same current revision. */
+  /**
+   * Makes sure that the kubeconfig's API server stores its objects in the etcd that we read, and
+   * not in another cluster. Equal UIDs and resourceVersions do not prove that, because a cluster
+   * that was restored from a backup has them too. So the revision at which the server lists an
+   * object must also be the current revision of our etcd.
+   */
   async #requireSameCluster({ now, current }: ObjectChange): Promise<void> {
     const namespace = await now.get(`${NAMESPACES}/${current.namespace || 'default'}`);
     let reason = 'it does not use this etcd';
+    // The namespace is a second chance, in case the server refuses to list the object.
     for (const witness of namespace ? [current, namespace] : [current]) {
       const { current: before } = await now.source.revisions();
       const list = await this.#list(witness, now).catch((error: unknown) => {
@@ -243,7 +286,10 @@ export class ApiServer {
     );
   }
 
-  /** Unlike the object itself, a list of it has the revision at which it was read. */
+  /**
+   * Requests a list that holds just one object. A list states the revision at which it was read,
+   * which the answer for a single object does not.
+   */
   async #list(object: StoredObject, now: Registry): Promise<PlainObject> {
     const url = await this.#urlOf(object, now);
     return this.#request('get', url.replace(/\/([^/]*)$/, '?fieldSelector=metadata.name%3D$1'));
@@ -297,13 +343,17 @@ export class ApiServer {
   }
 }
 
+/** Reads the object again, and refuses if more than its status has changed since the plan. */
 async function requireAsJudged({ now, current }: ObjectChange): Promise<StoredObject> {
   const stored = await now.get(current.path);
   if (stored && isSameObjectContent(stored.keyValue, current.keyValue, now.options)) return stored;
   throw new Refusal(WRITTEN_MEANWHILE);
 }
 
-/** A field that is known only by its number cannot be named in a request. */
+/**
+ * Refuses if the two versions differ in a protobuf field that our schema lacks. Such a field is
+ * known only by its number, so a request in JSON cannot name it.
+ */
 function requireKnownFields(
   stored: StoredObject,
   wanted: StoredObject,
@@ -323,7 +373,10 @@ function requireKnownFields(
   );
 }
 
-/** A field can be changed through another version only if that has it in the same place and form. */
+/**
+ * Refuses an update through another API version than the stored one, if the conversion between the
+ * two moves or reshapes a field that the update changes.
+ */
 function requireSameFields(wanted: PlainObject, stored: PlainObject, served: PlainObject): void {
   const converted = differencesOf(stored, served).map(({ path }) => path);
   const isWithin = (inner: string, outer: string): boolean =>
@@ -336,14 +389,19 @@ function requireSameFields(wanted: PlainObject, stored: PlainObject, served: Pla
   throw new Refusal(`${version} has ${shownText(field.path)} in another form; ${WITHOUT_IT}`);
 }
 
-/** The server and its webhooks may accept a write, and yet keep a field as it was. */
+/**
+ * Refuses if the server's answer still has the old value of a field that we have changed. The
+ * server and its webhooks may accept a write, and yet keep a field as it was.
+ */
 function requireEffect(live: PlainObject, sent: PlainObject, answer: PlainObject): void {
   const asked = differencesOf(live, sent);
   const left = new Map(differencesOf(answer, sent).map((field) => [field.path, field.before]));
   const kept = asked.filter(
     ({ path, before }) => left.has(path) && isSameValue(left.get(path), before),
   );
-  // A field that an earlier release lacked gets its default.
+  // A field that we remove may come back with its default, because the earlier version may be from
+  // a release of Kubernetes that lacked the field. That is accepted outside the metadata, as long
+  // as some other part of the update has taken effect.
   const field = kept.find(
     ({ path, after }) =>
       kept.length === asked.length || after !== undefined || path.includes('metadata.'),
@@ -355,7 +413,10 @@ function differencesOf(one: PlainObject, other: PlainObject) {
   return [...changedFields(userContent(one), userContent(other))];
 }
 
-/** Definitions and APIServices are stored in a version that is no longer served. */
+/**
+ * Returns an object in the form in which it is requested from the server. CustomResourceDefinitions
+ * and APIServices are stored as v1beta1, which is no longer served, so they are converted to v1.
+ */
 function servedForm(object: StoredObject, now: Registry): PlainObject {
   const content = definitionAsV1(contentOf(object, now.options));
   const isOld = content.apiVersion === 'apiregistration.k8s.io/v1beta1';

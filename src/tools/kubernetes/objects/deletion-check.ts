@@ -20,7 +20,13 @@ import {
   VOLUMES,
 } from './stored-object.js';
 
-/** The controllers of these groups bring what they own in line with its owner. */
+/*
+ * Decides which Kubernetes objects a command may delete, for example when `revert` takes their
+ * creation back. An object must stay if others still use it, if its deletion would erase the data
+ * of a volume, or if Kubernetes has to clean up after it and no API server can be asked.
+ */
+
+/** The controllers of these API groups update the objects that they own to match the owner. */
 const WORKLOAD_GROUPS = ['apps', 'batch'];
 
 export interface DeletionOptions {
@@ -28,16 +34,28 @@ export interface DeletionOptions {
   readonly apiServer?: ApiServer | undefined;
   /** The objects that are written before the deletions. */
   readonly planned?: Iterable<StoredObject> | undefined;
-  /** Returns what was at a path before an object was created. */
+  /** Returns the object that was at `path` just before `created` was created. */
   readonly before?:
     | ((created: StoredObject, path: string) => Promise<StoredObject | undefined>)
     | undefined;
 }
 
-/** Without its value, so that those of a whole cluster fit into memory. */
-type Neighbour = Omit<StoredObject, 'keyValue'> & { readonly isDerived: boolean };
+/**
+ * An object of the cluster that a deletion may affect. The stored value is left out, so that the
+ * objects of a whole cluster fit into memory.
+ */
+type Neighbour = Omit<StoredObject, 'keyValue'> & {
+  /**
+   * Whether Kubernetes makes and maintains the object, as it does the pods of a Deployment. Such an
+   * object is no reason to keep what it uses.
+   */
+  readonly isDerived: boolean;
+};
 
-/** Whether Kubernetes has work to do at the deletion of an object, so that it must not just vanish. */
+/**
+ * Whether Kubernetes has work to do when the object is deleted, such as running finalizers,
+ * stopping a pod or freeing a port. Deleting the key in etcd would skip that work.
+ */
 function needsCleanUp(object: StoredObject): boolean {
   const { directory, hiddenBy, node, hasFinalizers, ports, addresses } = object;
   return (
@@ -51,8 +69,8 @@ function needsCleanUp(object: StoredObject): boolean {
 }
 
 /**
- * Returns those of some objects that must stay, each with a reason and the command that deletes it.
- * An object that stays keeps what it uses.
+ * Returns the objects that must not be deleted, each with the reason and with the `kubectl` command
+ * that deletes it anyway.
  */
 export async function refusedDeletions(
   objects: readonly StoredObject[],
@@ -61,6 +79,8 @@ export async function refusedDeletions(
   const check = new DeletionCheck(objects, options);
   await check.readNeighbours();
   const refused = new Map<StoredObject, string>();
+  // An object that stays may use others, which must then stay too. So repeat until a round refuses
+  // nothing new.
   for (let count = -1; count < refused.size; ) {
     count = refused.size;
     for (const object of objects.filter((one) => !refused.has(one))) {
@@ -76,7 +96,10 @@ export async function refusedDeletions(
   return refused;
 }
 
-/** Orders deletions: a user before what it uses, and a namespace or definition last. */
+/**
+ * Orders deletions: first the objects that use others, then the rest, and last the namespaces and
+ * CustomResourceDefinitions.
+ */
 export function deletionOrder(objects: readonly StoredObject[]): StoredObject[] {
   const rankOf = (object: StoredObject): number =>
     isContainer(object) ? 2 : Number(object.uses.length === 0);
@@ -84,10 +107,15 @@ export function deletionOrder(objects: readonly StoredObject[]): StoredObject[] 
 }
 
 class DeletionCheck {
-  /** By UID, or by path where that is hidden. */
+  /**
+   * The objects that are still going to be deleted: by UID, or by path if they are not decrypted.
+   */
   readonly doomed: Map<string, StoredObject>;
   readonly #options: DeletionOptions;
-  /** By the path of what they use or are in, and by the UIDs of their owners. */
+  /**
+   * For a path, the objects that use the object there or are contained in it. For a UID, the
+   * objects that it owns.
+   */
   readonly #neighbours = new Map<string, Neighbour[]>();
   readonly #byUid = new Map<string, Neighbour>();
 
@@ -96,6 +124,7 @@ class DeletionCheck {
     this.#options = options;
   }
 
+  /** Reads the affected namespaces as they will be after the planned writes. */
   async readNeighbours(): Promise<void> {
     const { now, planned = [] } = this.#options;
     const reaches = new Set([...this.doomed.values()].map(reachOf));
@@ -108,6 +137,7 @@ class DeletionCheck {
     for (const object of written.values()) this.#note(object);
   }
 
+  /** Returns why an object must stay, worded so that a `kubectl` command can follow. */
   async obstacleOf(object: StoredObject): Promise<string | undefined> {
     const { now, apiServer } = this.#options;
     const users = await this.#usersOf(object);
@@ -143,11 +173,12 @@ class DeletionCheck {
       addTo(this.#neighbours, id, neighbour);
   }
 
+  /** Returns the objects that stay, and that would miss the given one. */
   async #usersOf(object: StoredObject): Promise<Neighbour[]> {
     const users: Neighbour[] = [];
     for (const user of this.#neighbours.get(object.path) ?? []) {
       if (user.isDerived || this.#goes(user, new Set())) continue;
-      // It has done without the object before.
+      // A user that already named the object before the object was created can do without it.
       const earlier = isContainer(object)
         ? undefined
         : await this.#options.before?.(object, user.path);
@@ -156,7 +187,10 @@ class DeletionCheck {
     return users;
   }
 
-  /** Whether an object is deleted, or collected with its owners. */
+  /**
+   * Whether an object disappears: it is deleted, or the garbage collector removes it because all
+   * its owners disappear.
+   */
   #goes({ uid, path, owners }: Neighbour, seen: ReadonlySet<string>): boolean {
     if (this.doomed.has(uid || path)) return true;
     if (owners.length === 0 || seen.has(uid)) return false;
@@ -166,7 +200,11 @@ class DeletionCheck {
     });
   }
 
-  /** No revert brings the data of a volume back. */
+  /**
+   * Returns a volume whose data may be erased if the object is deleted. No revert could bring that
+   * data back. The object may be the volume, its claim, or something that owns or contains the
+   * claim.
+   */
   async #erasedWith(object: StoredObject): Promise<StoredObject | undefined> {
     if (object.isReclaimed) return object;
     const inside = isContainer(object) ? (this.#neighbours.get(object.path) ?? []) : [];

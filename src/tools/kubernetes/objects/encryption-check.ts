@@ -8,14 +8,27 @@ import type { StoredObject } from './stored-object.js';
 /** Maximum number of the cluster's values that are looked up in the source. */
 const MAX_COMPARED_VALUES = 32;
 
+/** How the objects of a resource are encrypted, if none is known to have the wanted key. */
+interface OtherKeys {
+  /** Number of objects whose key has the same name as the wanted one. */
+  namesakes: number;
+  /** Whether some objects have a key of another name, or are not encrypted. */
+  hasOthers: boolean;
+  /** A key that the cluster uses and that the user's configuration lacks. */
+  lacking: string | undefined;
+}
+
 /**
- * Judges the encryption of values by that of their neighbours in the cluster. One value that the
- * API server cannot decrypt makes it fail every list of that resource.
+ * Checks that the API server will be able to decrypt a restored value. A single value that it
+ * cannot decrypt makes every list of that resource fail.
+ *
+ * We cannot ask the API server which keys it has. So a value is compared with its neighbours, the
+ * objects of the same resource in the cluster: a key that they use must be one that the server has.
  */
 export class EncryptionCheck {
   readonly #past: Registry;
   readonly #now: Registry;
-  /** By directory and key. */
+  /** By directory and encryption key, because the verdict is the same for all such objects. */
   readonly #verdicts = new Map<string, Verdict>();
 
   constructor(past: Registry, now: Registry) {
@@ -33,6 +46,7 @@ export class EncryptionCheck {
     return verdict;
   }
 
+  /** Warns if the value is not encrypted but all its neighbours are. */
   async #judgePlain(object: StoredObject): Promise<Verdict> {
     const range = prefixRange(this.#now.keyOf(`${object.directory}/`));
     const [first] = (await this.#now.source.page({ range, limit: 1 })).keyValues;
@@ -45,26 +59,11 @@ export class EncryptionCheck {
   }
 
   async #judgeKey(object: StoredObject, encryption: Encryption): Promise<Verdict> {
+    const usage = await this.#keyUsage(object, encryption);
+    if (usage === 'same-key') return {};
+    const { namesakes, hasOthers, lacking } = usage;
     const key = keyText(encryption);
     const isDecrypted = object.hiddenBy === undefined;
-    let namesakes = 0;
-    let hasOthers = false;
-    /** A key of the cluster that the given configuration lacks. */
-    let lacking: string | undefined;
-    for await (const neighbour of this.#now.list(object.directory)) {
-      const other = encryptionOf(neighbour.keyValue.value);
-      if (other === undefined || keyText(other) !== key) {
-        hasOthers = true;
-        if (other && neighbour.hiddenBy && other.provider !== 'kms') lacking ??= keyText(other);
-        continue;
-      }
-      // Two clusters often have different keys of one name.
-      const isSameKey = isDecrypted
-        ? neighbour.hiddenBy === undefined
-        : other.keyID === encryption.keyID && (await this.#isInSource(neighbour, object.revision));
-      if (isSameKey) return {};
-      if (++namesakes === MAX_COMPARED_VALUES) break;
-    }
     const risk = riskOf(key, object);
     if (isDecrypted && namesakes > 0) {
       return { refusal: `it needs ${key}, and the cluster uses another key of that name` };
@@ -82,7 +81,35 @@ export class EncryptionCheck {
     return { refusal: `${fact}; ${remedy}` };
   }
 
-  /** Whether a value of the cluster comes from the same API servers as the source. */
+  /** Looks for a neighbour that has the object's key. If there is none, says what they have. */
+  async #keyUsage(object: StoredObject, encryption: Encryption): Promise<'same-key' | OtherKeys> {
+    const key = keyText(encryption);
+    const found: OtherKeys = { namesakes: 0, hasOthers: false, lacking: undefined };
+    for await (const neighbour of this.#now.list(object.directory)) {
+      const other = encryptionOf(neighbour.keyValue.value);
+      if (other === undefined || keyText(other) !== key) {
+        found.hasOthers = true;
+        if (other && neighbour.hiddenBy && other.provider !== 'kms')
+          found.lacking ??= keyText(other);
+        continue;
+      }
+      // An equal name proves nothing, because two clusters often have different keys of one name.
+      // Either our configuration decrypts both values, or both come from the same source.
+      const isSameKey =
+        object.hiddenBy === undefined
+          ? neighbour.hiddenBy === undefined
+          : other.keyID === encryption.keyID &&
+            (await this.#isInSource(neighbour, object.revision));
+      if (isSameKey) return 'same-key';
+      if (++found.namesakes === MAX_COMPARED_VALUES) break;
+    }
+    return found;
+  }
+
+  /**
+   * Whether the source has the same bytes as a value of the cluster. That shows that the same API
+   * servers, with the same keys, have written to both.
+   */
   async #isInSource({ path, keyValue }: StoredObject, revision: number): Promise<boolean> {
     if (this.#past.source === this.#now.source) return true;
     return (await this.#past.get(path, revision))?.keyValue.value.equals(keyValue.value) === true;

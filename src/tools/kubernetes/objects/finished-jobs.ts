@@ -6,10 +6,14 @@ import type { Registry } from './registry.js';
 import { isSameObject, JOBS, PODS, type StoredObject } from './stored-object.js';
 
 /**
- * Work may have been done after the chosen state, and must not be done again. So a Job that is gone
- * gets the status with which it has ended, and a CronJob or a custom resource its last one. Returns the unfinished
- * versions of pods whose work is done.
+ * Keeps a restore from repeating work. A Job that was running in the chosen state may have finished
+ * before it was deleted, and would run again if it came back with its earlier status.
+ *
+ * So in `objects`, a deleted Job gets the status with which it ended, and a deleted CronJob or
+ * custom resource gets its last status.
  * @param present what the cluster has at the paths of the objects
+ * @returns the pods of Jobs that were still running in the chosen state, but whose work has been
+ *   done since. They must not be restored.
  */
 export async function keepJobsFinished(
   objects: ObjectSet,
@@ -21,60 +25,76 @@ export async function keepJobsFinished(
     return current && isSameObject(object, current) ? current : undefined;
   };
   const unfinished = objects.all().filter(({ isFinished, uid }) => !isFinished && uid !== '');
-  const finished = new Set(
+  const finishedUids = new Set(
     unfinished.filter((one) => presentVersion(one)?.isFinished).map(({ uid }) => uid),
   );
+  const takeStatus = (object: StoredObject, last: StoredObject): void => {
+    if (object.directory === JOBS && !last.isFinished) return;
+    const value = withStatusOf(object, last, past.options);
+    if (typeof value === 'string') return;
+    objects.add(past.objectOf({ ...object.keyValue, value }, object.revision) ?? object);
+    finishedUids.add(object.uid);
+  };
+
+  // If the past is a backup, the cluster's own history may have still later versions.
+  const histories = past.source === now.source ? [past] : [past, now];
   const custom = unfinished.map(({ directory }) => directory).filter((one) => !builtInAt(one));
   for (const directory of new Set([JOBS, 'cronjobs', ...custom])) {
     const gone = unfinished.filter((one) => one.directory === directory && !presentVersion(one));
-    for (const registry of gone.length === 0
-      ? []
-      : past.source === now.source
-        ? [past]
-        : [past, now]) {
+    if (gone.length === 0) continue;
+    for (const registry of histories) {
       for (const [object, last] of await lastVersionsOf(gone, directory, registry)) {
-        if (directory === JOBS && !last.isFinished) continue;
-        const value = withStatusOf(object, last, past.options);
-        if (typeof value === 'string') continue;
-        objects.add(past.objectOf({ ...object.keyValue, value }, object.revision) ?? object);
-        finished.add(object.uid);
+        takeStatus(object, last);
       }
     }
   }
+
   const isDone = (pod: StoredObject): boolean =>
     pod.owners.some(
-      ({ kind, uid }) => kind === 'Job' && (finished.has(uid) || finished.has(pod.uid)),
+      ({ kind, uid }) => kind === 'Job' && (finishedUids.has(uid) || finishedUids.has(pod.uid)),
     );
   return new Set(unfinished.filter((one) => one.directory === PODS && isDone(one)));
 }
 
-/** Follows objects up to their deletion, as far as the history has their changes. */
+/**
+ * Returns the last version that each object had before its deletion, as far as the history has its
+ * changes. Objects without a later version are not in the result.
+ */
 async function lastVersionsOf(
   objects: readonly StoredObject[],
   directory: string,
   registry: Registry,
 ): Promise<Map<StoredObject, StoredObject>> {
-  const followed = new Map(objects.map((object) => [registry.prefix + object.path, object]));
+  /** The objects whose deletion has not been seen yet, by their keys. */
+  const alive = new Map(objects.map((object) => [registry.prefix + object.path, object]));
   const found = new Map<StoredObject, StoredObject>();
   const see = ({ isDelete, keyValue }: SourceChange): void => {
-    const object = followed.get(keyValue.key.toString());
+    const object = alive.get(keyValue.key.toString());
     if (object === undefined || keyValue.modRevision <= object.revision) return;
     const later = isDelete ? undefined : registry.objectOf(keyValue, keyValue.modRevision);
-    if (later?.uid !== object.uid) followed.delete(keyValue.key.toString());
-    // The status of a custom resource that is being deleted may say just that.
-    else if (!later.isTerminating || builtInAt(directory)) found.set(object, later);
+    if (later?.uid !== object.uid) {
+      alive.delete(keyValue.key.toString());
+      return;
+    }
+    // The status of a terminating custom resource may only say that it is being deleted, which
+    // would be wrong after the restore.
+    if (!later.isTerminating || builtInAt(directory)) found.set(object, later);
   };
+
   const oldest = objects.reduce((least, { revision }) => Math.min(least, revision), Infinity);
   const { current: to, compacted } = await registry.source.revisions();
-  for await (const { keyValue } of compacted > oldest ? registry.list(directory, compacted) : [])
-    see({ isDelete: false, keyValue });
-  const [from, range] = [
-    Math.max(oldest, compacted) + 1,
-    prefixRange(registry.keyOf(`${directory}/`)),
-  ];
-  for await (const changes of from > to ? [] : registry.source.changes({ range, from, to })) {
+  if (compacted > oldest) {
+    // The changes up to the compaction are gone, but the state at that revision has their result.
+    for await (const { keyValue } of registry.list(directory, compacted)) {
+      see({ isDelete: false, keyValue });
+    }
+  }
+  const from = Math.max(oldest, compacted) + 1;
+  if (from > to) return found;
+  const range = prefixRange(registry.keyOf(`${directory}/`));
+  for await (const changes of registry.source.changes({ range, from, to })) {
     changes.forEach(see);
-    if (followed.size === 0) break;
+    if (alive.size === 0) break;
   }
   return found;
 }

@@ -27,7 +27,10 @@ export interface Verdict {
   readonly warning?: string;
   /** Why the restore is incomplete although the object is written. */
   readonly impairment?: string;
-  /** Whether Kubernetes must see the deletion of the present object. */
+  /**
+   * Whether the present object must be deleted at a revision of its own before the write, so that
+   * Kubernetes sees the deletion and cleans up.
+   */
   readonly deletesFirst?: boolean;
 }
 
@@ -47,7 +50,12 @@ type Dependent = Pick<
   'path' | 'directory' | 'resource' | 'namespace' | 'name' | 'uid' | 'owners'
 >;
 
-/** Finds what a write would do to the objects that are in the cluster. */
+/**
+ * Finds the damage that restoring an object would do to the objects that are in the cluster. A
+ * write to etcd bypasses the API server's checks, and the controllers then act on it: they may
+ * erase a volume, or delete what a replaced object owned. The planner (`object-restore-plan.ts`)
+ * asks this class about every planned write.
+ */
 export class HarmCheck {
   readonly #state: PlannedState;
   /** For each namespace, or '' for all, the cluster's objects by the UIDs of their owners. */
@@ -57,13 +65,17 @@ export class HarmCheck {
     this.#state = state;
   }
 
-  /** @param displaced the UIDs of all objects that the plan replaces with others */
+  /**
+   * Returns all verdicts on writing one object. An empty verdict means that a check found nothing.
+   * @param displaced the UIDs of all objects that the plan replaces with others
+   */
   async judge(object: StoredObject, displaced: ReadonlySet<string>): Promise<Verdict[]> {
     const verdicts = [await this.#judgeVersion(object), await this.#judgeDefinition(object)];
     const current = await this.#state.currentAt(object.path);
     if (current === undefined) return verdicts;
     if (object.directory === VOLUMES) verdicts.push(await this.#judgeVolume(object, current));
     if (isSameObject(object, current)) return verdicts;
+    // From here on, the write replaces another object that has the same name.
     if (object.directory === CLAIMS) verdicts.push(await this.#judgeRelease(current));
     if (object.directory === ACCOUNTS) {
       verdicts.push({ warning: 'the tokens of the present one become invalid; restart its pods' });
@@ -76,13 +88,19 @@ export class HarmCheck {
     return [...verdicts, this.#judgeSuccession(object, current, orphans)];
   }
 
-  /** A put that changes a UID starts no finalizer, frees no port, and wakes no garbage collector. */
+  /**
+   * Decides how to replace `current` with `object`, which has the same name but another UID. A put
+   * that just changes the UID starts no finalizer, frees no node port, and does not wake the
+   * garbage collector. Where one of these is needed, `current` must be deleted first.
+   * @param orphans the objects that are left without an owner when `current` is gone
+   */
   #judgeSuccession(
     object: StoredObject,
     current: StoredObject,
     orphans: readonly Dependent[],
   ): Verdict {
-    // Their deletion would destroy what the earlier object takes over.
+    // These kinds are overwritten and never deleted first. Their deletion would destroy what the
+    // restored object takes over, such as the contents of a namespace or the data of a volume.
     if (isContainer(object) || [CLAIMS, VOLUMES, NODES, PODS].includes(object.directory)) {
       return orphans.length === 0
         ? {}
@@ -107,7 +125,10 @@ export class HarmCheck {
     };
   }
 
-  /** A custom resource that its definition does not cover breaks every list of its kind. */
+  /**
+   * Checks a custom resource against its CustomResourceDefinition. One object with a version, kind
+   * or scope that the definition lacks breaks every list of its kind.
+   */
   async #judgeVersion(object: StoredObject): Promise<Verdict> {
     const { past, plannedAt, currentAt } = this.#state;
     const path = containersOf(object).find((one) => one.startsWith(DEFINITIONS_DIRECTORY));
@@ -139,7 +160,10 @@ export class HarmCheck {
     return { warning: `${fact}; update the object before that version is removed` };
   }
 
-  /** The same holds if an old definition meets newer objects. */
+  /**
+   * The reverse of {@link #judgeVersion}: checks that a restored CustomResourceDefinition covers
+   * the custom resources that the cluster has now.
+   */
   async #judgeDefinition(definition: StoredObject): Promise<Verdict> {
     if (definition.definition === undefined) return {};
     const [plural, ...group] = definition.name.split('.');
@@ -153,7 +177,10 @@ export class HarmCheck {
     return {};
   }
 
-  /** Kubernetes releases the volume of a claim that is gone, and then applies its policy. */
+  /**
+   * Judges the removal of a PersistentVolumeClaim of the cluster. Kubernetes then releases the
+   * claim's volume, and erases it unless its reclaim policy is Retain.
+   */
   async #judgeRelease(claim: StoredObject): Promise<Verdict> {
     const path = claim.references.find((one) => one.startsWith(`${VOLUMES}/`));
     if (claim.hiddenBy !== undefined) {
@@ -165,7 +192,8 @@ export class HarmCheck {
     const isUnknown = volume.hiddenBy !== undefined;
     if (!isUnknown && (volume.holder !== claim.path || volume.holderUid !== claim.uid)) return {};
     const planned = this.#state.plannedAt(volume.path);
-    // The same volume gets its earlier claim back.
+    // The plan also resets this volume, which binds it to the restored claim. So it is not
+    // released.
     if (planned !== undefined && isSameObject(planned, volume)) return {};
     const what = `${shownObject(volume)}, which the present ${shownObject(claim)} uses`;
     if (volume.isReclaimed || isUnknown) {
@@ -176,6 +204,7 @@ export class HarmCheck {
     return { warning: `this releases ${what}; its data is retained` };
   }
 
+  /** Judges overwriting a PersistentVolume, which must not take it from a claim that stays. */
   async #judgeVolume(volume: StoredObject, current: StoredObject): Promise<Verdict> {
     const { currentAt, plannedAt } = this.#state;
     const isSame = isSameObject(volume, current);
@@ -192,7 +221,10 @@ export class HarmCheck {
     return { warning: 'its reclaim policy is no longer Retain afterwards' };
   }
 
-  /** Returns what the garbage collector deletes once an object has lost its UID. */
+  /**
+   * Returns the objects that the garbage collector deletes, directly or in turn, when `owner` is
+   * gone.
+   */
   async #orphansOf(owner: StoredObject, displaced: ReadonlySet<string>): Promise<Dependent[]> {
     const dependents = await this.#dependentsIn(reachOf(owner));
     const orphans = new Map<string, Dependent>();
@@ -210,6 +242,10 @@ export class HarmCheck {
     return [...orphans.values()];
   }
 
+  /**
+   * Returns the cluster's objects by the UIDs of their owners.
+   * @param reach a namespace, or '' for the whole cluster
+   */
   async #dependentsIn(reach: string): Promise<Map<string, Dependent[]>> {
     const known = this.#dependents.get(reach);
     if (known !== undefined) return known;

@@ -9,6 +9,11 @@ import { type ChangesRequest, prefixRange, type SourceRange } from '../../source
 import type { Registry } from './registry.js';
 import { NAMESPACES, type StoredObject, shownObject } from './stored-object.js';
 
+/*
+ * Searches the history backwards for the last deletion of a namespace or of selected objects. This
+ * is how `undelete` finds the state to restore when the user names no revision or time.
+ */
+
 /** A source does not have the state from before a deletion. An older backup may have it. */
 export class StateNotFoundError extends Error {
   override readonly name = 'StateNotFoundError';
@@ -24,9 +29,11 @@ export async function deletedNamespace(past: Registry, name: string): Promise<St
   const present = await past.get(path, current);
   const range = { key: past.keyOf(path), rangeEnd: EMPTY_BYTES };
   let last = present?.isTerminating ? present : undefined;
-  for await (const span of last ? [] : newestFirst(past.source)) {
-    [last] = await lastVersions(past, range, () => true, span);
-    if (last !== undefined) break;
+  if (last === undefined) {
+    for await (const span of newestFirst(past.source)) {
+      [last] = await lastVersions(past, range, () => true, span);
+      if (last !== undefined) break;
+    }
   }
   if (last === undefined) throw await noDeletion(past, `the namespace ${shownText(name)}`);
   if (last.hiddenBy !== undefined) {
@@ -37,7 +44,8 @@ export async function deletedNamespace(past: Registry, name: string): Promise<St
 }
 
 /**
- * Returns the objects of a selection that were deleted, each in its last version.
+ * Returns the objects of a selection that were deleted, each in its last version, and those that
+ * are terminating now. The search stops at the newest part of the history that has any.
  * @throws StateNotFoundError
  */
 export async function deletedObjects(
@@ -62,7 +70,10 @@ export async function deletedObjects(
   throw await noDeletion(past, `a ${selectionText(selection)}`);
 }
 
-/** Returns `selected object named web of the kind deploy in the namespace shop`. */
+/**
+ * Describes a selection for a message, as in `selected object named web of the kind deploy in the
+ * namespace shop`.
+ */
 export function selectionText({ namespaces, kinds, names, content }: Selection): string {
   const part = (words: string, list: readonly string[]): string =>
     list.length === 0 ? '' : ` ${words} ${shownText(list.join())}`;
@@ -71,7 +82,10 @@ export function selectionText({ namespaces, kinds, names, content }: Selection):
   return `selected object${values}${part('named', names)}${part('of the kind', kinds)}${part('in the namespace', namespaces)}`;
 }
 
-/** @throws StateNotFoundError */
+/**
+ * Returns an object as it was before it began to terminate.
+ * @throws StateNotFoundError if the source does not go back that far
+ */
 export async function requireBeforeDeletion(
   past: Registry,
   object: StoredObject,
@@ -94,7 +108,8 @@ export async function lastVersions(
   for await (const changes of past.source.changes({ range, ...span, keyFilter: matches })) {
     for (const change of changes) {
       const { isDelete, keyValue, gap } = change;
-      // A key that was created in a gap may have had a predecessor.
+      // A gap is a range of revisions whose single changes are not known. If the key was created
+      // within a gap, an earlier object of that name may have been deleted there unseen.
       const isReplaced = gap !== undefined && keyValue.createRevision >= gap.from;
       if (!(isDelete || isReplaced) || !matches(keyValue.key)) continue;
       deletions.set(keyValue.key.toString().slice(past.prefix.length), revisionBefore(change));

@@ -9,16 +9,36 @@ import { findRegistryPrefix } from '../../sources/selected-objects.js';
 import { type KeySource, prefixRange, type RevisionSpan } from '../../sources/source.js';
 
 export interface Uninstall {
-  /** The revisions with which it began and ended. */
+  /** The revisions with which the uninstall began and ended. */
   readonly first: number;
   readonly last: number;
   /** The selection, limited to the namespace of the release. */
   readonly selection: Selection;
 }
 
+/** A change of a record: the Secret or ConfigMap in which Helm stores a revision of a release. */
+interface RecordChange {
+  readonly namespace: string;
+  readonly revision: number;
+  readonly isDelete: boolean;
+  readonly isEncrypted: boolean;
+  /** Helm's label, such as `deployed`, `uninstalling` or `uninstalled`. */
+  readonly status: string | undefined;
+}
+
+/** The revisions of the latest uninstall that has been seen in a namespace. */
+interface Progress {
+  readonly first: number;
+  last: number;
+  /** Whether the release has been installed again, so that later changes are no part of it. */
+  isOver: boolean;
+}
+
 /**
- * Finds the last `helm uninstall` of the one release that a selection names. Helm marks the record
- * of a release before it deletes anything. Returns undefined if the history has none.
+ * Finds the revisions of the last `helm uninstall` of the one release that a selection names, so
+ * that they can be taken back without the user naming a time. The start is recognizable because
+ * Helm marks the release's record as `uninstalling` before it deletes anything. Returns undefined
+ * if the history has no uninstall.
  * @throws ToolError if the selection can mean several releases, or their records are not decrypted
  */
 export async function lastUninstall(
@@ -29,7 +49,7 @@ export async function lastUninstall(
   let later: RevisionSpan | undefined;
   for await (const span of newestFirst(source)) {
     const found = await uninstallIn(source, span, selection, decoding);
-    // It may go on in the next part of the history.
+    // The uninstall may continue in the next newer part of the history, so read both parts as one.
     if (found && later) return uninstallIn(source, { ...span, to: later.to }, selection, decoding);
     if (found) return found;
     later = span;
@@ -51,32 +71,12 @@ async function uninstallIn(
   }
   const prefix = await findRegistryPrefix([{ source }], selection.registryPrefix);
   const { releaseNamespaces } = content;
-  const found = new Map<string, { first: number; last: number; isOver: boolean }>();
+  const found = new Map<string, Progress>();
   let isHidden = false;
-  for (const directory of ['secrets', 'configmaps']) {
-    const range = prefixRange(Buffer.from(`${prefix}${directory}/`));
-    for await (const changes of source.changes({ range, from, to })) {
-      for (const { isDelete, keyValue } of changes) {
-        const { name, namespace = '' } = recordedRelease(keyValue.key) ?? {};
-        if (name !== release) continue;
-        if (releaseNamespaces.length > 0 && !releaseNamespaces.includes(namespace)) continue;
-        const decoded = decodeValue(keyValue.key, keyValue.value, {
-          ...decoding,
-          showSecrets: true,
-        });
-        isHidden ||= decoded?.storage === 'encrypted';
-        const status = textAt(decoded?.object, 'metadata', 'labels', 'status');
-        const [known, revision] = [found.get(namespace), keyValue.modRevision];
-        if (revision < (known?.first ?? 0)) continue;
-        if (status === 'uninstalling') {
-          // Until its record is gone, all that follows belongs to it.
-          found.set(namespace, { first: revision, last: to, isOver: false });
-        } else if (known !== undefined && !known.isOver) {
-          known.isOver = !isDelete && status !== 'uninstalled';
-          known.last = known.isOver ? Math.min(known.last, revision - 1) : revision;
-        }
-      }
-    }
+  const records = { prefix, release, releaseNamespaces };
+  for await (const change of recordChanges(source, { from, to }, records, decoding)) {
+    isHidden ||= change.isEncrypted;
+    noteChange(found, change, to);
   }
   const shown = shownText(release);
   if (isHidden) {
@@ -96,4 +96,60 @@ async function uninstallIn(
     last: span.last,
     selection: { ...selection, content: { ...content, releaseNamespaces: [namespace] } },
   };
+}
+
+/** Yields the changes of a release's records: first those in Secrets, then those in ConfigMaps. */
+async function* recordChanges(
+  source: KeySource,
+  { from, to }: RevisionSpan,
+  records: { prefix: string; release: string; releaseNamespaces: readonly string[] },
+  decoding: DecodeOptions,
+): AsyncGenerator<RecordChange> {
+  const { prefix, release, releaseNamespaces } = records;
+  const isWanted = (namespace: string): boolean =>
+    releaseNamespaces.length === 0 || releaseNamespaces.includes(namespace);
+  for (const directory of ['secrets', 'configmaps']) {
+    const range = prefixRange(Buffer.from(`${prefix}${directory}/`));
+    for await (const changes of source.changes({ range, from, to })) {
+      for (const { isDelete, keyValue } of changes) {
+        const { name, namespace = '' } = recordedRelease(keyValue.key) ?? {};
+        if (name !== release || !isWanted(namespace)) continue;
+        const decoded = decodeValue(keyValue.key, keyValue.value, {
+          ...decoding,
+          showSecrets: true,
+        });
+        yield {
+          namespace,
+          revision: keyValue.modRevision,
+          isDelete,
+          isEncrypted: decoded?.storage === 'encrypted',
+          status: textAt(decoded?.object, 'metadata', 'labels', 'status'),
+        };
+      }
+    }
+  }
+}
+
+/**
+ * Updates the uninstall of the change's namespace.
+ * @param found the latest uninstall in each namespace
+ * @param end the last revision that is read
+ */
+function noteChange(found: Map<string, Progress>, change: RecordChange, end: number): void {
+  const { namespace, revision, isDelete, status } = change;
+  const known = found.get(namespace);
+  // ConfigMaps are read after Secrets, so a change may be older than the known uninstall.
+  if (known !== undefined && revision < known.first) return;
+  if (status === 'uninstalling') {
+    // Until a later change of a record shows where the uninstall ended, it includes all revisions.
+    found.set(namespace, { first: revision, last: end, isOver: false });
+    return;
+  }
+  if (known === undefined || known.isOver) return;
+  if (isDelete || status === 'uninstalled') {
+    known.last = revision;
+  } else {
+    known.isOver = true;
+    known.last = Math.min(known.last, revision - 1);
+  }
 }

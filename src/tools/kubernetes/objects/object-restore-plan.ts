@@ -35,14 +35,22 @@ import {
 import { namesOf, SubjectIndex } from './subject-index.js';
 import { type Step, writeOrder } from './write-order.js';
 
-/** Objects that a running controller replaces. */
+/*
+ * Plans the restore of Kubernetes objects. It gets the wanted past versions (`past-objects.ts`),
+ * compares them with the cluster, and decides for each whether it is written, kept as it is, left
+ * out as unnecessary, or refused. It also finds what else the objects need, such as their owners
+ * and volumes. Nothing is written here: `object-writer.ts` carries the plan out, and a dry run only
+ * prints it.
+ */
+
+/** The directories whose objects a running controller replaces by itself when they are deleted. */
 const REPLACED_DIRECTORIES = new Set([PODS, SLICES]);
 const CONCURRENT_DRY_RUNS = 8;
 export const REPLACED = 'their owners replace them';
 export const EXISTS_AGAIN = 'it exists again, as another object';
 export const CHANGED = 'it differs from the present one, which is kept; --overwrite resets it';
 
-/** Something that a user should know about an object. Names in the reason are escaped. */
+/** Something that a user should know about an object. The reason is safe to print on a terminal. */
 export interface Finding {
   readonly object: StoredObject;
   readonly reason: string;
@@ -57,9 +65,13 @@ interface Dependency {
 /** How an object takes the place of what the cluster has. */
 export interface Overwrite {
   readonly current: StoredObject;
-  /** `update`: it is the same object. Another one is deleted first, or just replaced. */
+  /**
+   * - `update`: the cluster has the same object (the same UID) in another version.
+   * - `replace`: the cluster has another object of that name, and a put overwrites it.
+   * - `delete`: the cluster has another object of that name, which is deleted before the put.
+   */
   readonly kind: 'update' | 'delete' | 'replace';
-  /** Makes the update or the deletion. Undefined: they are written to etcd. */
+  /** The server that makes the update or the deletion. Undefined if etcd is written directly. */
   readonly apiServer?: ApiServer | undefined;
 }
 
@@ -69,9 +81,11 @@ export interface RestorePlan {
   readonly steps: readonly Step[];
   /** The objects to write, each with the mod_revision of the key now; 0 if it does not exist. */
   readonly writes: ReadonlyMap<StoredObject, number>;
-  /** For those of them whose key exists. */
+  /** The objects to write whose key exists. */
   readonly overwrites: ReadonlyMap<StoredObject, Overwrite>;
-  /** For an object to write, those that must have been written for it to stay. */
+  /**
+   * For each object to write, the objects that must not be written after it, such as its owners.
+   */
   readonly predecessors: ReadonlyMap<StoredObject, readonly StoredObject[]>;
   readonly allocations: Allocations;
   /** The objects that exist with their UID, and are kept as they are. */
@@ -84,25 +98,38 @@ export interface RestorePlan {
   readonly refused: readonly Finding[];
   /** Written, but unable to work, which also makes the restore incomplete. */
   readonly impaired: readonly Finding[];
-  /** About the written objects, and about others that are missing or in danger. */
+  /** Warnings about the written or kept objects, and about others that are missing or in danger. */
   readonly warnings: readonly Finding[];
-  /** Unless they are among the writes, the restore is incomplete. */
+  /** The unselected objects that are needed. Unless they are written, the restore is incomplete. */
   readonly dependencies: readonly Dependency[];
 }
 
 export interface PlanOptions {
+  /** The registry from which the objects were read. */
   readonly past: Registry;
+  /** The registry of the cluster that gets them. */
   readonly now: Registry;
   readonly nowMillis: number;
+  /** Whether objects that exist may be reset or replaced (`--overwrite`). */
   readonly overwrites: boolean;
+  /** Whether needed objects outside the selection are restored too (`--with-dependencies`). */
   readonly addsDependencies: boolean;
-  /** Changes and deletes the objects that exist. Without it, only what is safe is done to them. */
+  /**
+   * Changes and deletes the objects that exist. Without an API server, they are changed directly in
+   * etcd, and only where that is safe.
+   */
   readonly apiServer?: ApiServer | undefined;
   /** The paths of the objects that are deleted after the restore. */
   readonly deleted?: ReadonlySet<string>;
-  /** Whether to leave out the pods of controllers that were never deleted. */
+  /**
+   * Whether to leave out the pods and EndpointSlices of owners that were never deleted, and so have
+   * replaced them.
+   */
   readonly skipsReplaced: boolean;
-  /** The names that the user has selected. Absent if changed objects are of no interest. */
+  /**
+   * The names that the user has selected. If absent, the plan does not report which of the kept
+   * objects have changed since.
+   */
   readonly names?: readonly string[];
 }
 
@@ -114,8 +141,22 @@ export function planRestore(found: PastObjects, options: PlanOptions): Promise<R
   return new Planner(found, options).plan();
 }
 
-/** Where something that an object needs comes from. `unknown`: the past state lacks it, too. */
+/**
+ * Where a needed object comes from: it is the given object of the past, or it is `present` in the
+ * cluster, or it is `unknown` because the past state lacks it too.
+ */
 type Supply = StoredObject | 'present' | 'unknown';
+
+/**
+ * Why an object is not written. One that is `left-out` is no loss, unlike one that is `refused`.
+ */
+interface Exclusion {
+  readonly kind: 'left-out' | 'refused';
+  readonly reason: string;
+}
+
+const leftOut = (reason: string): Exclusion => ({ kind: 'left-out', reason });
+const refused = (reason: string): Exclusion => ({ kind: 'refused', reason });
 
 class Planner {
   readonly #options: PlanOptions;
@@ -133,16 +174,23 @@ class Planner {
   readonly #present = new Set<StoredObject>();
   /** The objects to write or keep whose needs are still to be found. */
   readonly #unlinked: StoredObject[] = [];
+  /** Unselected objects of the cluster whose needs have been looked up. */
   readonly #visited = new Set<StoredObject>();
   readonly #leftOut = new Map<StoredObject, string>();
   readonly #refused = new Map<StoredObject, string>();
   readonly #impaired: Finding[] = [];
-  /** These count only if their object is written or kept in the end. */
+  /** A warning is reported only if its object is written or kept in the end. */
   readonly #warnings: Finding[] = [];
-  /** Objects outside the plan that belong to one in it, by their paths. */
+  /**
+   * Objects outside the plan that the user may miss, by their paths. `of` is the object that they
+   * belong to, such as the ServiceAccount of a deleted RoleBinding.
+   */
   readonly #missing = new Map<string, Finding & { readonly of: StoredObject }>();
   readonly #dependencies = new Map<StoredObject, Dependency>();
-  /** For each object, lists of alternatives: one object of each list must be written. */
+  /**
+   * For each object, what must be written for it to stay in the cluster. Each inner list holds
+   * alternatives, such as several owners, of which one is enough.
+   */
   readonly #requirements = new Map<StoredObject, StoredObject[][]>();
   readonly #predecessors = new Map<StoredObject, StoredObject[]>();
 
@@ -156,6 +204,18 @@ class Planner {
   }
 
   async plan(): Promise<RestorePlan> {
+    await this.#admitAll();
+    await this.#linkAll();
+    await this.#dropHarmful();
+    const changed = await this.#findChanged();
+    const predecessors = this.#writtenPredecessors();
+    const order = writeOrder([...this.#writes.keys()], (object) => predecessors.get(object) ?? []);
+    for (const object of order.cyclic) this.#refuse(object, 'its owners form a cycle');
+    return await this.#result(order.steps, predecessors, changed);
+  }
+
+  /** The first pass: decides about each selected object by itself. */
+  async #admitAll(): Promise<void> {
     const objects = this.#objects.all();
     const current = await this.#options.now.getAll(objects.map(({ path }) => path));
     for (const { path } of objects) this.#current.set(path, current.get(path));
@@ -164,22 +224,34 @@ class Planner {
       if (done.has(object)) this.#leaveOut(object, 'their work has been done since');
       else await this.#admit(object);
     }
-    // This also visits the dependencies that are added on the way.
+  }
+
+  /** The second pass: links each object that is written or kept to the objects that it needs. */
+  async #linkAll(): Promise<void> {
+    // The list grows during the loop as dependencies are admitted, so those are linked too.
     for (const object of this.#unlinked) {
       if (this.#writes.has(object)) await this.#link(object);
       else if (this.#present.has(object)) await this.#linkPresent(object);
     }
-    await this.#dropHarmful();
-    const changed = await this.#findChanged();
-    const writes = this.#writes;
-    const predecessors = new Map(
-      [...writes.keys()].map((object) => {
+  }
+
+  /** Returns the predecessors of each write, without those that are not written themselves. */
+  #writtenPredecessors(): Map<StoredObject, StoredObject[]> {
+    return new Map(
+      [...this.#writes.keys()].map((object) => {
         const all = this.#predecessors.get(object) ?? [];
-        return [object, all.filter((predecessor) => writes.has(predecessor))];
+        return [object, all.filter((predecessor) => this.#writes.has(predecessor))];
       }),
     );
-    const order = writeOrder([...writes.keys()], (object) => predecessors.get(object) ?? []);
-    for (const object of order.cyclic) this.#refuse(object, 'its owners form a cycle');
+  }
+
+  /** Assembles the plan, without the remarks about objects that a later pass has dropped. */
+  async #result(
+    steps: readonly Step[],
+    predecessors: RestorePlan['predecessors'],
+    changed: readonly StoredObject[],
+  ): Promise<RestorePlan> {
+    const writes = this.#writes;
     const findings = (reasons: ReadonlyMap<StoredObject, string>): Finding[] =>
       [...reasons].map(([object, reason]) => ({ object, reason }));
     const isThere = (object: StoredObject): boolean =>
@@ -189,7 +261,7 @@ class Planner {
     );
     return {
       now: this.#options.now,
-      steps: order.steps,
+      steps,
       writes,
       overwrites: new Map([...this.#overwrites].filter(([object]) => writes.has(object))),
       predecessors,
@@ -211,52 +283,86 @@ class Planner {
     };
   }
 
-  /** Decides about an object by itself. */
+  /** Decides whether to keep, write, leave out or refuse an object, regardless of what it needs. */
   async #admit(object: StoredObject): Promise<void> {
-    const { overwrites, nowMillis, now } = this.#options;
-    const { directory, keyValue, hiddenBy } = object;
     const current = await this.#currentAt(object.path);
+    if (current !== undefined && this.#staysAsItIs(object, current)) {
+      this.#present.add(object);
+      this.#unlinked.push(object);
+      return;
+    }
     const isSame = current !== undefined && isSameObject(object, current);
-    if (isSame && !current.isTerminating) {
-      if (
-        !overwrites ||
-        isRemade(object) ||
-        isSameObjectContent(current.keyValue, keyValue, now.options)
-      ) {
-        this.#present.add(object);
-        return void this.#unlinked.push(object);
-      }
+    const exclusion =
+      this.#exclusionByItself(object, isSame) ??
+      (current && (await this.#exclusionByCurrent(object, current)));
+    if (exclusion?.kind === 'left-out') return this.#leaveOut(object, exclusion.reason);
+    if (exclusion?.kind === 'refused') return this.#refuse(object, exclusion.reason);
+    const hindrance = current && this.#planOverwrite(object, current);
+    if (hindrance !== undefined) return this.#refuse(object, hindrance);
+    // An API server encrypts the object, and reserves its ports and addresses, by itself.
+    if (this.#overwrites.get(object)?.apiServer !== undefined) return this.#write(object, current);
+    await this.#admitDirectWrite(object, current, isSame);
+  }
+
+  /** Whether the cluster still has the object, and there is no reason to reset it. */
+  #staysAsItIs(object: StoredObject, current: StoredObject): boolean {
+    const { overwrites, now } = this.#options;
+    if (!isSameObject(object, current) || current.isTerminating) return false;
+    if (!overwrites || isRemade(object)) return true;
+    return isSameObjectContent(current.keyValue, object.keyValue, now.options);
+  }
+
+  /**
+   * Returns why the past version of an object is not worth writing, or not fit to be written.
+   * @param isSame whether the cluster has a version of the same object
+   */
+  #exclusionByItself(object: StoredObject, isSame: boolean): Exclusion | undefined {
+    if (isRemade(object)) return leftOut('Kubernetes makes them again');
+    if (object.directory === ADDRESSES && object.holder !== undefined) {
+      return leftOut('an address returns with its Service');
     }
-    if (isRemade(object)) return this.#leaveOut(object, 'Kubernetes makes them again');
-    if (directory === ADDRESSES && object.holder !== undefined) {
-      return this.#leaveOut(object, 'an address returns with its Service');
-    }
-    if (object.fault !== undefined) return this.#refuse(object, object.fault);
+    if (object.fault !== undefined) return refused(object.fault);
     if (this.#tooLate.has(object.path)) {
-      return this.#refuse(object, 'its deletion began before the oldest revision of the source');
+      return refused('its deletion began before the oldest revision of the source');
     }
-    if (object.isTerminating) return this.#leaveOut(object, 'their deletion had begun earlier');
-    if (!isSame && object.expiresMillis !== undefined && object.expiresMillis <= nowMillis) {
-      return this.#leaveOut(object, 'the Job has finished, and its time to live is over');
+    if (object.isTerminating) return leftOut('their deletion had begun earlier');
+    const { expiresMillis } = object;
+    if (!isSame && expiresMillis !== undefined && expiresMillis <= this.#options.nowMillis) {
+      return leftOut('the Job has finished, and its time to live is over');
     }
-    // The controller that empties a namespace would not notice that the deletion is taken back.
-    if (current?.isTerminating && (!overwrites || isContainer(object))) {
+    return undefined;
+  }
+
+  /** Returns why `current`, which the cluster has under the object's key, is in the way. */
+  async #exclusionByCurrent(
+    object: StoredObject,
+    current: StoredObject,
+  ): Promise<Exclusion | undefined> {
+    const { overwrites } = this.#options;
+    // A terminating namespace or definition is not even overwritten on request. The controller that
+    // empties it would not notice that the deletion is taken back.
+    if (current.isTerminating && (!overwrites || isContainer(object))) {
       const containers = await Promise.all(containersOf(object).map((at) => this.#currentAt(at)));
       const isFinal = isContainer(object) || containers.some((one) => one?.isTerminating);
       const remedy =
-        isSame && !isFinal
+        isSameObject(object, current) && !isFinal
           ? '--overwrite takes the deletion back'
           : 'repeat the command when it is gone';
-      return this.#refuse(object, `it is still being deleted; ${remedy}`);
+      return refused(`it is still being deleted; ${remedy}`);
     }
-    if (current !== undefined && !overwrites) {
-      const isSibling = current.owners.some(({ uid }) => uid === object.owners[0]?.uid);
-      if (isSibling && this.#isReplaceable(object)) return this.#leaveOut(object, REPLACED);
-      return this.#refuse(object, EXISTS_AGAIN);
-    }
-    const hindrance = current && this.#planOverwrite(object, current);
-    if (hindrance !== undefined) return this.#refuse(object, hindrance);
-    if (this.#overwrites.get(object)?.apiServer !== undefined) return this.#write(object, current);
+    if (overwrites) return undefined;
+    // For example, a StatefulSet has made a new pod under the name of the deleted one.
+    const hasSameOwner = current.owners.some(({ uid }) => uid === object.owners[0]?.uid);
+    return hasSameOwner && this.#isReplaceable(object) ? leftOut(REPLACED) : refused(EXISTS_AGAIN);
+  }
+
+  /** Plans a put to etcd, after the checks that an API server would otherwise make needless. */
+  async #admitDirectWrite(
+    object: StoredObject,
+    current: StoredObject | undefined,
+    isSame: boolean,
+  ): Promise<void> {
+    const { directory, hiddenBy } = object;
     const { refusal, warning } = await this.#encryption.judge(object);
     if (refusal !== undefined) return this.#refuse(object, refusal);
     const obstacle = directory === SERVICES ? await this.#allocations.admit(object) : undefined;
@@ -280,12 +386,13 @@ class Planner {
     this.#unlinked.push(object);
   }
 
-  /** Chooses the way of a write to a key that exists, or returns why there is none. */
+  /** Chooses how to write an object whose key exists, or returns why it cannot be written. */
   #planOverwrite(object: StoredObject, current: StoredObject): string | undefined {
     const { apiServer, now } = this.#options;
     if (!isSameObject(object, current))
       return void this.#overwrites.set(object, { current, kind: 'replace' });
-    // No API server takes a deletion back, or changes a volume at one revision with its claim.
+    // Two updates are impossible through an API server: taking back a deletion that has begun, and
+    // binding a volume to its restored claim at the same revision at which the claim is written.
     const needsEtcd =
       current.isTerminating ||
       (this.#objects.get(object.holder ?? '') !== undefined &&
@@ -305,7 +412,10 @@ class Planner {
     return typeof value === 'string' ? value : undefined;
   }
 
-  /** Finds what an object needs. */
+  /**
+   * Finds what an object to write needs: its namespace and definition, the Service of Endpoints,
+   * its node, its owners, and the objects that it refers to. Drops the object if it could not stay.
+   */
   async #link(object: StoredObject): Promise<void> {
     const { directory, namespace, name, node } = object;
     const service = directory === ENDPOINTS ? [pathOf(SERVICES, namespace, name)] : [];
@@ -317,7 +427,8 @@ class Planner {
       const supply = await this.#supply(object, path);
       if (typeof supply === 'string') continue;
       addTo(this.#requirements, object, [supply]);
-      if (supply.directory !== NAMESPACES) this.#follow(object, supply);
+      // A Namespace is the exception: it is written after its contents (see DESIGN.md).
+      if (supply.directory !== NAMESPACES) this.#writeAfter(object, supply);
     }
     if (node !== undefined && (await this.#isNodeGone(object, `minions/${node}`))) {
       if (object.owners.length > 0) return this.#leaveOut(object, 'their nodes are gone');
@@ -329,7 +440,7 @@ class Planner {
     if (directory === VOLUMES) await this.#linkClaim(object);
   }
 
-  /** An object that is there may still lack what it needs, for example after an earlier restore. */
+  /** Finds what a kept object needs. An earlier restore may have brought it back without that. */
   async #linkPresent(object: StoredObject): Promise<void> {
     const current = await this.#currentAt(object.path);
     if (current === undefined || isRemade(object)) return;
@@ -337,6 +448,7 @@ class Planner {
     await this.#linkReferences(object, current.references);
   }
 
+  /** Finds the objects that an object refers to, and the bindings and webhooks that refer to it. */
   async #linkReferences(object: StoredObject, references: readonly string[]): Promise<void> {
     for (const path of references) {
       const supply = await this.#supply(object, path);
@@ -362,14 +474,18 @@ class Planner {
     await this.#linkPresent(object);
   }
 
-  /** @param user a binding, webhook or APIService that named the object */
+  /**
+   * Deals with a past binding, webhook or APIService (`user`) that named the object. A deleted
+   * binding becomes a dependency of its ServiceAccount. A deleted webhook or APIService is only
+   * reported.
+   */
   async #linkUser(object: StoredObject, user: StoredObject): Promise<void> {
     if (this.#objects.get(user.path) !== undefined || !(await this.#hasNamespace(user))) return;
     const current = await this.#currentAt(user.path);
     if (current === undefined && object.directory === ACCOUNTS) {
       await this.#supply(object, user.path);
     } else if (current === undefined) {
-      // It would make requests fail as long as the Service has no pods.
+      // A restored webhook or APIService would make requests fail until its Service has pods again.
       const advice = 'restore it by its name once the pods run';
       this.#noteMissing(user, object, `it used ${shownObject(object)}, and is gone; ${advice}`);
     } else if (namesOf(object).some((name) => current.subjects.includes(name))) {
@@ -379,6 +495,7 @@ class Planner {
     }
   }
 
+  /** Whether the namespace of an object will exist after the restore, if it needs one. */
   async #hasNamespace({ namespace }: StoredObject): Promise<boolean> {
     const path = pathOf(NAMESPACES, '', namespace);
     return (
@@ -390,12 +507,15 @@ class Planner {
     if (!this.#missing.has(object.path)) this.#missing.set(object.path, { object, of, reason });
   }
 
-  /** The garbage collector keeps an object as long as one of its owners exists. */
+  /**
+   * Requires one of an object's owners to be in the cluster or to be restored. The garbage
+   * collector deletes an object as soon as none of its owners exists.
+   */
   async #linkOwners(object: StoredObject): Promise<void> {
     const supplies: Supply[] = [];
     for (const owner of object.owners) supplies.push(await this.#supplyOwner(object, owner));
     const owners = supplies.filter((supply) => typeof supply !== 'string');
-    for (const owner of owners) this.#follow(object, owner);
+    for (const owner of owners) this.#writeAfter(object, owner);
     const [first] = object.owners;
     if (first === undefined || supplies.includes('present')) return;
     if (owners.length > 0) return addTo(this.#requirements, object, owners);
@@ -404,8 +524,13 @@ class Planner {
     this.#refuse(object, reason);
   }
 
+  /**
+   * Looks for an owner in the past and in the cluster. Leaves `object` out if the owner has existed
+   * all along, and so has replaced it.
+   */
   async #supplyOwner(object: StoredObject, owner: OwnerReference): Promise<Supply> {
     const { past, now } = this.#options;
+    // The UID of a value that is not decrypted is unknown, so its name has to be enough.
     const isIt = (found: StoredObject | undefined): found is StoredObject =>
       found !== undefined && (found.uid === owner.uid || found.hiddenBy !== undefined);
     for (const path of await past.ownerPaths(owner, object.namespace, object.revision)) {
@@ -425,13 +550,17 @@ class Planner {
     return 'unknown';
   }
 
+  /** Returns where the object at `path`, which `object` needs, comes from. */
   async #supply(object: StoredObject, path: string): Promise<Supply> {
     if ((await this.#currentAt(path)) !== undefined) return 'present';
     const earlier = await this.#pastAt(path, object.revision);
     return earlier === undefined ? 'unknown' : this.#depend(object, earlier);
   }
 
-  /** Notes that an object needs one from the past, and returns that one. */
+  /**
+   * Records a past object as a dependency of another, unless it is selected anyway, and returns it.
+   * With `--with-dependencies`, it is also added to the plan.
+   */
   async #depend(neededBy: StoredObject, object: StoredObject): Promise<StoredObject> {
     if (this.#objects.get(object.path) === object || this.#dependencies.has(object)) return object;
     this.#dependencies.set(object, { object, neededBy });
@@ -442,13 +571,17 @@ class Planner {
     return object;
   }
 
-  /** A node is not offered: its object would not bring the machine back. */
+  /**
+   * Whether the node of a pod has been deleted and is not restored. A Node is never offered as a
+   * dependency, because writing its object would not bring the machine back.
+   */
   async #isNodeGone({ revision }: StoredObject, path: string): Promise<boolean> {
     if ((await this.#currentAt(path)) !== undefined) return false;
     const node = await this.#pastAt(path, revision);
     return node !== undefined && !this.#writes.has(node);
   }
 
+  /** Reports a claim whose volume is missing, is bound to another claim, or is being deleted. */
   async #checkVolume(claim: StoredObject, path: string, supply: Supply): Promise<void> {
     if (supply === 'unknown') {
       const reason = `its volume ${shownText(path.slice(VOLUMES.length + 1))} is neither in the cluster nor at revision ${claim.revision}`;
@@ -463,7 +596,10 @@ class Planner {
     this.#impaired.push({ object: claim, reason: `${shownObject(volume)} ${state}` });
   }
 
-  /** A volume that appears without its claim is released, and by its policy perhaps erased. */
+  /**
+   * Makes sure that a PersistentVolume is not written without its claim. Kubernetes would release
+   * such a volume, and erase it unless its reclaim policy is Retain.
+   */
   async #linkClaim(volume: StoredObject): Promise<void> {
     const { holder, holderUid, isReclaimed } = volume;
     if (holder === undefined || holderUid === undefined) return;
@@ -475,14 +611,18 @@ class Planner {
     if (current?.uid === holderUid && !current.isTerminating) return;
     const claim = this.#objects.get(holder);
     if (claim?.uid === holderUid) {
-      this.#follow(volume, claim);
+      this.#writeAfter(volume, claim);
       if (isReclaimed) addTo(this.#requirements, volume, [claim]);
     } else if (isReclaimed) {
       this.#refuse(volume, 'without its claim, Kubernetes would erase it');
     }
   }
 
-  /** Refuses the writes that would damage the cluster. Each refusal may make others harmful. */
+  /**
+   * The third pass: refuses the writes that would damage the cluster. A refusal may make other
+   * writes harmful, as when a claim is replaced but its volume is no longer reset with it. So the
+   * checks are repeated until a round refuses nothing, and only the remarks of that round are kept.
+   */
   async #dropHarmful(): Promise<void> {
     const { past, now, apiServer, deleted = new Set<string>() } = this.#options;
     const state = {
@@ -496,23 +636,7 @@ class Planner {
     for (;;) {
       this.#dropUnsupported();
       const count = this.#writes.size;
-      const displaced = new Set<string>();
-      for (const object of this.#writes.keys()) {
-        const current = await this.#currentAt(object.path);
-        if (current !== undefined && !isSameObject(object, current)) displaced.add(current.uid);
-      }
-      const [warnings, impaired]: [Finding[], Finding[]] = [[], []];
-      for (const object of this.#writes.keys()) {
-        const verdicts = [...(await check.judge(object, displaced)), await releases.judge(object)];
-        const current = await this.#currentAt(object.path);
-        for (const { refusal, warning, impairment, deletesFirst } of verdicts) {
-          if (refusal !== undefined) this.#refuse(object, refusal);
-          if (warning !== undefined) warnings.push({ object, reason: warning });
-          if (impairment !== undefined) impaired.push({ object, reason: impairment });
-          if (deletesFirst && current)
-            this.#overwrites.set(object, { current, kind: 'delete', apiServer });
-        }
-      }
+      const { warnings, impaired } = await this.#judgeWrites(check, releases);
       if (this.#writes.size === count) await this.#dropRefusedByServer();
       if (this.#writes.size < count) continue;
       for (const warning of warnings) this.#warnings.push(warning);
@@ -521,6 +645,43 @@ class Planner {
     }
   }
 
+  /**
+   * Runs the checks once on every planned write. Applies their refusals, and returns their remarks.
+   */
+  async #judgeWrites(
+    check: HarmCheck,
+    releases: ReleaseCheck,
+  ): Promise<{ warnings: Finding[]; impaired: Finding[] }> {
+    const { apiServer } = this.#options;
+    const displaced = await this.#displacedUids();
+    const warnings: Finding[] = [];
+    const impaired: Finding[] = [];
+    for (const object of this.#writes.keys()) {
+      const verdicts = [...(await check.judge(object, displaced)), await releases.judge(object)];
+      const current = await this.#currentAt(object.path);
+      for (const { refusal, warning, impairment, deletesFirst } of verdicts) {
+        if (refusal !== undefined) this.#refuse(object, refusal);
+        if (warning !== undefined) warnings.push({ object, reason: warning });
+        if (impairment !== undefined) impaired.push({ object, reason: impairment });
+        if (deletesFirst && current) {
+          this.#overwrites.set(object, { current, kind: 'delete', apiServer });
+        }
+      }
+    }
+    return { warnings, impaired };
+  }
+
+  /** Returns the UIDs of the cluster's objects that the plan replaces with other objects. */
+  async #displacedUids(): Promise<Set<string>> {
+    const displaced = new Set<string>();
+    for (const object of this.#writes.keys()) {
+      const current = await this.#currentAt(object.path);
+      if (current !== undefined && !isSameObject(object, current)) displaced.add(current.uid);
+    }
+    return displaced;
+  }
+
+  /** Has the API server try each of its changes as a dry run, and drops those that it refuses. */
   async #dropRefusedByServer(): Promise<void> {
     const { now } = this.#options;
     const all = [...this.#overwrites].filter(
@@ -542,8 +703,9 @@ class Planner {
   }
 
   /**
-   * Returns the kept objects that have changed. A run must not succeed if such an object was asked
-   * for by name, or if changes are all that it has found.
+   * Returns the kept objects that users have changed since the past state. Such an object is
+   * refused instead if it was asked for by name, or if the plan has nothing to write: the user then
+   * probably wants the earlier content, and a success would be misleading.
    */
   async #findChanged(): Promise<StoredObject[]> {
     const { names, now } = this.#options;
@@ -563,19 +725,13 @@ class Planner {
     return changed;
   }
 
-  /** Returns the volumes that are erased if the user waits for a deletion, or deletes a successor. */
+  /**
+   * Returns warnings about volumes that the advice for a refusal would put in danger. A user who
+   * waits for a terminating claim or namespace to go, or who deletes one that exists again, would
+   * have Kubernetes erase its volume.
+   */
   async #endangeredVolumes(): Promise<Finding[]> {
-    /** Paths of claims and namespaces. */
-    const doomed = new Set<string>();
-    for (const [object, reason] of this.#refused) {
-      const current = await this.#currentAt(object.path);
-      const isInTheWay = current?.isTerminating || reason === EXISTS_AGAIN;
-      const isHolder = object.directory === CLAIMS || object.directory === NAMESPACES;
-      if (isHolder && (isInTheWay || current === undefined)) doomed.add(object.path);
-    }
-    for (const [path, current] of this.#current) {
-      if (current?.directory === NAMESPACES && current.isTerminating) doomed.add(path);
-    }
+    const doomed = await this.#doomedHolders();
     const findings: Finding[] = [];
     if (doomed.size === 0) return findings;
     for await (const volume of this.#options.now.list(VOLUMES)) {
@@ -592,13 +748,31 @@ class Planner {
     return findings;
   }
 
+  /** Returns the paths of the claims and namespaces that stay missing, or are likely to go. */
+  async #doomedHolders(): Promise<Set<string>> {
+    const doomed = new Set<string>();
+    for (const [object, reason] of this.#refused) {
+      const current = await this.#currentAt(object.path);
+      const isInTheWay = current?.isTerminating || reason === EXISTS_AGAIN;
+      const isHolder = object.directory === CLAIMS || object.directory === NAMESPACES;
+      if (isHolder && (isInTheWay || current === undefined)) doomed.add(object.path);
+    }
+    for (const [path, current] of this.#current) {
+      if (current?.directory === NAMESPACES && current.isTerminating) doomed.add(path);
+    }
+    return doomed;
+  }
+
   /** Drops the objects that would not stay, because something that they require is not written. */
   #dropUnsupported(): void {
     const supported = new Map<StoredObject, StoredObject[]>();
     for (const [object, lists] of this.#requirements) {
       for (const required of lists.flat()) addTo(supported, required, object);
     }
-    /** The first missing object of each chain. */
+    /**
+     * For each dropped object, the root cause: if a pod is dropped because of its ReplicaSet, and
+     * that because of its Deployment, both name the Deployment.
+     */
     const causes = new Map<StoredObject, StoredObject>();
     const queue = [...this.#requirements.keys()];
     for (const object of queue) {
@@ -619,7 +793,8 @@ class Planner {
     return this.#options.skipsReplaced && REPLACED_DIRECTORIES.has(directory);
   }
 
-  #follow(object: StoredObject, predecessor: StoredObject): void {
+  /** Notes that an object must not be written before `predecessor`. */
+  #writeAfter(object: StoredObject, predecessor: StoredObject): void {
     addTo(this.#predecessors, object, predecessor);
   }
 
@@ -643,6 +818,7 @@ class Planner {
     return this.#current.get(path);
   }
 
+  /** Returns the selected object at a path, or else what the past had there before its deletion. */
   async #pastAt(path: string, revision: number): Promise<StoredObject | undefined> {
     const selected = this.#objects.get(path);
     if (selected !== undefined) return selected;

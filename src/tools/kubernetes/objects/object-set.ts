@@ -14,7 +14,7 @@ export class RestoreTooLargeError extends ToolError {
   }
 }
 
-/** Objects by their paths. */
+/** The objects of one restore by their paths, with a limit on their number and size. */
 export class ObjectSet {
   readonly #objects = new Map<string, StoredObject>();
   #bytes = 0;

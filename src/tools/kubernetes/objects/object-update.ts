@@ -35,21 +35,32 @@ import {
   type StoredObject,
 } from './stored-object.js';
 
-/* What an object that exists becomes when it gets earlier content. */
+/*
+ * Computes the value that a Kubernetes object gets when a change of it is taken back. The earlier
+ * bytes will often not do: the object must keep the status and the counters that its controllers
+ * have written since, and its generation must rise so that they notice the change.
+ *
+ * Several functions return `Buffer | string`: the value to store, or the reason why there is none.
+ */
 
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
-/** A DaemonSet replaces no pods unless this number rises. */
+/** A DaemonSet replaces its pods only if the number in this annotation rises. */
 const TEMPLATE_GENERATION = 'deprecated.daemonset.template.generation';
+/** Annotations in which controllers count rollouts. They must never go back. */
 const COUNTERS = ['deployment.kubernetes.io/revision', TEMPLATE_GENERATION];
-/** The mappings whose members have nothing to do with each other. */
+/**
+ * The maps whose entries are independent of each other. Kubernetes omits such a map when it is
+ * empty, so a merge treats a missing one like an empty one.
+ */
 const OMITTED = new Set(
   'metadata labels annotations data binaryData nodeSelector matchLabels resources limits requests hard'.split(
     ' ',
   ),
 );
 /**
- * An earlier version of an object was valid, but these kinds have fields that change only one way,
- * such as the node of a pod. For each, the fields of its spec that can go back.
+ * An earlier version of an object was valid once, so it can usually be written again. The kinds in
+ * this table are the exceptions: they have fields that change only one way, such as the node of a
+ * pod. The pattern matches the fields of the spec that can go back; without a pattern, none can.
  */
 const REVERSIBLE: ReadonlyMap<string, RegExp | undefined> = new Map([
   [PODS, /^spec\.(containers|initContainers)\[[^\]]*\]\.image$/],
@@ -63,7 +74,7 @@ const REVERSIBLE: ReadonlyMap<string, RegExp | undefined> = new Map([
   ['resourceclaims', undefined],
 ]);
 
-/** Returns an object with the status and the counters of another version. */
+/** Returns `wanted` with the status, the generation and the rollout counters of `present`. */
 export function withPresentState(wanted: PlainObject, present: PlainObject): PlainObject {
   const counters = COUNTERS.map((name) => [name, textAt(present, 'metadata', 'annotations', name)]);
   const generation = valueAt(present, 'metadata', 'generation');
@@ -72,8 +83,10 @@ export function withPresentState(wanted: PlainObject, present: PlainObject): Pla
 }
 
 /**
- * Takes a change of an object back field by field. Its strings, such as a file in a ConfigMap,
- * are merged by their own fields or lines. Returns undefined if the versions cannot be compared.
+ * Takes one change of an object back field by field, and keeps the changes that came later.
+ * Strings, such as a file in a ConfigMap, are merged by their own fields or lines. Returns
+ * undefined if the versions cannot be merged, for example because one is not decrypted.
+ * @param versions the object before the change, after the change, and now
  */
 export function mergeObjects(
   versions: Versions<KeyValue>,
@@ -96,11 +109,14 @@ export function mergeObjects(
   if (isEnding(now) && !isEnding(after)) return undefined;
   const rules = { omitted: OMITTED, mergeText: mergeFile };
   const { value, conflicts } = mergeValues(mapVersions(objects, userContent), rules);
+  // kubectl's copy of the last applied manifest is merged by itself. If that fails, the present
+  // copy stays, which is not reported as a conflict.
   const applied = mapVersions(objects, (one) =>
     textAt(one, 'metadata', 'annotations', LAST_APPLIED),
   );
   const note = mergeValues(applied, rules);
-  // If the change has replaced the object, the earlier one comes back.
+  // If the change has replaced the object with another of the same name, the earlier one comes
+  // back, so the status and the managers are those of the earlier one.
   const holder = uidOf(before) === uidOf(now) ? now : before;
   const annotated = withAnnotations(objectAt(value), {
     [LAST_APPLIED]: note.conflicts.length === 0 ? note.value : applied[2],
@@ -111,13 +127,16 @@ export function mergeObjects(
   return typeof bytes === 'string' ? undefined : { value: bytes, conflicts };
 }
 
-/** Returns the value with which etcd gets an earlier version of an object, or why that is not safe. */
+/**
+ * Returns the value that resets an existing object to an earlier version when it is written
+ * directly to etcd, or the reason why only an API server can do that safely.
+ */
 export function directUpdate(
   wanted: StoredObject,
   current: StoredObject,
   options: DecodeOptions,
 ): Buffer | string {
-  // No API server can read the present value.
+  // A present value that no API server can read has no status to keep.
   if (current.fault !== undefined) return wanted.keyValue.value;
   if (wanted.hiddenBy ?? current.hiddenBy) {
     if (isInert(wanted)) return wanted.keyValue.value;
@@ -134,14 +153,18 @@ export function directUpdate(
       ? wanted.keyValue.value
       : encodeLike(object, wanted.keyValue, current.keyValue, options));
   if (typeof value !== 'string') return value;
-  // A command would show the contents.
+  // For a Secret, no kubectl command is suggested, because it would show the contents.
   if (wanted.directory === 'secrets') return `${value}; add --kubeconfig`;
   const patch = objectAt(mergePatch(userContent(present), userContent(earlier)));
-  const guarded = { ...patch, metadata: { ...objectAt(patch, 'metadata'), uid: current.uid } };
-  return `${value}; add --kubeconfig, or run: ${kubectlCommand('patch', current, ['--type=merge', '-p', plainJson(guarded)])}`;
+  // With the UID, the patch fails if another object has taken the name by then.
+  const conditional = { ...patch, metadata: { ...objectAt(patch, 'metadata'), uid: current.uid } };
+  return `${value}; add --kubeconfig, or run: ${kubectlCommand('patch', current, ['--type=merge', '-p', plainJson(conditional)])}`;
 }
 
-/** Says what to do if the object is immutable. Kubelets would not notice a change. */
+/**
+ * Returns a refusal, with advice, if the write would change an immutable Secret or ConfigMap.
+ * Kubelets do not watch these, so running pods would never see the change.
+ */
 export function refusalIfImmutable(
   wanted: StoredObject,
   current: StoredObject,
@@ -168,8 +191,8 @@ export function withStatusOf(
 }
 
 /**
- * Returns a terminating object without its deletion. What people have changed while it was
- * terminating stays. If that cannot be encoded, the result is the reason.
+ * Returns a terminating object as it would be had its deletion never begun. What people have
+ * changed while it was terminating stays. If that cannot be encoded, the result is the reason.
  * @param earlier its last version before the deletion began
  */
 export function withoutDeletion(
@@ -184,6 +207,10 @@ export function withoutDeletion(
   return encodeLike(restored, object.keyValue, earlier.keyValue, options);
 }
 
+/**
+ * Returns why an update must not bypass the API server, if there is a reason.
+ * @param fields the fields of the spec that the update changes
+ */
 function obstacleOf(
   wanted: StoredObject,
   current: StoredObject,
@@ -199,6 +226,7 @@ function obstacleOf(
   return field && `only the API server knows whether ${shownText(field.path)} can go back`;
 }
 
+/** Raises the generation if the spec changes, as an API server does. Controllers rely on that. */
 function withNextGeneration(object: PlainObject, present: PlainObject): PlainObject {
   const generation = valueAt(present, 'metadata', 'generation');
   if (typeof generation !== 'number' || isSameValue(specOf(object), specOf(present))) return object;
@@ -212,7 +240,7 @@ function withNextGeneration(object: PlainObject, present: PlainObject): PlainObj
   return withAnnotations(next, { [TEMPLATE_GENERATION]: String(Number(count) + 1) });
 }
 
-/** Not every kind has a member `spec`. */
+/** Returns all of an object except its metadata and status. Not every kind has a field `spec`. */
 function specOf(object: PlainObject): PlainObject {
   return withMembers(object, { metadata: undefined, status: undefined });
 }
@@ -232,7 +260,7 @@ function withAnnotations(
   return withMetadata(object, { annotations: Object.keys(all).length === 0 ? undefined : all });
 }
 
-/** RFC 7386. */
+/** Returns the JSON merge patch (RFC 7386) that turns `from` into `to`. */
 function mergePatch(from: PlainValue | undefined, to: PlainValue | undefined): PlainValue {
   if (!isPlainObject(from) || !isPlainObject(to)) return to ?? null;
   const names = Object.keys({ ...from, ...to }).filter(
@@ -243,7 +271,10 @@ function mergePatch(from: PlainValue | undefined, to: PlainValue | undefined): P
   );
 }
 
-/** Encodes and encrypts an object as `stored` is, or returns why that cannot be done. */
+/**
+ * Encodes and encrypts an object in the same way as `stored`, or returns why that cannot be done.
+ * @param other a second version of the object, whose bytes may have fields that `stored` lacks
+ */
 function encodeLike(
   object: PlainObject,
   stored: KeyValue,

@@ -20,8 +20,9 @@ import type { Family, Step } from './write-order.js';
 const MAX_CONCURRENT_TRANSACTIONS = 16;
 
 /**
- * Objects that are written at one revision. No two are of the same resource: a watch of Kubernetes
- * that breaks between them resumes after that revision, and never learns of the second.
+ * Objects that are written at one revision. No two are of the same resource, such as two pods. If a
+ * controller's watch broke between the two events, it would resume after that revision and never
+ * learn of the second.
  */
 type Transaction = readonly StoredObject[];
 
@@ -31,7 +32,7 @@ type Predecessors = ReadonlyMap<StoredObject, readonly StoredObject[]>;
 const MAX_ATTEMPTS = 20;
 /** How often an object is written again after the control plane has deleted it. */
 const MAX_REWRITES = 2;
-/** For how many pauses the finalizers of an object are awaited before another takes its place. */
+/** How many pauses to wait for the finalizers of a deleted object whose key is needed. */
 const MAX_DELETION_PAUSES = 15;
 const TOO_LARGE = 'it is too large for the --max-request-bytes of the cluster';
 
@@ -54,7 +55,12 @@ export interface RestoreResult {
   readonly failed: readonly Finding[];
 }
 
-/** Carries out a plan. After an interruption, a new plan continues where this one has stopped. */
+/**
+ * Writes the objects of a restore plan (`object-restore-plan.ts`) to the cluster, step by step.
+ * Controllers keep running meanwhile. So every write is conditional, and at the end all objects are
+ * read again to see that they have stayed. After an interruption, a new plan finds the written
+ * objects present, and so continues where this one has stopped.
+ */
 export class ObjectWriter {
   readonly #plan: RestorePlan;
   readonly #options: WriterOptions;
@@ -81,7 +87,8 @@ export class ObjectWriter {
   async run(): Promise<RestoreResult> {
     const { steps } = this.#plan;
     for (const [index, step] of steps.entries()) {
-      // Until their namespace exists, no controller can take the place of lost objects.
+      // Namespaces are written last. Objects that were deleted again are rewritten before that,
+      // because no controller can create substitutes for them while their namespace is missing.
       if (step[0]?.[0]?.directory === NAMESPACES) await this.#rewriteLost(steps.slice(0, index));
       await this.#writeStep(step);
     }
@@ -96,13 +103,18 @@ export class ObjectWriter {
     return { restored: [...this.#written], replaced: this.#replaced, failed };
   }
 
-  /** A garbage collector that is still busy with the deletion, or far behind, deletes some again. */
+  /**
+   * Writes the objects again that have disappeared since we wrote them. The garbage collector
+   * deletes restored objects if it is still working through the original deletion, or is far
+   * behind.
+   */
   async #rewriteLost(steps: readonly Step[]): Promise<void> {
     for (let round = 0; round < MAX_REWRITES; round++) {
       const current = await this.#readWritten();
-      // An object that was only updated has been deleted by somebody who meant it.
+      // If we have only updated an object, the original deletion cannot be what removed it.
+      // Somebody has deleted it on purpose, so it is not written again.
       const lost = [...this.#written].filter(
-        (object) => !current.has(object.path) && !this.#isLiving(object),
+        (object) => !current.has(object.path) && !this.#isUpdateOfLiveObject(object),
       );
       if (lost.length === 0) return;
       for (const object of lost) {
@@ -113,7 +125,11 @@ export class ObjectWriter {
     }
   }
 
-  /** Returns what the cluster has of the written objects, and gives up those that were replaced. */
+  /**
+   * Returns the cluster's present versions of the written objects, by path. An EndpointSlice that
+   * is gone while its Service has a new one is counted as replaced, and not as lost (see
+   * DESIGN.md).
+   */
   async #readWritten(): Promise<Map<string, StoredObject>> {
     const objects = [...this.#written];
     const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
@@ -142,6 +158,7 @@ export class ObjectWriter {
     if (this.#written.size > before) await this.#options.pause();
   }
 
+  /** Writes one transaction. The packer splits it if the cluster refuses its size. */
   async #write(batch: Transaction): Promise<void> {
     for (const object of batch) {
       if (this.#stillWanted([object]).length > 0) await this.#prepare(object);
@@ -156,7 +173,10 @@ export class ObjectWriter {
     });
   }
 
-  /** Does what is no put: an update through the API server, or the deletion of a successor. */
+  /**
+   * Does the part of an overwrite that is not a put to etcd: the whole update, if an API server
+   * makes it, or the deletion of another object that has taken the name.
+   */
   async #prepare(object: StoredObject): Promise<void> {
     const { now } = this.#plan;
     const { current, kind, apiServer } = this.#overwrites.get(object) ?? {};
@@ -166,10 +186,18 @@ export class ObjectWriter {
     const wanted = kind === 'update' ? object : undefined;
     const refusal = await (apiServer?.write({ now, current, wanted }, onRevision) ??
       this.#delete(current, onRevision));
-    if (wanted !== undefined)
-      return refusal === undefined ? this.#succeed(object) : this.#fail(object, refusal);
+    if (wanted === undefined) return await this.#awaitFreeKey(object, refusal);
+    if (refusal === undefined) this.#succeed(object);
+    else this.#fail(object, refusal);
+  }
+
+  /**
+   * Waits until the finalizers of a deleted object have run, so that `object` can take its key.
+   * @param refusal why the API server has refused the deletion, if it has
+   */
+  async #awaitFreeKey(object: StoredObject, refusal: string | undefined): Promise<void> {
     for (let pauses = 0; ; pauses++) {
-      const found = await now.get(object.path);
+      const found = await this.#plan.now.get(object.path);
       if (found === undefined) return this.#expect(object, undefined);
       if (!found.isTerminating) return this.#fail(object, refusal ?? WRITTEN_MEANWHILE);
       if (pauses === MAX_DELETION_PAUSES) {
@@ -182,7 +210,9 @@ export class ObjectWriter {
     }
   }
 
-  /** Deletes an object in etcd, unless it has changed in more than its status. */
+  /**
+   * Deletes an object in etcd, unless more than its status has changed since the plan judged it.
+   */
   async #delete(judged: StoredObject, onRevision: (revision: number) => void): Promise<undefined> {
     const { kv, callOptions } = this.#options;
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
@@ -198,6 +228,11 @@ export class ObjectWriter {
     }
   }
 
+  /**
+   * Puts the objects, with the reservations of their ports and addresses, in one conditional
+   * transaction. If a condition fails, or an object has to be given up, it tries again with the
+   * rest.
+   */
   async #send(batch: Transaction): Promise<void> {
     const { allocations } = this.#plan;
     const { kv, callOptions, wallMillis } = this.#options;
@@ -239,25 +274,38 @@ export class ObjectWriter {
     });
   }
 
-  /** Settles the objects whose keys another client has written since the plan was made. */
+  /**
+   * After a failed transaction, finds the objects whose keys another client has written. Each of
+   * them is tried again, counted as written, or given up.
+   */
   async #dropChanged(objects: readonly StoredObject[]): Promise<void> {
     const current = await this.#plan.now.getAll(objects.map(({ path }) => path));
     for (const object of objects) {
       const found = current.get(object.path);
       const expected = this.#pending.get(object);
       if ((found?.keyValue.modRevision ?? 0) === expected) continue;
-      const judged = this.#overwrites.get(object)?.current;
-      // The garbage collector takes what a deleted successor has owned.
-      const isHarmless =
-        judged &&
-        (found
-          ? this.#isAsJudged(found, judged)
-          : judged.owners.length > 0 && !this.#isLiving(object));
-      if (isHarmless) this.#expect(object, found);
-      // A second restore may run at the same time.
-      else if (expected === 0 && lossOf(object, found) === undefined) this.#succeed(object);
-      else this.#fail(object, WRITTEN_MEANWHILE);
+      if (this.#isHarmlessChange(object, found)) {
+        this.#expect(object, found);
+      } else if (expected === 0 && lossOf(object, found) === undefined) {
+        // A second restore that runs at the same time has written the same object.
+        this.#succeed(object);
+      } else {
+        this.#fail(object, WRITTEN_MEANWHILE);
+      }
     }
+  }
+
+  /**
+   * Whether a planned overwrite may go ahead although the key has changed since the plan.
+   * @param found what the key has now
+   */
+  #isHarmlessChange(object: StoredObject, found: StoredObject | undefined): boolean {
+    const judged = this.#overwrites.get(object)?.current;
+    if (judged === undefined) return false;
+    if (found !== undefined) return this.#isAsJudged(found, judged);
+    // The key is gone. That is expected if its object had an owner: when we delete an owner to make
+    // room, the garbage collector deletes what it owned.
+    return judged.owners.length > 0 && !this.#isUpdateOfLiveObject(object);
   }
 
   #isAsJudged(found: StoredObject, judged: StoredObject): boolean {
@@ -265,12 +313,12 @@ export class ObjectWriter {
   }
 
   /** Whether the plan found the object itself in the cluster, and not being deleted. */
-  #isLiving(object: StoredObject): boolean {
+  #isUpdateOfLiveObject(object: StoredObject): boolean {
     const overwrite = this.#plan.overwrites.get(object);
     return overwrite?.kind === 'update' && !overwrite.current.isTerminating;
   }
 
-  /** Notes what the next put of an object replaces. */
+  /** Marks an object as still to be written, on condition that its key holds `current`. */
   #expect(object: StoredObject, current: StoredObject | undefined): void {
     const overwrite = this.#overwrites.get(object);
     if (overwrite && current) this.#overwrites.set(object, { ...overwrite, current });
@@ -278,6 +326,7 @@ export class ObjectWriter {
     this.#pending.set(object, current?.keyValue.modRevision ?? 0);
   }
 
+  /** Returns the put of an object, or gives the object up if no safe value can be made for it. */
   #putOf(object: StoredObject): ConditionalPut | undefined {
     const overwrite = this.#overwrites.get(object);
     const value =
@@ -300,10 +349,12 @@ export class ObjectWriter {
   }
 }
 
+/** Returns why a written object cannot count as restored, given what its key has now. */
 function lossOf(object: StoredObject, current: StoredObject | undefined): string | undefined {
   if (current === undefined) return 'it was written, but has been deleted again';
   if (current.isTerminating) return 'it was written, but is being deleted again';
-  // Without UIDs, only the first version of a key can be told from the one that was written.
+  // A value that is not decrypted has no known UID. A key with a version above 1 has been updated
+  // since it was created, so it is assumed to hold our object still.
   const isUpdate = object.uid === '' && current.keyValue.version > 1;
   if (isUpdate || isSameObject(object, current)) return undefined;
   return 'it was written, but another object has taken its place';
@@ -324,7 +375,10 @@ function* transactionsOf(step: Step, predecessors: Predecessors): Generator<Tran
   if (group.length > 0) yield group;
 }
 
-/** The owner shares its transaction with the first dependent of each resource. */
+/**
+ * Divides a family into transactions. The owner shares the first one with the first dependent of
+ * each resource, as far as they fit. Every other dependent gets a transaction of its own.
+ */
 function split(family: Family, predecessors: Predecessors): Transaction[] {
   const together: StoredObject[] = [];
   const alone = new Set<StoredObject>();
@@ -345,6 +399,7 @@ function split(family: Family, predecessors: Predecessors): Transaction[] {
   return together.length === 0 ? [] : [together, ...[...alone].map((object) => [object])];
 }
 
+/** Whether a transaction may be sent at the same time as a group of others. */
 function mayJoin(
   group: readonly Transaction[],
   transaction: Transaction,
@@ -354,7 +409,7 @@ function mayJoin(
   return (
     group.length < MAX_CONCURRENT_TRANSACTIONS &&
     sent[0]?.directory === transaction[0]?.directory &&
-    // Services compete for the bitmaps.
+    // Services are written one at a time, because each changes the same bitmaps of allocations.
     !transaction.some(({ directory }) => directory === SERVICES) &&
     !transaction.some((object) => predecessors.get(object)?.some((one) => sent.includes(one)))
   );

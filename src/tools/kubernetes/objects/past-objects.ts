@@ -17,12 +17,21 @@ import {
   type StoredObject,
 } from './stored-object.js';
 
+/*
+ * Finds the past versions that a restore brings back. Kubernetes deletes in stages: an object first
+ * gets a `deletionTimestamp` and is then terminating, while what it owns or contains is deleted.
+ * Writing back its very last version would only resume the deletion. So this file goes back to the
+ * state before the deletion began, and adds the objects that were deleted along with the selected
+ * ones.
+ */
+
 /** Maximum number of past states that are searched for what was deleted with an object. */
 const MAX_STATES = 500;
 
 /**
- * The objects that a restore is about, each from before the deletion that took it. An object is
- * still terminating here only if its deletion is a separate one, or began before the history.
+ * The objects that a restore is about, each in its version from before its deletion. An object is
+ * still terminating here in only two cases: it was already being deleted before its namespace or
+ * definition was, or its deletion began before the oldest revision of the source.
  */
 export interface PastObjects {
   readonly objects: ObjectSet;
@@ -36,7 +45,10 @@ export interface ObjectSearch {
   readonly past: Registry;
   readonly now: Registry;
   readonly selection: Selection;
-  /** Default: the latest state of a backup if it has the objects, or else before their deletion. */
+  /**
+   * The revision that the user has chosen. By default, objects come from the latest state of a
+   * backup if that has them, and otherwise from just before their deletion.
+   */
   readonly revision: number | undefined;
   /** Whether to look for the deletion even if the latest state of a backup has the objects. */
   readonly skipsLatest?: boolean;
@@ -54,37 +66,66 @@ export async function selectedPastObjects(search: ObjectSearch): Promise<PastObj
     isBackup && !search.skipsLatest ? (await past.source.revisions()).current : undefined;
   const revision = search.revision ?? latest;
   const { namespaces, kinds, names, content } = selection;
-  if (names.length === 0 && namespaces.length > 0 && content === undefined) {
-    for (const name of namespaces) {
-      const path = `${NAMESPACES}/${name}`;
-      const found = revision === undefined ? undefined : await past.get(path, revision);
-      const chosen = found
-        ? (await requireBeforeDeletion(past, found)).revision
-        : (search.revision ?? (await deletedNamespace(past, name)).revision);
-      const count = await finder.select({ namespaces: [name] }, chosen);
-      if (count === 0) throw nothingAt(past, chosen, { ...selection, namespaces: [name] });
-    }
-  } else {
-    if (revision !== undefined) await finder.select({}, revision);
-    const matches = new SelectionMatches(selection);
-    for (const object of finder.objects.all()) matches.see(object);
-    // Each round either matches more of the selection, or throws.
-    for (let part = matches.unmatched(); part !== undefined; part = matches.unmatched()) {
-      if (revision !== undefined && (search.revision !== undefined || names.length === 0)) {
-        throw nothingAt(past, revision, part);
-      }
-      for (const object of await deletedObjects(past, part)) {
-        finder.objects.add(object);
-        matches.see(object);
-      }
-    }
-  }
-  return finder.finish(kinds.length + names.length > 0 || content !== undefined);
+  const isWholeNamespaces = names.length === 0 && namespaces.length > 0 && content === undefined;
+  if (isWholeNamespaces) await selectNamespaces(finder, search, revision);
+  else await selectObjects(finder, search, revision);
+  // A filter matches an owner such as a Deployment, but not the ReplicaSets and pods that it owned.
+  const isFiltered = kinds.length + names.length > 0 || content !== undefined;
+  return finder.finish(isFiltered);
 }
 
 /**
- * Takes the deleted objects of a range of keys back to before their deletion began.
- * @param addsDependents whether to add what was deleted with them
+ * Selects the objects of each namespace from before that namespace's deletion began.
+ * @param revision where to look first: the user's revision, or the latest one of a backup
+ */
+async function selectNamespaces(
+  finder: Finder,
+  search: ObjectSearch,
+  revision: number | undefined,
+): Promise<void> {
+  const { past, selection } = search;
+  for (const name of selection.namespaces) {
+    const path = `${NAMESPACES}/${name}`;
+    const found = revision === undefined ? undefined : await past.get(path, revision);
+    const chosen = found
+      ? (await requireBeforeDeletion(past, found)).revision
+      : (search.revision ?? (await deletedNamespace(past, name)).revision);
+    const count = await finder.select({ namespaces: [name] }, chosen);
+    if (count === 0) throw nothingAt(past, chosen, { ...selection, namespaces: [name] });
+  }
+}
+
+/**
+ * Selects objects by kind, name or content. What the state at `revision` lacks is searched among
+ * the deletions in the history.
+ * @param revision where to look first: the user's revision, or the latest one of a backup
+ */
+async function selectObjects(
+  finder: Finder,
+  search: ObjectSearch,
+  revision: number | undefined,
+): Promise<void> {
+  const { past, selection } = search;
+  if (revision !== undefined) await finder.select({}, revision);
+  const matches = new SelectionMatches(selection);
+  for (const object of finder.objects.all()) matches.see(object);
+  // The search stays at a revision that the user chose. It goes back from the latest state of a
+  // backup only for objects that are asked for by name.
+  const staysAtRevision = search.revision !== undefined || selection.names.length === 0;
+  // The loop ends, because each round either matches more of the selection or throws.
+  for (let part = matches.unmatched(); part !== undefined; part = matches.unmatched()) {
+    if (revision !== undefined && staysAtRevision) throw nothingAt(past, revision, part);
+    for (const object of await deletedObjects(past, part)) {
+      finder.objects.add(object);
+      matches.see(object);
+    }
+  }
+}
+
+/**
+ * Replaces the deleted objects of a range of keys with their versions from before their deletion
+ * began.
+ * @param addsDependents whether to add the objects that were deleted with them
  * @throws RestoreTooLargeError
  */
 export function pastObjectsOfRange(
@@ -102,6 +143,7 @@ function nothingAt({ source }: Registry, revision: number, part: Selection): Err
   );
 }
 
+/** Collects past objects, and then completes them in {@link finish}. */
 class Finder {
   readonly objects: ObjectSet;
   readonly #past: Registry;
@@ -109,6 +151,7 @@ class Finder {
   readonly #selection: Selection;
   readonly #isInRange: (key: Buffer) => boolean;
   readonly #tooLate = new Set<string>();
+  /** The paths of the objects that were not decrypted, so that their owners are unknown. */
   readonly #hidden = new Set<string>();
   #states = 0;
 
@@ -137,7 +180,11 @@ class Finder {
     return count;
   }
 
-  /** @param addsDependents whether the objects lack what was deleted with them */
+  /**
+   * Takes every deleted object back to before its deletion began, and adds its dependents.
+   * @param addsDependents whether to add the dependents of all deleted objects. Otherwise they are
+   *   added only for an object in a foreground deletion, which loses its dependents before it goes.
+   */
   async finish(addsDependents: boolean): Promise<PastObjects> {
     await this.#rewindContainers();
     const deleted = await this.#deleted();
@@ -163,16 +210,13 @@ class Finder {
     return new Map(deleted.map((object) => [object.path, object]));
   }
 
-  /** Selects again in each namespace or definition whose deletion had already begun. */
+  /**
+   * If the chosen state caught a namespace or a definition while it was being emptied, part of its
+   * contents was already gone. So this selects the contents again, from before that deletion began.
+   */
   async #rewindContainers(): Promise<void> {
-    const contents = new Map<string, StoredObject[]>();
-    for (const object of (await this.#deleted()).values()) {
-      for (const path of isContainer(object) ? [object.path] : containersOf(object)) {
-        addTo(contents, `${object.revision} ${path}`, object);
-      }
-    }
     const done = new Set<string>();
-    for (const [id, objects] of contents) {
+    for (const [id, objects] of await this.#deletedByContainer()) {
       const path = id.slice(id.indexOf(' ') + 1);
       const container = await this.#past.get(path, objects[0]?.revision);
       if (!container?.isTerminating) continue;
@@ -183,23 +227,49 @@ class Finder {
       }
       if (done.has(`${earlier.revision} ${path}`)) continue;
       done.add(`${earlier.revision} ${path}`);
-      this.#countState();
-      const isNamespace = earlier.directory === NAMESPACES;
-      const selection = { ...this.#selection, ...(isNamespace && { namespaces: [earlier.name] }) };
-      for await (const object of this.#past.select(selection, earlier.revision)) {
-        const isInside = object.path === path || containersOf(object).includes(path);
-        if (isInside && this.#isInRange(object.keyValue.key)) this.objects.add(object);
-      }
+      await this.#selectContents(earlier);
     }
   }
 
-  /** Returns the version to restore. That is still terminating if there is none. */
+  /**
+   * Groups the deleted objects by their revision and the path of their namespace or definition, as
+   * in `99 namespaces/shop`.
+   */
+  async #deletedByContainer(): Promise<Map<string, StoredObject[]>> {
+    const contents = new Map<string, StoredObject[]>();
+    for (const object of (await this.#deleted()).values()) {
+      for (const path of isContainer(object) ? [object.path] : containersOf(object)) {
+        addTo(contents, `${object.revision} ${path}`, object);
+      }
+    }
+    return contents;
+  }
+
+  /** Adds a namespace or definition and its contents, as far as they are selected. */
+  async #selectContents(container: StoredObject): Promise<void> {
+    const { path, directory, name, revision } = container;
+    this.#countState();
+    const selection = {
+      ...this.#selection,
+      ...(directory === NAMESPACES && { namespaces: [name] }),
+    };
+    for await (const object of this.#past.select(selection, revision)) {
+      const isInside = object.path === path || containersOf(object).includes(path);
+      if (isInside && this.#isInRange(object.keyValue.key)) this.objects.add(object);
+    }
+  }
+
+  /**
+   * Returns the version of an object from before its deletion began. If that version is not wanted
+   * or not available, returns the terminating object itself.
+   */
   async #rewound(
     object: StoredObject,
     deleted: ReadonlyMap<string, StoredObject>,
   ): Promise<StoredObject> {
     if (!object.isTerminating) return object;
-    // What was being deleted before its namespace was is not part of the accident.
+    // An object that was already terminating while its namespace was not had been deleted on
+    // purpose, and is no part of the accident.
     const isSeparate = containersOf(object).some(
       (path) => deleted.get(path)?.isTerminating === false,
     );
@@ -212,7 +282,8 @@ class Finder {
   async #addDependents(owners: readonly StoredObject[]): Promise<void> {
     const groups = new Map<string, StoredObject[]>();
     for (const owner of owners) addTo(groups, `${owner.revision} ${reachOf(owner)}`, owner);
-    // The earliest state comes last, and replaces the versions of later ones.
+    // An object may be found in several states. The earliest state is read last, so its version
+    // wins.
     const revisionOf = (group: readonly StoredObject[]) => group[0]?.revision ?? 0;
     for (const group of [...groups.values()].sort((a, b) => revisionOf(b) - revisionOf(a))) {
       this.#countState();
@@ -224,13 +295,20 @@ class Finder {
     }
   }
 
-  /** Returns the paths of all that some objects of one state and one reach own or contain. */
+  /**
+   * Returns the paths of all objects that the owners own or contain, directly or through others.
+   * The owners have the same revision and the same {@link reachOf}, so that one listing serves them
+   * all.
+   */
   async #dependents(owners: readonly StoredObject[]): Promise<string[]> {
     const [first] = owners;
     if (first === undefined) return [];
     const reach = reachOf(first);
     const selection = { ...ALL_OBJECTS, namespaces: reach === '' ? [] : [reach] };
-    /** By the UID of an owner or the path of a container. */
+    /**
+     * For the UID of an owner, or the path of a namespace or definition, the objects directly below
+     * it.
+     */
     const children = new Map<string, Pick<StoredObject, 'path' | 'uid'>[]>();
     for await (const object of this.#past.select(selection, first.revision)) {
       const { path, uid } = object;

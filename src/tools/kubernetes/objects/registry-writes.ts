@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { ConditionalWrite } from '../../../client/bulk-write.js';
 import { isEtcdError } from '../../../protocol/proto/errors.js';
+import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
 import { parseObjectKey } from '../../decoding/object-key.js';
 import { type KeySource, keyPages, prefixRange, type SourceRange } from '../../sources/source.js';
@@ -15,14 +16,22 @@ const MAX_REJECTED_PREFIXES = 10_000;
 
 export interface RegistryWritesSettings {
   readonly past: SourceState;
-  /** A prefix counts as a registry if this state has namespaces below it. */
+  /**
+   * The state that shows what is a registry: a prefix counts as one if this state has namespaces
+   * below it.
+   */
   readonly witness: SourceState;
   readonly options: DecodeOptions;
   /** Whether keys with a lease, such as events, are restored like those of other programs. */
   readonly keepsLeased: boolean;
 }
 
-/** Takes the Kubernetes objects out of the writes that restore a range of keys. */
+/**
+ * Separates the Kubernetes objects from the plain keys when a range of keys is restored, as in
+ * `undelete /registry/ --prefix`. Plain keys can simply be written. Objects need checks and an
+ * order, so they are collected here, and `planRange` in `restore-objects.ts` then plans their
+ * restore.
+ */
 export class RegistryWrites {
   /** The objects that were taken, for each registry of the past state. */
   readonly taken = new Map<Registry, ObjectSet>();
@@ -34,7 +43,9 @@ export class RegistryWrites {
   }
 
   /**
-   * Returns the other writes, except those that would replace a bitmap of allocations.
+   * Moves the objects among the writes to {@link taken}, and returns the other writes. A write that
+   * would replace the cluster's bitmap of node ports or addresses is dropped, because the past
+   * bitmap lacks the newer reservations.
    * @throws RestoreTooLargeError
    */
   async others(writes: readonly ConditionalWrite[]): Promise<ConditionalWrite[]> {
@@ -57,31 +68,49 @@ export class RegistryWrites {
   }
 
   /**
-   * Also takes the objects of a range that the cluster has, if they may need others.
+   * Also takes the objects of a range that the cluster still has, if they may need others. They are
+   * not written, but `--with-dependencies` restores what they lack, such as the volume of a claim.
    * @throws RestoreTooLargeError
    */
   async takePresent(range: SourceRange, cluster: KeySource): Promise<void> {
     const { source, revision } = this.#settings.past;
     for await (const { keyValues } of keyPages(source, { range, revision })) {
-      const needy = new Map<Registry, StoredObject[]>();
-      for (const keyValue of keyValues) {
-        const { key, value, lease } = keyValue;
-        if (lease !== 0n || !isUtf8(key) || decodeValue(key, value) === undefined) continue;
-        const registry = await this.#registryOf(key.toString());
-        const object = registry?.objectOf(keyValue, revision);
-        if (!registry || !object || this.taken.get(registry)?.get(object.path)) continue;
-        if (object.references.length > 0 || object.directory === ACCOUNTS)
-          addTo(needy, registry, object);
+      for (const [registry, objects] of await this.#objectsWithNeeds(keyValues)) {
+        await this.#takeIfPresent(objects, registry, cluster);
       }
-      for (const [registry, objects] of needy) {
-        const now = new Registry(cluster, registry.prefix, registry.options);
-        const present = await now.getAll(objects.map(({ path }) => path));
-        for (const object of objects) {
-          const current = present.get(object.path);
-          if (current === undefined || current.isTerminating) continue;
-          if (isSameObject(object, current)) this.taken.get(registry)?.add(object);
-        }
+    }
+  }
+
+  /**
+   * Returns the objects among some past keys that are not taken yet and that may need others: those
+   * that refer to other objects, and ServiceAccounts, which need their bindings.
+   */
+  async #objectsWithNeeds(keyValues: readonly KeyValue[]): Promise<Map<Registry, StoredObject[]>> {
+    const found = new Map<Registry, StoredObject[]>();
+    for (const keyValue of keyValues) {
+      const { key, value, lease } = keyValue;
+      if (lease !== 0n || !isUtf8(key) || decodeValue(key, value) === undefined) continue;
+      const registry = await this.#registryOf(key.toString());
+      const object = registry?.objectOf(keyValue, this.#settings.past.revision);
+      if (!registry || !object || this.taken.get(registry)?.get(object.path)) continue;
+      if (object.references.length > 0 || object.directory === ACCOUNTS) {
+        addTo(found, registry, object);
       }
+    }
+    return found;
+  }
+
+  async #takeIfPresent(
+    objects: readonly StoredObject[],
+    past: Registry,
+    cluster: KeySource,
+  ): Promise<void> {
+    const now = new Registry(cluster, past.prefix, past.options);
+    const present = await now.getAll(objects.map(({ path }) => path));
+    for (const object of objects) {
+      const current = present.get(object.path);
+      if (current === undefined || current.isTerminating) continue;
+      if (isSameObject(object, current)) this.taken.get(past)?.add(object);
     }
   }
 
@@ -90,6 +119,10 @@ export class RegistryWrites {
     return decodeValue(key, content.value) !== undefined && isUtf8(key);
   }
 
+  /**
+   * Finds the registry to which a key belongs. An API server can have any prefix, so each beginning
+   * of the key that ends with a slash is tried.
+   */
   async #registryOf(key: string): Promise<Registry | undefined> {
     const { past, options } = this.#settings;
     const known = [...this.taken.keys()].find(({ prefix }) => parseObjectKey(key, prefix));
@@ -112,12 +145,15 @@ export class RegistryWrites {
     const { past, witness } = this.#settings;
     const { source, revision } = witness;
     const range = prefixRange(Buffer.from(`${prefix}${NAMESPACES}/`));
+    // The source may have been opened for the restored range only, and the namespaces lie outside
+    // it.
     past.source.liftScope();
     try {
       const page = await source.page({ range, revision, limit: 1, keysOnly: true });
       return page.keyValues.length > 0;
     } catch (error) {
-      // A user who may only read some keys restores them as they are.
+      // A user who may read only some keys cannot look for namespaces. The keys then count as
+      // plain.
       if (isEtcdError(error, 'PermissionDenied')) return false;
       throw error;
     }

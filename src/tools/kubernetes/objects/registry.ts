@@ -22,10 +22,15 @@ import {
 
 /** Number of keys that are read at the same time. */
 const CONCURRENT_READS = 32;
-/** Maximum number of changes of a terminating object that are followed back. */
+/** Maximum number of versions of a terminating object that are read on the way back. */
 const MAX_TERMINATING_VERSIONS = 10_000;
 
-/** The objects of one API server in a source, at any revision that the source has. */
+/**
+ * Reads the Kubernetes objects that one API server has stored below its prefix, usually
+ * `/registry/`, at any revision of a source. Objects are addressed by their path, which is the key
+ * without the prefix: `pods/shop/web-0`. A restore has two registries: `past`, which it reads the
+ * objects from, and `now`, the cluster that gets them.
+ */
 export class Registry {
   readonly source: KeySource;
   /** Ends with a slash. */
@@ -66,7 +71,10 @@ export class Registry {
     return found;
   }
 
-  /** @param at default: the current revision */
+  /**
+   * Yields the objects of a directory, such as `pods`.
+   * @param at default: the current revision
+   */
   async *list(directory: string, at?: number): AsyncGenerator<StoredObject> {
     const range = prefixRange(this.keyOf(`${directory}/`));
     for await (const { keyValues, revision } of keyPages(this.source, { range, revision: at })) {
@@ -84,9 +92,11 @@ export class Registry {
   }
 
   /**
-   * Returns an object without its deletion, as one of the last state before it got its
-   * `deletionTimestamp`. Undefined if the source does not have that state.
-   * @throws ToolError if what was changed in it since then would be lost
+   * Returns a terminating object without its deletion. The result's `revision` is the last one
+   * before the object got its `deletionTimestamp`, and its content keeps what people have changed
+   * since. An object that is not terminating is returned as it is. Undefined if the source does not
+   * go back far enough.
+   * @throws ToolError if the changes since then cannot be encoded, and would be lost
    */
   async beforeDeletion(object: StoredObject): Promise<StoredObject | undefined> {
     const earlier = await this.#unmarkedVersion(object);
@@ -104,6 +114,7 @@ export class Registry {
     );
   }
 
+  /** Walks back through the versions of a key to the last one without a `deletionTimestamp`. */
   async #unmarkedVersion(object: StoredObject): Promise<StoredObject | undefined> {
     let version: StoredObject | undefined = object;
     try {
@@ -113,6 +124,7 @@ export class Registry {
         version = await this.get(object.path, version.keyValue.modRevision - 1).catch(
           (error: unknown) => {
             if (!(error instanceof GapError)) throw error;
+            // The history lacks that revision. Go on with the last state before the gap.
             return this.get(object.path, error.gap.from - 1);
           },
         );
@@ -124,7 +136,10 @@ export class Registry {
     return version;
   }
 
-  /** Returns where an owner of an object in a namespace may be stored: there, or cluster-wide. */
+  /**
+   * Returns the paths at which an owner may be stored. An owner reference does not say whether the
+   * owner is in the namespace of its dependent or is cluster-wide, so both are possible.
+   */
   async ownerPaths(owner: OwnerReference, namespace: string, revision?: number): Promise<string[]> {
     const { group, kind, name } = owner;
     const isIt = (resource: Resource) => resource.group === group && resource.kind === kind;

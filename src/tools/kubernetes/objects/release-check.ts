@@ -6,18 +6,24 @@ import { keyPages, prefixRange } from '../../sources/source.js';
 import type { PlannedState, Verdict } from './harm-check.js';
 import { contentOf, type StoredObject } from './stored-object.js';
 
+/** A Secret or ConfigMap in which Helm stores one revision of a release. */
 interface ReleaseRecord {
   readonly path: string;
-  /** Helm's revision. */
+  /** The revision of the release, as Helm counts: 7 for `sh.helm.release.v1.web.v7`. */
   readonly number: number;
   readonly createRevision: number;
 }
 
-/** Helm believes the last record of a release, whatever has become of the objects. */
+/**
+ * Checks that a restore leaves Helm's records consistent with the objects. Helm takes the last
+ * record of a release for the truth, whatever has become of the objects. If we reset a release to
+ * its revision 7 while the record of revision 8 stays, the next upgrade starts from the values of
+ * 8.
+ */
 export class ReleaseCheck {
   readonly #state: PlannedState;
   readonly #deleted: ReadonlySet<string>;
-  /** By namespace and name, the last one first. */
+  /** The cluster's records of each release, the newest first. */
   readonly #records = new Map<string, ReleaseRecord[]>();
 
   /** @param deleted the paths of the objects that are deleted after the plan */
@@ -26,6 +32,7 @@ export class ReleaseCheck {
     this.#deleted = deleted;
   }
 
+  /** Judges the write of a record, or the overwrite of an object that belongs to a release. */
   async judge(object: StoredObject): Promise<Verdict> {
     const { now, plannedAt, currentAt } = this.#state;
     const record = recordedRelease(object.keyValue.key);
@@ -37,6 +44,7 @@ export class ReleaseCheck {
     const { name = note('name'), namespace = note('namespace') } = record ?? {};
     if (name === undefined || namespace === undefined) return {};
     const [last] = await this.#recordsOf(name, namespace);
+    // All is well if the newest record is itself written by the plan.
     if (last === undefined || plannedAt(last.path) !== undefined) return {};
     const fact = `Helm keeps the later revision ${last.number} of the release ${shownText(name)}, with its values`;
     if (record === undefined) {
@@ -46,16 +54,17 @@ export class ReleaseCheck {
     }
     const number = numberOf(object.path);
     const status = textAt(content, 'metadata', 'labels', 'status');
-    // Of the records that are not decrypted, the last one was deployed.
+    // The label of a record that is not decrypted is unknown. The newest of the restored records is
+    // then taken for the one that was deployed.
     const isLast = plannedAt(object.path.replace(/\d+$/, String(number + 1))) === undefined;
-    if (last.number <= number || !(status === undefined ? isLast : status === 'deployed'))
-      return {};
+    const wasDeployed = status === undefined ? isLast : status === 'deployed';
+    if (last.number <= number || !wasDeployed) return {};
     const command = ['helm', 'rollback', name, String(number), '-n', namespace]
       .concat(this.#state.apiServer?.flags ?? [])
       .map(shellWord)
       .join(' ');
     const reason = `${fact}; to take back all that followed revision ${number}: ${command}`;
-    // Helm can only roll back to a record that it has.
+    // A missing record is written all the same, because `helm rollback` needs it.
     return exists ? { refusal: reason } : { impairment: reason };
   }
 

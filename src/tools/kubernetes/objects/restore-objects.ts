@@ -23,6 +23,13 @@ import {
   summaryOf,
 } from './stored-object.js';
 
+/*
+ * The entry points for planning a restore of Kubernetes objects, as `undelete` and `backup restore`
+ * do it. `planSelection` serves `--namespace`, `--kind` and `--name`, and first searches for the
+ * source that is from before the deletion. `planRange` serves a range of keys. DESIGN.md in this
+ * folder follows an example through all steps.
+ */
+
 /** Objects that controllers delete all the time. */
 const SHORT_LIVED_DIRECTORIES = new Set([PODS, SLICES, 'jobs']);
 
@@ -65,8 +72,8 @@ export function planSelection(
 }
 
 /**
- * Plans the restore of the objects that were taken out of the writes for a range of keys. Each
- * registry is planned when its plan is asked for.
+ * Plans the restore of the objects that were taken out of the writes for a range of keys. Yields
+ * one plan for each registry, and makes each only when the caller asks for it.
  * @throws ToolError
  */
 export async function* planRange(
@@ -95,7 +102,10 @@ export function unmetDependencies({ dependencies, writes }: RestorePlan): Stored
   return dependencies.map(({ object }) => object).filter((object) => !writes.has(object));
 }
 
-/** @param result undefined: whether the plan would be complete */
+/**
+ * Whether a restore has brought back all that was asked for, in working order.
+ * @param result if undefined, the answer is whether the plan would do so
+ */
 export function isComplete(plan: RestorePlan, result?: RestoreResult): boolean {
   const lacks = [plan.refused, plan.impaired, unmetDependencies(plan), result?.failed ?? []];
   return lacks.every(({ length }) => length === 0);
@@ -108,6 +118,9 @@ interface PastState {
   readonly found: PastObjects;
 }
 
+/**
+ * Tries the given source, and then older backups, until one has the state from before the deletion.
+ */
 class SourceSearch {
   readonly #request: SelectedRestore;
   readonly #options: ObjectRestoreOptions;
@@ -136,38 +149,55 @@ class SourceSearch {
   }
 
   /**
-   * A backup that has nothing to offer may be from after the objects were deleted and made anew.
-   * Other objects that only an older backup has may have been deleted on purpose, so they are
-   * reported but not restored.
+   * Looks further back when the newest backup does not differ from the cluster. That backup may
+   * have been made after the objects were deleted and created anew. An older state is restored only
+   * if it shows this: it has the selected namespace or named object with another UID.
+   *
+   * Other objects that only an older backup has may have been deleted on purpose. They are named in
+   * the hint of an error, but not restored.
+   * @param planned the plan for the newest backup, which is returned if nothing better is found
    */
   async #planBefore(latest: PastState, planned: SourcedPlan): Promise<SourcedPlan> {
     const { source, olderSources, selection } = this.#request;
     const identities = await this.#identities(latest);
-    const isPredecessor = async (state: PastState): Promise<boolean> =>
+    const hasOtherUids = async (state: PastState): Promise<boolean> =>
       [...(await this.#identities(state))].some(
         ([path, uid]) => (identities.get(path) ?? uid) !== uid,
       );
     let offer: string | undefined;
     for await (const backup of concatenated(source, olderSources)) {
-      // A backup may stand for older ones, whose states are in its history.
-      for (const skipsLatest of backup === source ? [true] : [false, true]) {
-        const state = await this.#find(backup, skipsLatest);
-        if (state instanceof StateNotFoundError) continue;
-        if (await isPredecessor(state)) return await this.#planOf(state);
+      for await (const state of this.#untriedStates(backup)) {
+        if (await hasOtherUids(state)) return await this.#planOf(state);
         offer ??= await offerOf(state.found.objects.all(), state.now);
       }
-      if (offer !== undefined || selection.names.length > 0) continue;
-      const past = new Registry(backup, latest.past.prefix, this.#decoding);
-      const deleted = await deletedObjects(past, selection).catch((error: unknown) => {
-        if (error instanceof StateNotFoundError) return [];
-        throw error;
-      });
-      offer = await offerOf(deleted, latest.now);
+      if (selection.names.length === 0) offer ??= await this.#offerOfDeletions(backup, latest);
     }
     if (offer === undefined || planned.plan.writes.size > 0) return planned;
     throw new ToolError('failed', `nothing that is selected was deleted after ${source.name}`, {
       hint: `${offer}; --time and the name of an older backup also choose a state`,
     });
+  }
+
+  /**
+   * Yields the selected objects in the latest state of a backup, and then before their last
+   * deletion in its history. The history matters because a backup may stand in for older ones,
+   * whose states it contains. The latest state of the first source has been tried already.
+   */
+  async *#untriedStates(backup: KeySource): AsyncGenerator<PastState> {
+    for (const skipsLatest of backup === this.#request.source ? [true] : [false, true]) {
+      const state = await this.#find(backup, skipsLatest);
+      if (!(state instanceof StateNotFoundError)) yield state;
+    }
+  }
+
+  /** Returns a hint about the selected objects whose deletion is in the history of a backup. */
+  async #offerOfDeletions(backup: KeySource, latest: PastState): Promise<string | undefined> {
+    const past = new Registry(backup, latest.past.prefix, this.#decoding);
+    const deleted = await deletedObjects(past, this.#request.selection).catch((error: unknown) => {
+      if (error instanceof StateNotFoundError) return [];
+      throw error;
+    });
+    return offerOf(deleted, latest.now);
   }
 
   /** Returns the UIDs of the named objects, or else of the namespaces, by their paths. */
@@ -181,12 +211,13 @@ class SourceSearch {
       const namespace = inside && (await past.get(path, inside.revision));
       if (namespace !== undefined) objects.push(namespace);
     }
-    // A value that is not decrypted has no UID.
+    // A value that is not decrypted has no known UID, so the key's create_revision stands in.
     return new Map(
       objects.map(({ path, uid, keyValue }) => [path, uid || `${keyValue.createRevision}`]),
     );
   }
 
+  /** Looks for the selected objects in one source. Returns the error if it lacks their state. */
   async #find(source: KeySource, skipsLatest = false): Promise<PastState | StateNotFoundError> {
     const { selection, revision, requireSound } = this.#request;
     const keys = await selectKeys([{ source, revision }], selection, this.#decoding);
@@ -201,7 +232,8 @@ class SourceSearch {
       if (revision !== undefined) requireKnownKinds(keys);
       return error;
     }
-    // A kind may have lost its definition with the deletion, so ask the states that were chosen.
+    // A custom kind is unknown in the latest state if its definition was deleted too. So before it
+    // is reported as misspelled, it is looked up in the states that the objects come from.
     if (keys.unknownKinds.length > 0) {
       const revisions = new Set(found.objects.all().map((object) => object.revision));
       const states = [...revisions].map((chosen) => ({ source, revision: chosen }));
@@ -241,13 +273,16 @@ async function* concatenated<T>(
   yield* rest;
 }
 
-/** Whether only a user would delete the object. */
+/**
+ * Whether Kubernetes does not delete such an object in normal operation, so that its absence points
+ * to a user.
+ */
 function isLasting(object: StoredObject): boolean {
   const isShortLived = object.owners.length > 0 && SHORT_LIVED_DIRECTORIES.has(object.directory);
   return !isShortLived && !isRemade(object);
 }
 
-/** Whether users have changed or deleted an object of a state since, even if it is back. */
+/** Whether users have changed or deleted one of a state's objects since, even if it is back now. */
 async function differs({ now, found }: PastState): Promise<boolean> {
   const objects = found.objects
     .all()
@@ -257,13 +292,17 @@ async function differs({ now, found }: PastState): Promise<boolean> {
     const current = present.get(object.path);
     if (current === undefined || current.isTerminating) return true;
     if (current.keyValue.createRevision !== object.keyValue.createRevision) return true;
-    // Only a restore from an older state gives a key another UID without deleting it.
+    // Another UID under the same create_revision is no user's change. Only an earlier restore from
+    // an older state replaces an object without deleting its key.
     const isComparable = object.owners.length === 0 && isSameObject(object, current);
     return isComparable && hasChanged(object, current, now.options);
   });
 }
 
-/** Names those of some past objects that the cluster lacks, if there are any. */
+/**
+ * Returns a hint that names the past objects that the cluster lacks, and the revision that has
+ * them. Undefined if it lacks none.
+ */
 async function offerOf(
   objects: readonly StoredObject[],
   now: Registry,

@@ -10,7 +10,7 @@ type Discover = (path: string) => Promise<PlainObject | undefined>;
  */
 export class ServedVersions {
   readonly #discover: Discover;
-  /** By path. An API server has a few for each group. */
+  /** The discovery documents by their URL paths. An API server has only a few for each group. */
   readonly #documents = new Map<string, Promise<PlainObject | undefined>>();
 
   constructor(discover: Discover) {
@@ -20,13 +20,13 @@ export class ServedVersions {
   /**
    * Returns the stored version if it is served, and otherwise the one that the server prefers.
    * Undefined if the resource is not served at all.
-   * @param stored an `apiVersion`, as the result is
+   * @param stored an `apiVersion`, such as `apps/v1`; the result has the same form
    */
   async of(stored: string, plural: string): Promise<string | undefined> {
     const [group, version] = stored.split('/');
     // The core group has only ever had v1.
     if (version === undefined || (await this.#serves(stored, plural))) return stored;
-    // They are listed in the order of preference.
+    // The server lists the versions of a group in the order of its preference.
     for (const listed of listAt(await this.#document(group ?? ''), 'versions')) {
       const candidate = textAt(listed, 'groupVersion');
       if (candidate !== undefined && (await this.#serves(candidate, plural))) return candidate;

@@ -16,6 +16,14 @@ import { type ObjectKey, objectText } from '../../decoding/object-key.js';
 import { builtInAt } from '../../decoding/resources.js';
 import { userContent } from '../../decoding/routine-changes.js';
 
+/*
+ * `StoredObject`, the form in which the files of this folder see a Kubernetes object: the stored
+ * bytes, and the few facts about the object that decide how it is restored or deleted, such as its
+ * owners. The facts are extracted once, so that the decoded object need not be kept in memory. The
+ * functions that compare and name such objects are here too.
+ */
+
+// The directories in which an API server stores some resources, below its prefix.
 export const NAMESPACES = 'namespaces';
 export const PODS = 'pods';
 export const JOBS = 'jobs';
@@ -27,7 +35,7 @@ export const CLAIMS = 'persistentvolumeclaims';
 export const VOLUMES = 'persistentvolumes';
 export const ACCOUNTS = 'serviceaccounts';
 export const ENDPOINTS = 'services/endpoints';
-/** More objects than this that share a line are counted instead of named. */
+/** A message names at most this many objects. If there are more, it counts them. */
 export const MAX_NAMED = 5;
 
 /** The places of a pod's specification in the built-in kinds. */
@@ -56,7 +64,10 @@ const POD_REFERENCES: Readonly<Record<string, readonly string[]>> = {
     ...variableSources('secret'),
   ],
 };
-/** The same for an Ingress, which is restored without them. */
+/**
+ * For each directory, the fields of an Ingress that name an object of its namespace. These count as
+ * `uses` but not as `references`, so an Ingress is restored even without them.
+ */
 const INGRESS_REFERENCES: Readonly<Record<string, readonly string[]>> = {
   [SERVICES]: ['spec.defaultBackend.service.name', 'spec.rules.http.paths.backend.service.name'],
   secrets: ['spec.tls.secretName'],
@@ -87,7 +98,7 @@ export interface StoredObject extends ObjectKey {
   readonly revision: number;
   /** Why an API server could not read the value. */
   readonly fault: string | undefined;
-  /** Set if the value was not decrypted. All following fields are then empty. */
+  /** The encryption of a value that was not decrypted. All following fields are then empty. */
   readonly hiddenBy: Encryption | undefined;
   readonly uid: string;
   readonly kind: string;
@@ -97,12 +108,15 @@ export interface StoredObject extends ObjectKey {
   readonly hasFinalizers: boolean;
   /** Whether it is a Job or a pod that has ended. */
   readonly isFinished: boolean;
-  /** Whether its deletion waits until what it owns is deleted. */
+  /** Whether it is in a foreground deletion, which waits until all that it owns is deleted. */
   readonly awaitsDependents: boolean;
   readonly owners: readonly OwnerReference[];
   /** The paths of the objects that it names and needs. */
   readonly references: readonly string[];
-  /** These, and the other objects whose deletion it would feel. */
+  /**
+   * The paths in `references`, and those of other objects whose deletion would affect it: the
+   * Services and Secrets of an Ingress, and the IPAddresses of a Service.
+   */
   readonly uses: readonly string[];
   /**
    * The paths of the ServiceAccounts of a binding, or of the Services of a webhook or APIService.
@@ -110,7 +124,7 @@ export interface StoredObject extends ObjectKey {
    */
   readonly subjects: readonly string[];
   readonly definition: Definition | undefined;
-  /** Whether it is a ReplicaSet without pods, as those of earlier versions are. */
+  /** Whether it is a ReplicaSet with 0 replicas, as a Deployment keeps for its earlier versions. */
   readonly isScaledDown: boolean;
   /** The node of a pod. */
   readonly node: string | undefined;
@@ -128,6 +142,10 @@ export interface StoredObject extends ObjectKey {
   readonly expiresMillis: number | undefined;
 }
 
+/**
+ * Decodes a value, and extracts the facts about its object.
+ * @param revision the revision at which the value was read
+ */
 export function storedObject(
   id: ObjectKey,
   keyValue: KeyValue,
@@ -137,8 +155,10 @@ export function storedObject(
   const { directory, resource, namespace, name } = id;
   const decoded = decodeValue(keyValue.key, keyValue.value, options);
   const object = decoded?.object ?? {};
-  /** The fields of a custom resource may have any meaning. */
+  // References are looked for only in built-in kinds. In a custom resource, a field of the same
+  // name may mean anything.
   const builtIn = builtInAt(directory) === undefined ? {} : object;
+  // Returns the object if it is in the wanted directory, and otherwise one without any fields.
   const of = (wanted: string): PlainValue => (directory === wanted ? object : {});
   const isScaledDown = valuesAt(of('replicasets'), 'spec.replicas')[0] === 0;
   const service = of(SERVICES);
@@ -198,7 +218,11 @@ export function pathOf(directory: string, namespace: string, name: string): stri
   return namespace === '' ? `${directory}/${name}` : `${directory}/${namespace}/${name}`;
 }
 
-/** Whether deleting the object deletes others that do not name it as their owner. */
+/**
+ * Whether the object is a Namespace or a CustomResourceDefinition. This folder calls them
+ * containers (which has nothing to do with those of a pod): deleting one deletes the objects in it,
+ * although they do not name it as their owner.
+ */
 export function isContainer({ directory }: ObjectKey): boolean {
   return directory === NAMESPACES || directory === DEFINITIONS_DIRECTORY;
 }
@@ -214,6 +238,7 @@ export function containersOf({ directory, resource, namespace }: ObjectKey): str
 
 /** Whether two values are versions of one object, even if it was deleted and restored between. */
 export function isSameObject(a: StoredObject, b: StoredObject): boolean {
+  // A value that is not decrypted has no known UID.
   if (a.uid !== '' && b.uid !== '') return a.uid === b.uid;
   const [left, right] = [a.keyValue, b.keyValue];
   return left.createRevision === right.createRevision || left.value.equals(right.value);
@@ -226,7 +251,7 @@ export function hasLivedOn(past: StoredObject, present: StoredObject | undefined
   return isSameKey && isSameObject(past, present);
 }
 
-/** Whether Kubernetes makes such an object again by itself. */
+/** Whether Kubernetes makes such an object again by itself, as it does Events and Leases. */
 export function isRemade({ directory, keyValue }: StoredObject): boolean {
   return REMADE_DIRECTORIES.has(directory) || keyValue.lease !== 0n;
 }
@@ -273,11 +298,15 @@ export function contentOf(
   return decodeValue(key, value, { ...options, showSecrets: true })?.object ?? {};
 }
 
-/** Whether it has no status and no controller of its own, so that it may be written unread. */
+/**
+ * Whether the object is a Secret or a ConfigMap. These have no status and no controller of their
+ * own, so they can safely be written or deleted even if they are not decrypted.
+ */
 export function isInert({ directory }: ObjectKey): boolean {
   return directory === 'secrets' || directory === 'configmaps';
 }
 
+/** Returns a command for the user to paste, such as `kubectl delete pods web-0 -n shop`. */
 export function kubectlCommand(
   verb: string,
   { resource, namespace, name }: ObjectKey,
@@ -308,10 +337,12 @@ export function countsOf(objects: readonly ObjectKey[]): string {
 function faultOf(decoded: DecodedValue | undefined, options: DecodeOptions): string | undefined {
   if (decoded === undefined) return 'the value is no Kubernetes object';
   if (decoded.damage !== undefined) return `the value is damaged: ${decoded.damage}`;
+  // A failure to decrypt is a fault only if we had the keys to try. We never have those of a KMS.
   const hasTried = options.decryption !== undefined && decoded.encryption?.provider !== 'kms';
   return hasTried ? decoded.notDecrypted : undefined;
 }
 
+/** Returns the fields by which containers take environment variables from a ConfigMap or Secret. */
 function variableSources(kind: string): string[] {
   return ['containers', 'initContainers'].flatMap((list) => [
     `${list}.envFrom.${kind}Ref.name`,
@@ -345,7 +376,8 @@ function subjectsOf(object: PlainValue, namespace: string): string[] {
     if (textAt(subject, 'kind') === 'ServiceAccount') {
       return pathOf(ACCOUNTS, textAt(subject, 'namespace') ?? namespace, name);
     }
-    // The name of an account as a user, or that of the group of a namespace's accounts.
+    // An account can also be named as the user `system:serviceaccount:shop:web`, and all accounts
+    // of a namespace as the group `system:serviceaccounts:shop`.
     const [, where, account = ''] = /^system:serviceaccounts?:([^:]+)(?::(.+))?$/.exec(name) ?? [];
     return where === undefined ? [] : pathOf(ACCOUNTS, where, account);
   });

@@ -5,7 +5,9 @@ import { addTo } from './object-set.js';
 import type { Registry } from './registry.js';
 import { ACCOUNTS, pathOf, SERVICES, type StoredObject } from './stored-object.js';
 
-/** For each directory, those whose objects may have one of its objects as their subject. */
+/**
+ * For ServiceAccounts and Services, the directories whose objects may name one as their subject.
+ */
 const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   [ACCOUNTS]: ['clusterrolebindings', 'rolebindings'],
   [SERVICES]: [
@@ -18,19 +20,23 @@ const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
 type BySubject = Map<string, StoredObject[]>;
 
 /**
- * Finds the past objects that name a given one: the bindings of a ServiceAccount, and the webhooks
- * and APIServices of a Service. They belong to it, though it does not refer to them.
+ * Finds the past objects that name a given one as their subject: the role bindings of a
+ * ServiceAccount, and the webhooks and APIServices of a Service. A restored ServiceAccount has no
+ * permissions without its bindings, but it has no field that points to them. So the planner
+ * (`object-restore-plan.ts`) looks them up in this reverse index.
  */
 export class SubjectIndex {
   readonly #past: Registry;
-  /** By directory, and by revision unless it is the index of the deleted objects. */
+  /**
+   * One index for each directory and past revision, and one for each directory's deleted objects.
+   */
   readonly #indexes = new Map<string, BySubject>();
 
   constructor(past: Registry) {
     this.#past = past;
   }
 
-  /** Returns those in the state from which the object was read. */
+  /** Returns the objects that named `object` at the revision from which it was read. */
   naming(object: StoredObject): Promise<StoredObject[]> {
     const { revision } = object;
     return this.#find(object, String(revision), (directory) =>
@@ -38,7 +44,11 @@ export class SubjectIndex {
     );
   }
 
-  /** Returns those that were deleted before that state, as far as its own source goes back. */
+  /**
+   * Returns the objects that had named `object`, but were deleted before the revision from which it
+   * was read. If the history is joined from several places, only the part with that revision is
+   * searched.
+   */
   async deletedBefore(object: StoredObject): Promise<StoredObject[]> {
     const past = this.#past;
     const from = partsIn(past.source, 0, object.revision).at(-1)?.from;
@@ -69,7 +79,10 @@ export class SubjectIndex {
   }
 }
 
-/** Returns the subjects that stand for an object. */
+/**
+ * Returns the entries of `subjects` that include an object: its own path, and the path that stands
+ * for all objects of its directory and namespace.
+ */
 export function namesOf({ path, directory, namespace }: StoredObject): string[] {
   return [path, pathOf(directory, namespace, '')];
 }

@@ -2,10 +2,17 @@ import { DEFINITIONS_DIRECTORY } from '../../decoding/definitions.js';
 import { addTo } from './object-set.js';
 import { CLAIMS, NAMESPACES, PODS, SERVICES, type StoredObject, VOLUMES } from './stored-object.js';
 
-/** Stand for the directories that are not listed, and for values that are not decrypted. */
+/*
+ * Orders the writes of a restore into steps, between which the writer pauses. The controllers keep
+ * running during a restore, and a wrong order makes them delete the restored objects or create
+ * substitutes. The section "The order" of DESIGN.md gives the reason for each rule.
+ */
+
+/** In {@link RANKS}, the place of all directories that are not listed. */
 const OTHERS = '*';
+/** In {@link RANKS}, the place of values that are not decrypted. */
 const HIDDEN = '?';
-/** Each directory comes before those whose objects refer to it. */
+/** The order within a step. Each directory comes before those whose objects refer to it. */
 const RANKS = new Map(
   [
     DEFINITIONS_DIRECTORY,
@@ -37,7 +44,7 @@ const RANKS = new Map(
     'replicasets',
     'controllers',
     'jobs',
-    // Any of the objects above may be their owner.
+    // The owners of a value that is not decrypted are unknown, and may be any of the above.
     HIDDEN,
     PODS,
     'horizontalpodautoscalers',
@@ -65,7 +72,7 @@ export interface WriteOrder {
 }
 
 /**
- * Orders the objects; see DESIGN.md for the reasons.
+ * Sorts the objects topologically. CustomResourceDefinitions come first and Namespaces last.
  * @param predecessorsOf returns those of `objects` that must not be written after the given one
  */
 export function writeOrder(
@@ -73,48 +80,70 @@ export function writeOrder(
   predecessorsOf: (object: StoredObject) => readonly StoredObject[],
 ): WriteOrder {
   const successors = new Map<StoredObject, StoredObject[]>();
+  /** For each object that is not ready, the number of its predecessors that have no place yet. */
   const waiting = new Map<StoredObject, number>();
-  /** The objects that must wait for the step after the present one. */
+  /** The objects that need a pause after a predecessor in the step that is being built. */
   const deferred = new Set<StoredObject>();
+  /** The Namespaces that are ready. They are held back until nothing else is. */
   const namespaces: StoredObject[] = [];
+  /** The other objects that are ready for the next step. */
   let next: StoredObject[] = [];
   for (const object of objects) {
     const predecessors = new Set(predecessorsOf(object));
     for (const predecessor of predecessors) addTo(successors, predecessor, object);
     if (predecessors.size > 0) waiting.set(object, predecessors.size);
-    else (object.directory === NAMESPACES ? namespaces : next).push(object);
+    else if (object.directory === NAMESPACES) namespaces.push(object);
+    else next.push(object);
   }
 
+  /** Counts one more predecessor of an object as placed, and returns whether it was the last. */
+  const becomesReady = (object: StoredObject): boolean => {
+    const left = (waiting.get(object) ?? 0) - 1;
+    if (left > 0) waiting.set(object, left);
+    else waiting.delete(object);
+    return left <= 0;
+  };
+
+  /**
+   * Returns an object with the successors that can follow without a pause, and queues the others.
+   */
   const familyOf = (first: StoredObject): Family => {
     const family = [first];
     for (const object of family) {
       for (const successor of byRank(successors.get(object) ?? [])) {
         if (needsPause(object, successor)) deferred.add(successor);
-        const left = (waiting.get(successor) ?? 0) - 1;
-        waiting.set(successor, left);
-        if (left > 0) continue;
-        waiting.delete(successor);
+        if (!becomesReady(successor)) continue;
         if (successor.directory === NAMESPACES) namespaces.push(successor);
-        else (deferred.has(successor) ? next : family).push(successor);
+        else if (deferred.has(successor)) next.push(successor);
+        else family.push(successor);
       }
     }
     return family;
   };
 
+  /** Removes from the queues the objects that begin the families of the next step. */
+  const takeReady = (): StoredObject[] => {
+    if (next.length === 0) return namespaces.splice(0);
+    const definitions = next.filter(isDefinition);
+    if (definitions.length === 0) return next.splice(0);
+    next = next.filter((object) => !isDefinition(object));
+    return definitions;
+  };
+
   const steps: Step[] = [];
   while (next.length + namespaces.length > 0) {
-    const definitions = next.filter(isDefinition);
-    const ready = [definitions, next].find(({ length }) => length > 0) ?? namespaces.splice(0);
-    next = ready === definitions ? next.filter((object) => !isDefinition(object)) : [];
     deferred.clear();
-    steps.push(byRank(ready).map(familyOf));
+    steps.push(byRank(takeReady()).map(familyOf));
   }
   return { steps, cyclic: [...waiting.keys()] };
 }
 
 /**
- * An API server needs a moment to serve a definition. The garbage collector, if it sees a
- * dependent first, examines the owner, and deletes it if it remembers the owner's owner as gone.
+ * Whether the control plane must have seen `predecessor` before `successor` is written:
+ * - An API server needs a moment until it serves the kind of a new definition.
+ * - If the garbage collector sees a pod before its ReplicaSet, it examines the ReplicaSet,
+ *   remembers the Deployment as gone, and deletes the ReplicaSet. This holds for every owner that
+ *   has an owner itself. A volume never waits, because it must directly follow its claim.
  */
 function needsPause(predecessor: StoredObject, successor: StoredObject): boolean {
   if (isDefinition(predecessor)) return true;

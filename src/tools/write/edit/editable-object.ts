@@ -16,8 +16,17 @@ import { encodeMessage, encodeObject } from '../../decoding/encode-message.js';
 import { objectAt, valueAt } from '../../decoding/object-fields.js';
 import { typeOfKind } from '../../decoding/schema.js';
 
+/*
+ * Turns a stored Kubernetes object into YAML for `etcdkit edit`, and the edited YAML back into the
+ * stored format, protobuf or JSON. An object that would not survive this round trip whole is
+ * refused.
+ */
+
 const METADATA = 'meta/v1.ObjectMeta';
-/** They must agree with the key, or with other objects. */
+/**
+ * The fields that an edit must not change, because they must agree with the key or with other
+ * objects.
+ */
 const FIXED_FIELDS = [
   'apiVersion',
   'kind',
@@ -27,13 +36,13 @@ const FIXED_FIELDS = [
   'metadata.resourceVersion',
 ];
 
-/** A value as text, and the way back. */
+/** A value as text for an editor, with the function that turns the edited text into a value. */
 export interface Editable {
   readonly text: string;
-  /** The ending of a file's name by which editors know the syntax. */
+  /** The file extension from which editors recognize the syntax. */
   readonly extension: string;
   /**
-   * Returns the value to store, or undefined if the text means the stored one.
+   * Returns the value to store, or undefined if the edit has changed nothing.
    * @throws ToolError `invalid-input`
    */
   valueFor(text: string): Buffer | undefined;
@@ -86,7 +95,10 @@ function bodyOf(object: PlainObject): PlainObject {
   );
 }
 
-/** Checks the changed part of an object as far as its type is known. */
+/**
+ * Checks the fields of an object that is stored as JSON, by encoding it with the protobuf schema
+ * and discarding the result. Of a custom resource, only the metadata has a known schema.
+ */
 function checkJson(type: string | undefined, wanted: PlainObject, before: PlainObject): void {
   if (type !== undefined) encodeMessage(type, bodyOf(wanted), EMPTY_BYTES);
   else if (!isSameValue(wanted.metadata, before.metadata)) {
@@ -94,7 +106,10 @@ function checkJson(type: string | undefined, wanted: PlainObject, before: PlainO
   }
 }
 
-/** Many controllers ignore a change unless the generation rises, as an API server makes it. */
+/**
+ * Raises the generation if the spec has changed, as an API server would. Many controllers ignore a
+ * change otherwise.
+ */
 function withNextGeneration(wanted: PlainObject, before: PlainObject): PlainObject {
   const generation = valueAt(before, 'metadata', 'generation');
   const isDue =
@@ -105,7 +120,7 @@ function withNextGeneration(wanted: PlainObject, before: PlainObject): PlainObje
   return { ...wanted, metadata: { ...objectAt(wanted, 'metadata'), generation: generation + 1 } };
 }
 
-/** @throws ToolError, which repeats nothing of the text */
+/** @throws ToolError, whose message quotes none of the text, because that may be a Secret */
 function parseObject(text: string): PlainObject {
   const lineCounter = new LineCounter();
   const document = parseDocument(text, {

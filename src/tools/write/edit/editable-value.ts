@@ -11,7 +11,9 @@ export interface EditOptions extends DecodeOptions {
 }
 
 /**
- * Returns a value as text. An encrypted object is encrypted again, with the key that it had.
+ * Prepares any stored value for `etcdkit edit`: a Kubernetes object as YAML, and another value as
+ * the text that it is. An encrypted object is decrypted, and after the edit encrypted again with
+ * the same key.
  * @throws ToolError if the value cannot be edited without a loss
  */
 export function editableValue(key: Buffer, value: Buffer, options: EditOptions): Editable {
@@ -45,7 +47,7 @@ function editableText(value: Buffer, isRaw: boolean): Editable {
   }
   const stored = value.toString();
   const isJson = /^\s*[[{]/.test(stored) && jsonProblem(stored) === undefined;
-  // Editors end the last line. If the value does not, that line end is not stored.
+  // Most editors add a line break at the end. If the stored value had none, it is removed again.
   const isEnded = stored.endsWith('\n');
   return {
     text: isEnded ? stored : `${stored}\n`,

@@ -7,7 +7,7 @@ import { COUNT_ONLY, type RecordDecoder, type RecordWrite } from './record-decod
 
 /** Number of rows that are passed on together. */
 const BATCH_ROWS = 100;
-/** The first line by which Excel is told the separator. */
+/** An optional first line, such as `sep=;`, that tells Excel the separator. */
 const SEPARATOR_LINE = /^sep=(.)\r?\n/i;
 const UNKNOWN_FORMAT =
   'it is not a JSON object as "get -w jsonl" prints it, nor YAML, nor the heading of a table with the columns key and value';
@@ -23,13 +23,13 @@ interface Row {
 }
 
 /**
- * Reads a table whose first row names the columns. Spreadsheets separate cells with commas,
- * semicolons or tabs.
+ * Reads a CSV file for `import`: a table whose first row names the columns, with at least `key` and
+ * `value`. Spreadsheets separate cells with commas, semicolons or tabs.
  * @param head the start of the text, with at least its first two lines
  * @throws RecordError
  */
 export async function* csvRecords(
-  pieces: AsyncIterable<string>,
+  chunks: AsyncIterable<string>,
   decoder: RecordDecoder,
   head: string,
 ): AsyncGenerator<RecordWrite[]> {
@@ -39,14 +39,15 @@ export async function* csvRecords(
     delimiter: stated ?? /[,;\t]/.exec(head)?.[0] ?? ',',
     from_line: stated === undefined ? 1 : 2,
     record_delimiter: ['\r\n', '\n', '\r'],
-    // Spaces beside the separators of the heading are layout, so they are in the other rows, too.
+    // If the heading is written as `key, value`, the spaces are layout. They are then removed from
+    // the other rows too.
     ltrim: /^ .*[,;]|[,;] /.test(heading),
     rtrim: / [,;]/.test(heading),
     info: true,
     relax_column_count: true,
     max_record_size: MAX_RECORD_LENGTH,
   });
-  const source = Readable.from(pieces);
+  const source = Readable.from(chunks);
   source.on('error', (error) => parser.destroy(error)).pipe(parser);
   let columns: string[] | undefined;
   let writes: RecordWrite[] = [];
@@ -63,6 +64,7 @@ export async function* csvRecords(
     }
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
+    // CSV is the format that is tried last, so the file may well be no table at all.
     const isTable = /(?:^|[,;\t])[" ]*key[" ]*[,;\t\r\n]/im.test(head);
     if (!isTable) throw new RecordError(`line 1: ${UNKNOWN_FORMAT}`);
     // The library's message would repeat the text of the cell, which may be a secret.
@@ -74,6 +76,7 @@ export async function* csvRecords(
   yield writes;
 }
 
+/** Returns the names of the columns in a normal form: `Mod Revision` becomes `mod_revision`. */
 function columnsOf(heading: readonly string[]): string[] {
   const columns = heading.map((cell) =>
     cell
@@ -101,21 +104,42 @@ function decodeRow(
   }
   const isHeading = columns.every((name, at) => name === cells[at]?.trim().toLowerCase());
   if (isHeading) throw new RecordError('the heading is repeated; import each table by itself');
-  // get encodes a value that contains a carriage return, so in its tables an editor has added it.
+  // Only the tables that `get -w csv` writes have this column.
   const isFromGet = columns.includes('value_encoding');
-  const fields = columns.flatMap((name, at) => {
+  const warn = (text: string): void => decoder.warnAt(line, text);
+  const fields = columns.flatMap((name, at): [string, string][] => {
     const written = cells[at] ?? '';
-    const plain = unprotectedText(written);
-    if (name !== 'key' && name !== 'value') {
-      return plain.trim() === '' ? [] : [[name, plain.trim()] as const];
+    if (name === 'key' || name === 'value') {
+      return [[name, isFromGet ? exportedText(written) : handWrittenText(name, written, warn)]];
     }
-    if (name === 'key' && !isFromGet && /^ | $/.test(written)) decoder.doubt(line, SPACES_KEPT);
-    // People put text in single quotes, while get puts one apostrophe before it.
-    const cell = !isFromGet && /^'[^']*'$/.test(written) ? written : plain;
-    if (!isFromGet && plain !== written) {
-      decoder.doubt(line, cell === written ? QUOTES_KEPT : APOSTROPHE_REMOVED);
-    }
-    return [[name, isFromGet ? cell.replaceAll('\r\n', '\n') : cell] as const];
+    const text = unprotectedText(written).trim();
+    return text === '' ? [] : [[name, text]];
   });
   return decoder.decodeRow(plainObject(fields));
+}
+
+/**
+ * Returns the key or value in a cell that `get` has written. `get` encodes every value that
+ * contains a carriage return, so one that appears in its table was added by an editor.
+ */
+function exportedText(written: string): string {
+  return unprotectedText(written).replaceAll('\r\n', '\n');
+}
+
+/**
+ * Returns the key or value in any other cell, and warns where its author may mean something else.
+ */
+function handWrittenText(
+  column: 'key' | 'value',
+  written: string,
+  warn: (text: string) => void,
+): string {
+  if (column === 'key' && /^ | $/.test(written)) warn(SPACES_KEPT);
+  const plain = unprotectedText(written);
+  if (plain === written) return written;
+  // The cell begins with an apostrophe, which usually keeps a spreadsheet from converting it. But
+  // in a cell like `'007'`, a person has meant the apostrophes as quotes.
+  const isQuoted = /^'[^']*'$/.test(written);
+  warn(isQuoted ? QUOTES_KEPT : APOSTROPHE_REMOVED);
+  return isQuoted ? written : plain;
 }

@@ -4,10 +4,16 @@ import { unquoteGo } from '../../../base/go-unquote.js';
 import { type PlainObject, type PlainValue, plainJson } from '../../../base/plain-value.js';
 import { jsonBytes } from '../../../protocol/proto/json/json-bytes.js';
 
+/*
+ * Decodes the single fields of a record that `import` reads: keys and values in their encodings,
+ * lease ids and revisions. The error and the size limit that the readers of all formats share are
+ * here too.
+ */
+
 /** A file of keys cannot be imported. The message says why. */
 export class RecordError extends Error {
   override readonly name = 'RecordError';
-  /** The member of the record that is at fault, by which its line can be found. */
+  /** The name of the field that is at fault. The JSON reader uses it to find the line. */
   readonly member: string | undefined;
 
   constructor(message: string, member?: string) {
@@ -70,10 +76,13 @@ export function isBase64(text: PlainValue | undefined): text is string {
   return typeof text === 'string' && Buffer.from(text, 'base64').toString('base64') === text;
 }
 
-/** From this length on, a word is hardly ever the base64 of other text by chance. */
+/** From this length on, a key that decodes as base64 to readable text hardly does so by chance. */
 const TELLING_LENGTH = 12;
 
-/** Returns whether a key and a value that are valid base64 are unlikely to be so by chance. */
+/**
+ * Returns whether a key and a value that are valid base64 were probably meant as base64. Many plain
+ * words, such as `name`, are valid base64 too, but they decode to unreadable bytes.
+ */
 export function looksEncoded(key: string, value: string): boolean {
   const hidesText = (text: string): boolean => {
     const bytes = Buffer.from(text, 'base64');

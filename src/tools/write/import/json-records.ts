@@ -7,18 +7,18 @@ import { isPlainMap } from './plain-map.js';
 import { RecordDecoder, type RecordWrite } from './record-decoder.js';
 
 /**
- * Reads JSON objects that follow each other, each on one line or on several, alone or as the items
- * of a list. Only one object is in memory at a time, of a response only one key, and of a
- * plain map only a part.
+ * Reads a JSON file for `import`: objects that follow each other, each on one line or on several,
+ * alone or as the items of a list. The file may be larger than memory. So it is parsed one object
+ * at a time, a response of etcd one key at a time, and a large plain map in parts.
  * @throws RecordError
  */
 export async function* jsonRecords(
-  pieces: AsyncIterable<string>,
+  chunks: AsyncIterable<string>,
   decoder: RecordDecoder,
 ): AsyncGenerator<RecordWrite[]> {
   const splitter = new ObjectSplitter();
-  for await (const piece of pieces) {
-    yield [...splitter.push(piece)].flatMap((found) => decodeAt(found, decoder));
+  for await (const chunk of chunks) {
+    yield [...splitter.push(chunk)].flatMap((found) => decodeAt(found, decoder));
   }
   splitter.end();
 }
@@ -51,50 +51,66 @@ const MAP_PART_LENGTH = 1024 * 1024;
 interface JsonText {
   readonly text: string;
   readonly line: number;
-  /** Whether this is a key of a response. The response follows, with an empty list of keys. */
+  /**
+   * Whether this is one key from the `kvs` of a response. The response itself follows after its
+   * last key, with an empty list.
+   */
   readonly isItem: boolean;
 }
 
-/** Finds where objects begin and end. JSON.parse checks what is in them. */
+/**
+ * Cuts a stream of text into JSON objects that are small enough for `JSON.parse`. It only tracks
+ * strings and braces, and leaves all other checks of the syntax to `JSON.parse`.
+ *
+ * A response such as `{"header":{},"kvs":[{A},{B}],"count":2}` yields the items `{A}` and `{B}`,
+ * and then `{"header":{},"kvs":[],"count":2}`.
+ */
 class ObjectSplitter {
   #line = 1;
-  /** The line in which the open object begins, and its text from earlier pieces. */
+  /** The line in which the open outermost object begins. */
   #firstLine = 1;
   /** The line in which the open key of a response begins. */
   #partLine = 1;
+  /** The text from earlier chunks that is neither yielded nor in {@link #envelope}. */
   #text = '';
+  /** Number of open braces. */
   #depth = 0;
   #isInString = false;
-  /** Whether the last piece ended with the backslash of an escape. */
+  /** Whether the last chunk ended with the backslash of an escape. */
   #isEscaped = false;
+  /** Whether the outermost objects are the items of a list that is still open. */
   #isInList = false;
-  /** The text of the open response before its keys. */
+  /** The text of the open outermost object up to its latest inner object, without yielded keys. */
   #envelope = '';
-  /** Whether the last object that began directly in the open one is a key of a response. */
+  /** Whether the latest inner object is a key of a response. */
   #isInItems = false;
   /** False once the open object is known to be no plain map. */
   #mayBeMap = true;
 
-  *push(piece: string): Generator<JsonText> {
+  *push(chunk: string): Generator<JsonText> {
+    // Where the text begins that has not been yielded or stored yet.
     let start = 0;
     let at = this.#isEscaped ? 1 : 0;
     for (;;) {
       const pattern = this.#isInString ? IN_STRING : this.#depth > 0 ? IN_OBJECT : BETWEEN;
       pattern.lastIndex = at;
-      if (!pattern.test(piece)) break;
+      if (!pattern.test(chunk)) break;
       at = pattern.lastIndex;
-      const character = piece.charAt(at - 1);
+      const character = chunk.charAt(at - 1);
       if (character === '\n') {
         if (this.#isInString) throw this.#fault('a string is not closed', this.#line);
         this.#line++;
       } else if (this.#depth === 0) {
         this.#between(character);
         start = at - 1;
-      } else if (character === '\\') at++;
-      else if (character === '"') {
+      } else if (character === '\\') {
+        // Skip the escaped character, which may be a quote.
+        at++;
+      } else if (character === '"') {
         this.#isInString = !this.#isInString;
         if (!this.#isInString || this.#text.length < MAP_PART_LENGTH) continue;
-        const text = this.#mapPart(piece.slice(start, at - 1));
+        // A string begins in a long object. If that is a plain map, it can be cut here.
+        const text = this.#mapPart(chunk.slice(start, at - 1));
         if (text === undefined) continue;
         yield { text, line: this.#firstLine, isItem: false };
         this.#firstLine = this.#line;
@@ -102,23 +118,25 @@ class ObjectSplitter {
         start = at - 1;
       } else if (character === '{') {
         if (++this.#depth > 2) continue;
-        this.#beginInner(this.#text + piece.slice(start, at - 1));
+        this.#beginInner(this.#text + chunk.slice(start, at - 1));
         start = at - 1;
       } else if (--this.#depth === 0) {
-        const text = this.#withLinesOfItems(this.#text + piece.slice(start, at));
+        // Only a closing brace is left, and this one ends the outermost object.
+        const text = this.#withLinesOfItems(this.#text + chunk.slice(start, at));
         yield { text, line: this.#firstLine, isItem: false };
         this.#text = '';
         this.#envelope = '';
         this.#isInItems = false;
         this.#mayBeMap = true;
       } else if (this.#depth === 1 && this.#isInItems) {
-        yield { text: this.#text + piece.slice(start, at), line: this.#partLine, isItem: true };
+        // The brace ends a key of a response.
+        yield { text: this.#text + chunk.slice(start, at), line: this.#partLine, isItem: true };
         this.#text = '';
         start = at;
       }
     }
-    this.#isEscaped = at > piece.length;
-    if (this.#depth > 0) this.#text += piece.slice(start);
+    this.#isEscaped = at > chunk.length;
+    if (this.#depth > 0) this.#text += chunk.slice(start);
     if (this.#envelope.length + this.#text.length > MAX_RECORD_LENGTH) {
       throw this.#fault(`it is longer than ${MAX_RECORD_LENGTH} characters; use -w jsonl`);
     }
@@ -133,7 +151,7 @@ class ObjectSplitter {
 
   /**
    * Returns the members so far as an object, if they are a plain map and the next name begins here.
-   * @param latest the text of the current piece up to a string that begins
+   * @param latest the text of the current chunk up to a string that begins
    */
   #mapPart(latest: string): string | undefined {
     if (!this.#mayBeMap || this.#depth > 1 || this.#envelope !== '') return undefined;
@@ -149,24 +167,33 @@ class ObjectSplitter {
     return this.#mayBeMap ? text : undefined;
   }
 
-  /** Returns the whole open object. Empty lines stand for the keys of a response. */
+  /**
+   * Returns the whole outermost object. Empty lines replace the keys that were yielded, so that an
+   * error in the rest of a response gets the right line number.
+   */
   #withLinesOfItems(end: string): string {
     if (this.#envelope === '') return end;
     const kept = (this.#envelope + end).split('\n').length - 1;
     return this.#envelope + '\n'.repeat(Math.max(0, this.#line - this.#firstLine - kept)) + end;
   }
 
-  /** @param before the text since the last object that began directly in the open one, or its end */
+  /**
+   * Notes that an object begins directly inside the outermost one.
+   * @param before the text since the end of the last key of a response, or else since the start of
+   *   the last inner object or of the outermost object
+   */
   #beginInner(before: string): void {
     this.#text = '';
     this.#partLine = this.#line;
     if (this.#isInItems && BETWEEN_ITEMS.test(before)) return;
-    // Without the key before it, the text would be valid.
+    // The comma between two keys is missing. `JSON.parse` would not notice, because it never gets
+    // the two keys together.
     if (this.#isInItems && before.trim() === '') throw this.#fault('damaged JSON', this.#line);
     this.#envelope += before;
     this.#isInItems = BEFORE_ITEMS.test(before.slice(-BEFORE_ITEMS_LENGTH));
   }
 
+  /** Handles a character outside all objects. */
   #between(character: string): void {
     this.#firstLine = this.#line;
     if (character === '{') this.#depth = 1;
@@ -209,7 +236,7 @@ function parsed(text: string): PlainValue {
   return LONG_LEASE.test(text) ? (readJson(text)?.value ?? null) : record;
 }
 
-/** Matches a string, with the colon that makes it a name, and a number or a boolean. */
+/** Matches a string, with the colon that follows if it is a name, or else a number or a boolean. */
 const SCALAR = /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|(-?\d[\d.eE+-]*|true|false)/g;
 
 /**

@@ -1,9 +1,20 @@
 import { isPlainList, isPlainObject, type PlainObject } from '../../../base/plain-value.js';
 import { shownText } from '../../../base/shown-key.js';
 
-/** An object with one of these is a record, or a failed attempt at one. */
+/*
+ * A plain map is the simplest file that `import` reads: one JSON or YAML object whose names are the
+ * keys, such as `{"/app/color": "green"}`. Almost any object looks like one, so this file tells
+ * plain maps from records and from other output, which must not be imported as keys.
+ */
+
+/**
+ * An object with a field of one of these names is meant as a record, even if it is a faulty one.
+ */
 const RECORD_FIELD = /^(?:key|value|kvs)$/i;
-/** What a script gets in place of keys if the export fails: the gateway's error, or a log line. */
+/**
+ * The fields of what a failed export may leave in the file instead of keys: an error of etcd's JSON
+ * gateway, or a log line.
+ */
 const OTHER_OUTPUT = [
   ['code', 'message'],
   ['code', 'error'],

@@ -10,8 +10,9 @@ const JSON_START = /^\s*(?:[{[]|$)/;
 const YAML_START = /^\s*(?:---|#|%YAML|- |(?:"[^"\n]*"|[^\s"][^,;\t\r\n]*?) *:(?:\s|$))/;
 
 /**
- * Reads a file of keys in JSON, YAML or CSV, and yields their writes. Some faults show only at the
- * end, so a caller that must not write a part reads the file twice.
+ * Reads a file of keys for `import`, and yields their writes. The format (JSON, YAML or CSV) is
+ * recognized from the start of the file. Some faults show only at the end, so a caller that must
+ * write all or nothing reads the file twice.
  * @throws RecordError, TextError
  */
 export async function* readRecords(
@@ -27,12 +28,12 @@ export async function* readRecords(
       head += next.value;
     }
     const decoder = new RecordDecoder(options);
-    const pieces = (async function* () {
+    const textChunks = (async function* () {
       yield head;
       yield* stream;
     })();
     let count = 0;
-    for await (const writes of await recordsOf(pieces, decoder, head)) {
+    for await (const writes of await recordsOf(textChunks, decoder, head)) {
       count += writes.length;
       yield writes;
     }
@@ -45,21 +46,25 @@ export async function* readRecords(
 }
 
 async function recordsOf(
-  pieces: AsyncIterable<string>,
+  chunks: AsyncIterable<string>,
   decoder: RecordDecoder,
   head: string,
 ): Promise<AsyncIterable<RecordWrite[]>> {
-  if (JSON_START.test(head)) return jsonRecords(pieces, decoder);
+  if (JSON_START.test(head)) return jsonRecords(chunks, decoder);
   refuseWrapping(head);
   if (YAML_START.test(head))
-    return (await import('./yaml-records.js')).yamlRecords(pieces, decoder);
-  return (await import('./csv-records.js')).csvRecords(pieces, decoder, head);
+    return (await import('./yaml-records.js')).yamlRecords(chunks, decoder);
+  return (await import('./csv-records.js')).csvRecords(chunks, decoder, head);
 }
 
+/** Matches the heading of a table that has the columns `key` and `value`, in any order. */
 const HEADING =
   /^(?=(?:.*[,;\t] ?)?"?key"?(?:[,;\t]|$))(?=(?:.*[,;\t] ?)?"?value"?(?:[,;\t]|$))\S/i;
 
-/** Names what often stands before the data in a file that was pasted or exported. */
+/**
+ * Refuses a file that has something before its data, with an error that says what to remove: a
+ * Markdown fence, a comment, or a title above a table. Pasted and exported files often have these.
+ */
 function refuseWrapping(head: string): void {
   const lines = head.split(/\r\n?|\n/);
   const first = lines.findIndex((line) => !/^(?:[\s,;]*|sep=.)$/i.test(line));
@@ -76,7 +81,10 @@ function refuseWrapping(head: string): void {
 /** The first bytes of a database, and of gzip, zip, zstd and age, in hexadecimal. */
 const BINARY_START = /^(?:0{16}|1f8b|504b0304|28b52ffd|6167652d656e6372)/;
 
-/** Refuses a snapshot or a backup, for which the advice to save it as UTF-8 would be wrong. */
+/**
+ * Passes the chunks on, but refuses a snapshot or a backup. The text decoder would refuse it too,
+ * but with the misleading advice to save it as UTF-8.
+ */
 async function* withoutDatabases(
   chunks: AsyncIterable<Buffer | string>,
 ): AsyncGenerator<Buffer | string> {

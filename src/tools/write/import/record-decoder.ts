@@ -16,7 +16,7 @@ import {
 } from './field-values.js';
 import { isPlainMap, mapValueFault, WRITE_EMPTY } from './plain-map.js';
 
-/** What the user says about a file that does not say it itself. */
+/** The user's answers to what a file leaves open. */
 export interface RecordOptions {
   /** The encoding of keys and values in records that name none. */
   readonly encoding?: 'text' | 'base64' | undefined;
@@ -26,9 +26,15 @@ export interface RecordOptions {
   readonly warn?: ((message: string) => void) | undefined;
 }
 
-/** A write with the guard that is right for the cluster from which the file comes. */
+/**
+ * The write of a record. Its condition (`notAfter`) uses the revision in the record, which only has
+ * a meaning in the cluster that the file comes from. `import-plan.ts` adapts it for other clusters.
+ */
 export interface RecordWrite extends ConditionalWrite {
-  /** Whether the record is a copy of a stored key, with the revisions of whichever cluster. */
+  /**
+   * Whether the record is an export of a stored key. Its `mod_revision` then only describes the
+   * key, while in a hand-written record it states a condition.
+   */
   readonly isCopy?: boolean | undefined;
   /** For a difference: the value that is replaced or deleted. */
   readonly before?: Buffer | undefined;
@@ -51,26 +57,47 @@ export const COUNT_ONLY = 'it has a count but no keys, as the output of "get --c
  * - a plain map of keys to values;
  * - an entry of Consul, with the value in base64;
  * - a difference that `diff` printed.
+ *
+ * The readers of JSON, YAML and CSV all pass their records to this class. A single record often
+ * does not show whether it is text or base64, or whether its value is empty or was not exported.
+ * So the decoder counts the evidence of all records, and {@link end} refuses an ambiguous file.
  */
 export class RecordDecoder {
   readonly #options: RecordOptions;
-  /** Of the records in a form that shows no difference between an empty and an omitted value. */
+  /**
+   * Counts the records of the formats in which an empty value looks like one that `--keys-only` has
+   * omitted. If none has a value, the export probably had that flag.
+   */
   readonly #values = { present: 0, missing: 0 };
-  /** Of the records whose form says nothing about their encoding. */
+  /**
+   * Counts the records of unknown origin: those that can only be text, and those that look like
+   * base64.
+   */
   readonly #unmarked = { text: 0, encoded: 0 };
-  /** Of the records with the order of etcd's JSON. `half`: only the key or the value is base64. */
+  /**
+   * Counts the records whose fields have the order of etcd's JSON, by whether both key and value
+   * are valid base64, only one of them (`half`), or neither.
+   */
   readonly #etcdForm = { encoded: 0, half: 0, text: 0 };
-  /** The unknown fields of hand-written records, which may have been meant as a plain map. */
+  /**
+   * The unknown fields of hand-written records, which may have been meant as keys of a plain map.
+   */
   readonly #ignored = new Set<string>();
+  /** Number of Consul entries whose flags are lost. */
   #consulFlags = 0;
+  /** Whether the last difference has not been followed by the summary with which `diff` ends. */
   #lacksSummary = false;
-  /** The keys of the open response that {@link decodeItem} has got. */
+  /** Counts the keys that {@link decodeItem} has got for the response that is being read. */
   #items = { all: 0, withValue: 0 };
+  /** Number of objects that are no plain maps. */
   #records = 0;
-  /** The keys of all plain maps. Records with unknown names of fields would repeat them. */
+  /**
+   * The keys of all plain maps. A name that repeats shows that the objects are really records with
+   * the wrong field names, such as `{"name": "a", "data": "1"}`.
+   */
   readonly #mapKeys = new Set<string>();
-  /** The first line to which each doubt applies, and the number of all such places. */
-  readonly #doubts = new Map<string, { line: number; count: number }>();
+  /** For each warning of {@link warnAt}, the first line and the number of all its places. */
+  readonly #lineWarnings = new Map<string, { line: number; count: number }>();
 
   constructor(options: RecordOptions = {}) {
     this.#options = options;
@@ -108,10 +135,13 @@ export class RecordDecoder {
     return { ...writeOf({ value: '', ...item }, 'base64', 10), isCopy: true };
   }
 
-  /** Notes something that the writer may have meant otherwise. {@link end} warns of it once. */
-  doubt(line: number, text: string): void {
-    const known = this.#doubts.get(text) ?? { line, count: 0 };
-    this.#doubts.set(text, { line: known.line, count: known.count + 1 });
+  /**
+   * Notes something that the file's author may have meant otherwise. {@link end} gives each warning
+   * once, however many lines it applies to.
+   */
+  warnAt(line: number, text: string): void {
+    const known = this.#lineWarnings.get(text) ?? { line, count: 0 };
+    this.#lineWarnings.set(text, { line: known.line, count: known.count + 1 });
   }
 
   /** Decodes a row of a table, where `--keys-only` leaves the value empty. @throws RecordError */
@@ -121,9 +151,14 @@ export class RecordDecoder {
     return writeOf(row, this.#options.encoding ?? 'text', 16);
   }
 
-  /** Checks what only the whole file shows. @throws RecordError */
+  /** Checks what only the whole file shows, and gives the warnings. @throws RecordError */
   end(): void {
-    const { hasEmptyValues = false, warn } = this.#options;
+    this.#refuseAmbiguousFile();
+    this.#giveWarnings();
+  }
+
+  #refuseAmbiguousFile(): void {
+    const { hasEmptyValues = false } = this.#options;
     if (this.#values.missing > 0 && this.#values.present === 0 && !hasEmptyValues) {
       throw new RecordError(`no key has a value, ${KEYS_ONLY}`);
     }
@@ -131,7 +166,10 @@ export class RecordDecoder {
       throw new RecordError(`all keys and values may be text or base64; ${CHOOSE_ENCODING}`);
     }
     const { encoded, half, text } = this.#etcdForm;
-    if (encoded > 0 ? half + text > 0 : half > 0 && text === 0) {
+    // An export of etcd is all base64, unless somebody has edited it. A file that somebody has
+    // decoded is all text, though some keys or values may be valid base64 by chance.
+    const isMixed = encoded > 0 ? half + text > 0 : half > 0 && text === 0;
+    if (isMixed) {
       throw new RecordError(
         `it has the form of etcd's JSON, but only some keys and values are base64; ${CHOOSE_ENCODING}`,
       );
@@ -140,7 +178,11 @@ export class RecordDecoder {
       const [name = ''] = this.#mapKeys;
       throw new RecordError(`among the records, the object with ${shownText(name)} has no "key"`);
     }
-    for (const [text, { line, count }] of this.#doubts) {
+  }
+
+  #giveWarnings(): void {
+    const { warn } = this.#options;
+    for (const [text, { line, count }] of this.#lineWarnings) {
       warn?.(`line ${line}${count > 1 ? ` and ${count - 1} more places` : ''}: ${text}`);
     }
     if (this.#ignored.size > 0) {
@@ -155,6 +197,7 @@ export class RecordDecoder {
     }
   }
 
+  /** Decodes the output of `get -w json`, and refuses one that lacks keys or values. */
   #response(response: PlainObject): RecordWrite[] {
     const other = Object.keys(response).find((name) => !RESPONSE_FIELDS.includes(name));
     const items = response.kvs ?? response.prev_kvs ?? [];
@@ -191,11 +234,15 @@ export class RecordDecoder {
         );
       }
       this.#mapKeys.add(key);
-      // The encoding is that of the values: nobody writes the names of a map in base64.
+      // `--encoding` applies only to the values, because nobody writes the names of a map in
+      // base64.
       return writeOf({ key, value, value_encoding: encoding }, 'text', 16);
     });
   }
 
+  /**
+   * Decodes a record with `key` and `value`, in the encoding that its form and the options imply.
+   */
   #key(record: PlainObject): RecordWrite {
     refuseDeletion(record);
     const { encoding, hasEmptyValues = false } = this.#options;
@@ -204,49 +251,65 @@ export class RecordDecoder {
       if (hasEmptyValues) return this.#key({ ...record, value: '' });
       throw new RecordError(`it has no "value"; ${WRITE_EMPTY}`);
     }
-    const isMarked = 'key_encoding' in record || 'value_encoding' in record;
+    const isMarked = namesItsEncoding(record);
     if (!isMarked && 'flags' in record && 'value' in record) {
       return this.#consulEntry(key, value, record.flags);
     }
-    // etcd's JSON and our JSON lines have the same fields, but in another order.
-    const names = Object.keys(record);
-    for (const name of 'create_revision' in record ? [] : names) {
-      if (!RECORD_FIELD.test(name) && this.#ignored.size < NAMED_FIELDS) this.#ignored.add(name);
-    }
-    const placeOf = (name: string): number => (name in record ? names.indexOf(name) : Number.NaN);
-    const isOurs =
-      isMarked || (placeOf('value') < placeOf('create_revision') && 'version' in record);
-    const isEtcds = !isOurs && placeOf('version') < placeOf('value');
+    this.#noteIgnoredFields(record);
     const mayBeEncoded = !isMarked && isBase64(key) && isBase64(value ?? '');
-    if (value === undefined) {
-      const mayBeEmpty = mayBeEncoded && 'create_revision' in record;
-      if (!mayBeEmpty && !hasEmptyValues) throw new RecordError(`it has no "value", ${KEYS_ONLY}`);
-      if (mayBeEncoded && encoding === undefined && this.#values.present === 0 && hasEmptyValues) {
-        throw new RecordError(`the key may be text or base64; ${CHOOSE_ENCODING}`);
-      }
-      this.#values.missing++;
-      const used = encoding ?? (mayBeEncoded ? 'base64' : 'text');
-      return writeOf({ ...record, value: '' }, used, used === 'base64' ? 10 : 16);
-    }
-    if (isEtcds) {
-      const used = encoding ?? (mayBeEncoded ? 'base64' : 'text');
-      if (encoding === undefined) {
-        this.#etcdForm[
-          mayBeEncoded ? 'encoded' : isBase64(key) || isBase64(value) ? 'half' : 'text'
-        ]++;
-      }
-      if (used === 'base64') this.#values.present++;
-      return writeOf(record, used, used === 'base64' ? 10 : 16);
-    }
+    if (value === undefined) return this.#keyWithoutValue(record, mayBeEncoded);
+    const origin = originOf(record);
+    if (origin === 'etcd') return this.#keyOfEtcd(record, mayBeEncoded);
     if (encoding === 'base64' && !isMarked) {
       this.#values.present++;
-      return writeOf(record, encoding, 10);
+      return keyWriteOf(record, 'base64');
     }
-    if (!isOurs && encoding === undefined) {
+    if (origin === 'unknown' && encoding === undefined) {
       if (!mayBeEncoded) this.#unmarked.text++;
       else if (looksEncoded(String(key), String(value))) this.#unmarked.encoded++;
     }
-    return writeOf(record, 'text', 16);
+    return keyWriteOf(record, 'text');
+  }
+
+  #noteIgnoredFields(record: PlainObject): void {
+    // The further fields of an exported record are expected, and need no warning.
+    if ('create_revision' in record) return;
+    for (const name of Object.keys(record)) {
+      if (!RECORD_FIELD.test(name) && this.#ignored.size < NAMED_FIELDS) this.#ignored.add(name);
+    }
+  }
+
+  /**
+   * Decodes a record that lacks the field `value`. etcd's JSON omits an empty value, so that is
+   * accepted in a record that looks like etcd's. In any other, it takes `--empty-values`.
+   * @param mayBeEncoded whether the key is valid base64, and the record names no encoding
+   */
+  #keyWithoutValue(record: PlainObject, mayBeEncoded: boolean): RecordWrite {
+    const { encoding, hasEmptyValues = false } = this.#options;
+    const mayBeFromEtcd = mayBeEncoded && 'create_revision' in record;
+    if (!mayBeFromEtcd && !hasEmptyValues) throw new RecordError(`it has no "value", ${KEYS_ONLY}`);
+    // No earlier record with a value has shown that the file is in base64.
+    if (mayBeEncoded && encoding === undefined && this.#values.present === 0 && hasEmptyValues) {
+      throw new RecordError(`the key may be text or base64; ${CHOOSE_ENCODING}`);
+    }
+    this.#values.missing++;
+    return keyWriteOf({ ...record, value: '' }, encoding ?? (mayBeEncoded ? 'base64' : 'text'));
+  }
+
+  /**
+   * Decodes an item of etcd's `kvs`. It is in base64, unless a script has decoded it.
+   * @param mayBeEncoded whether both the key and the value are valid base64
+   */
+  #keyOfEtcd(record: PlainObject, mayBeEncoded: boolean): RecordWrite {
+    const { encoding } = this.#options;
+    if (encoding === undefined) {
+      if (mayBeEncoded) this.#etcdForm.encoded++;
+      else if (isBase64(record.key) || isBase64(record.value)) this.#etcdForm.half++;
+      else this.#etcdForm.text++;
+    }
+    const used = encoding ?? (mayBeEncoded ? 'base64' : 'text');
+    if (used === 'base64') this.#values.present++;
+    return keyWriteOf(record, used);
   }
 
   #consulEntry(key: PlainValue = null, value: PlainValue = null, flags?: PlainValue): RecordWrite {
@@ -260,6 +323,7 @@ export class RecordDecoder {
     return writeOf({ key, value: value ?? '', value_encoding: encoding ?? 'base64' }, 'text', 16);
   }
 
+  /** Decodes a line of `diff` into the write that turns its `before` into its `after`. */
   #difference(record: PlainObject): RecordWrite {
     const side = (name: string, isExpected: boolean): PlainObject | undefined => {
       const fields = record[name];
@@ -279,6 +343,29 @@ export class RecordDecoder {
       before: typeof before?.value === 'string' ? bytesOf(before, 'value', 'text') : undefined,
     };
   }
+}
+
+function namesItsEncoding(record: PlainObject): boolean {
+  return 'key_encoding' in record || 'value_encoding' in record;
+}
+
+/**
+ * Recognizes which program has written a record. etcd's JSON and our JSON lines have the same
+ * fields, but in another order: etcd puts the value after the version, and we put it before the
+ * revisions.
+ */
+function originOf(record: PlainObject): 'etcdkit' | 'etcd' | 'unknown' {
+  if (namesItsEncoding(record)) return 'etcdkit';
+  const names = Object.keys(record);
+  const isBefore = (first: string, second: string): boolean =>
+    first in record && second in record && names.indexOf(first) < names.indexOf(second);
+  if (isBefore('value', 'create_revision') && 'version' in record) return 'etcdkit';
+  return isBefore('version', 'value') ? 'etcd' : 'unknown';
+}
+
+/** A record in base64 comes from etcd, which writes lease ids in decimal. Ours are hexadecimal. */
+function keyWriteOf(record: PlainObject, encoding: 'text' | 'base64'): RecordWrite {
+  return writeOf(record, encoding, encoding === 'base64' ? 10 : 16);
 }
 
 function refuseDeletion({ type }: PlainObject): void {

@@ -11,68 +11,110 @@ const PART_LENGTH = 128 * 1024;
 /** The lines that begin an item of the outermost list, or a member of the outermost map. */
 const LIST_ITEM = /^-(?:\s|$)/;
 const MAP_MEMBER = /^(?:"[^"]*"|'[^']*'|[^\s"'#%&*!|>?:[{-].*?) *:(?:\s|$)/;
+/** Matches a field of a record or a response. A document that has one must be parsed whole. */
 const RECORD_MEMBER = /^["']?(?:key|value|kvs|header|summary)["']? *:/i;
 
 /**
- * Reads YAML documents, each with a record, a list of records or a plain map. Only one record, or
- * one part of a list or a map, is in memory at a time.
+ * Reads a YAML file for `import`: documents, each with a record, a list of records or a plain map.
+ * Only one record, or one part of a list or a map, is in memory at a time.
  * @throws RecordError
  */
 export async function* yamlRecords(
-  pieces: AsyncIterable<string>,
+  chunks: AsyncIterable<string>,
   decoder: RecordDecoder,
 ): AsyncGenerator<RecordWrite[]> {
-  let document = '';
-  let firstLine = 1;
-  let lineNumber = 0;
-  let isPreamble = true;
+  const splitter = new DocumentSplitter();
   let hasCopies = false;
+  /** The text after the last line break. */
   let rest = '';
-  /** Matches the lines before which the document can be cut; null if there are none. */
-  let partStart: RegExp | null | undefined;
-  for await (const piece of pieces) {
-    const lines = piece.split('\n');
+  for await (const chunk of chunks) {
+    const lines = chunk.split('\n');
     lines[0] = rest + lines[0];
     rest = lines.pop() ?? '';
     const writes: RecordWrite[][] = [];
-    for (const line of lines.map((each) => (each.endsWith('\r') ? each.slice(0, -1) : each))) {
-      lineNumber++;
-      const isStart = DOCUMENT_START.test(line);
-      if (isStart) partStart = PREAMBLE.test(line.slice(3).trim()) ? undefined : null;
-      else if (RECORD_MEMBER.test(line)) partStart = null;
-      const isCut = document.length > PART_LENGTH && partStart?.test(line) === true;
-      if (partStart === undefined && !isStart && !PREAMBLE.test(line)) {
-        partStart = [LIST_ITEM, MAP_MEMBER].find((start) => start.test(line)) ?? null;
-      }
-      if ((isStart && !isPreamble) || isCut) {
-        const decoded = decodeDocument(document, firstLine, decoder);
-        hasCopies ||= decoded.some(({ isCopy }) => isCopy);
-        writes.push(decoded);
-        document = '';
-        firstLine = lineNumber;
-      }
-      isPreamble &&= PREAMBLE.test(line);
-      document += `${line}\n`;
+    for (const line of lines) {
+      const ended = splitter.push(line.endsWith('\r') ? line.slice(0, -1) : line);
+      if (ended === undefined) continue;
+      const decoded = decodeDocument(ended.text, ended.firstLine, decoder);
+      hasCopies ||= decoded.some(({ isCopy }) => isCopy);
+      writes.push(decoded);
     }
-    if (document.length + rest.length > MAX_RECORD_LENGTH) {
+    const { text, firstLine } = splitter.open;
+    if (text.length + rest.length > MAX_RECORD_LENGTH) {
       throw new RecordError(`line ${firstLine}: it is longer than ${MAX_RECORD_LENGTH} characters`);
     }
     yield writes.flat();
   }
-  document += rest;
+  const { firstLine } = splitter.open;
+  const document = splitter.open.text + rest;
   inLine(firstLine, () => refuseCutOff(document, rest, hasCopies));
-  // The output of `get` begins like this, and has nothing else to show a cut in its first value.
+  // If the output of `get` is cut off within its first value, it looks like a hand-written record
+  // without a last line break. The two cannot be told apart, so this is only a warning.
   if (rest.trim() !== '' && /^---\nkey: /.test(document) && !/^version: /m.test(document)) {
-    decoder.doubt(lineNumber + 1, 'it has no line break; if get wrote the file, it is cut off');
+    const warning = 'it has no line break; if get wrote the file, it is cut off';
+    decoder.warnAt(splitter.lineCount + 1, warning);
   }
   yield decodeDocument(document, firstLine, decoder);
 }
 
+/** Whole lines of the file that can be parsed by themselves. */
+interface Part {
+  text: string;
+  readonly firstLine: number;
+}
+
+/** Cuts the lines of a file into documents, and a long list or plain map into smaller ones. */
+class DocumentSplitter {
+  /** The part to which lines are being added. */
+  open: Part = { text: '', firstLine: 1 };
+  lineCount = 0;
+  /** Whether the file has had only comments, directives and empty lines so far. */
+  #isPreamble = true;
+  /**
+   * The pattern of the lines before which the document may be cut. It is `undecided` until the
+   * first line with content shows whether the document is a list or a map.
+   */
+  #cutBefore: RegExp | 'undecided' | 'never' = 'undecided';
+
+  /** Adds a line. If the line begins a new part, returns the part that has ended. */
+  push(line: string): Part | undefined {
+    this.lineCount++;
+    const isStart = DOCUMENT_START.test(line);
+    const endsPart = isStart ? this.#beginDocument(line) : this.#mayCutBefore(line);
+    const ended = endsPart ? this.open : undefined;
+    if (endsPart) this.open = { text: '', firstLine: this.lineCount };
+    this.#isPreamble &&= PREAMBLE.test(line);
+    this.open.text += `${line}\n`;
+    return ended;
+  }
+
+  /** Handles a line with `---`, and returns whether it ends an earlier document. */
+  #beginDocument(line: string): boolean {
+    const hasContent = !PREAMBLE.test(line.slice(3).trim());
+    this.#cutBefore = hasContent ? 'never' : 'undecided';
+    return !this.#isPreamble;
+  }
+
+  /** Handles any other line, and returns whether the open part is long and can end before it. */
+  #mayCutBefore(line: string): boolean {
+    if (RECORD_MEMBER.test(line)) this.#cutBefore = 'never';
+    if (this.#cutBefore instanceof RegExp) {
+      return this.open.text.length > PART_LENGTH && this.#cutBefore.test(line);
+    }
+    if (this.#cutBefore === 'undecided' && !PREAMBLE.test(line)) {
+      this.#cutBefore = [LIST_ITEM, MAP_MEMBER].find((start) => start.test(line)) ?? 'never';
+    }
+    return false;
+  }
+}
+
 /**
- * YAML that is cut off is still YAML. But `get` writes the version after the value, and ends each
- * line, which people and their editors may not.
- * @param rest the text after the last newline
- * @param hasCopies whether `get` has written earlier documents
+ * Refuses an export of `get` that was cut off, for example by a full disk. The parser would not
+ * notice, because YAML that is cut off is usually still valid. But `get` writes a version after
+ * each value, and ends every line. Hand-written files need do neither, so they are not checked for
+ * that.
+ * @param rest the text after the last line break
+ * @param hasCopies whether `get` has written earlier documents of the file
  */
 function refuseCutOff(document: string, rest: string, hasCopies: boolean): void {
   if (/\r./.test(rest)) throw new RecordError('lines must end with LF or CRLF, not CR');

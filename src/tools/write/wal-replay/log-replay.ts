@@ -81,8 +81,8 @@ export interface ReplayCounts {
 }
 
 /**
- * Sends the writes of a log to another cluster. Requests that touch the same keys are sent one
- * after another. Other requests may be in flight concurrently.
+ * Sends the writes of a write-ahead log to another cluster, for `wal replay`. Requests that touch
+ * the same keys are sent one after another. Other requests may be in flight concurrently.
  */
 export class LogReplay {
   readonly counts: ReplayCounts = {
@@ -112,6 +112,7 @@ export class LogReplay {
    * @throws the error of an earlier request, if that error makes it pointless to continue
    */
   async take({ type, data }: EntryFields, outcome: Outcome): Promise<void> {
+    // Type 0 is a normal Raft entry. The other types change the list of members.
     if (type !== 0) {
       increment(this.counts.leftOut, 'memberChange');
       return;
@@ -122,17 +123,12 @@ export class LogReplay {
     if (this.#failure !== undefined) throw this.#failure;
     const write = writeOf(request);
     const isLease = kind === 'leaseGrant' || kind === 'leaseRevoke';
-    if (write === undefined && !isLease) {
-      increment(this.counts.leftOut, kind);
+    const omission = write !== undefined || isLease ? omissionOf(outcome, isLease) : kind;
+    if (omission !== undefined) {
+      increment(this.counts.leftOut, omission);
       return;
     }
-    const isUnknown = outcome.kind === 'unknown' && outcome.succeeded === undefined;
-    const isInVain = isUnknown && outcome.changesKeys === false && !isLease;
-    if (outcome.kind === 'refused' || isInVain) {
-      increment(this.counts.leftOut, isInVain ? 'withoutEffect' : 'refused');
-      return;
-    }
-    if (isUnknown && kind !== 'leaseGrant') this.counts.unknownOutcomes += 1;
+    if (isUnknown(outcome) && kind !== 'leaseGrant') this.counts.unknownOutcomes += 1;
     await this.#untilDue(request.id);
     if (this.#options.signal.aborted) return;
     if (write !== undefined) await this.#send(write, outcome.succeeded);
@@ -152,6 +148,10 @@ export class LogReplay {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
+  /**
+   * Starts a write once no conflicting request is in flight. Does not wait for its answer.
+   * @param succeeded whether the comparisons of a transaction held originally, if that is known
+   */
   async #send(write: LoggedRequest, succeeded: boolean | undefined): Promise<void> {
     for (const id of leasesOf(write)) if (!this.#leases.has(id)) await this.#find(id);
     const request = this.#translator.translate(
@@ -244,6 +244,7 @@ export class LogReplay {
     });
   }
 
+  /** Waits until the pace allows the request with this id to be sent. */
   async #untilDue(id: bigint): Promise<void> {
     const { pace, clock, signal } = this.#options;
     if (pace.kind === 'at-once') return;
@@ -257,6 +258,19 @@ export class LogReplay {
     if (wait < 1) return;
     await pause(wait, { clock, signal });
   }
+}
+
+/** Whether the log shows neither that a request was applied nor that it was refused. */
+function isUnknown(outcome: Outcome): boolean {
+  return outcome.kind === 'unknown' && outcome.succeeded === undefined;
+}
+
+/** Returns why a write or a lease request is not sent, or undefined if it is sent. */
+function omissionOf(outcome: Outcome, isLease: boolean): 'refused' | 'withoutEffect' | undefined {
+  if (outcome.kind === 'refused') return 'refused';
+  // Whatever became of this write, it is known to have changed no key.
+  const isInVain = isUnknown(outcome) && outcome.changesKeys === false && !isLease;
+  return isInVain ? 'withoutEffect' : undefined;
 }
 
 function decoded(data: Buffer): InternalRequest | undefined {

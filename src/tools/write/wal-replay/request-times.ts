@@ -2,6 +2,7 @@ import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import { decodeInternalRaftRequest } from '../../../protocol/proto/hot/internal-request.js';
 
+// A request id consists of 16 bits for the member, 40 bits of milliseconds, and an 8-bit counter.
 const COUNTER_BITS = 8n;
 const COUNTER_MASK = 0xffn;
 const MEMBER_SHIFT = 48n;
@@ -9,9 +10,10 @@ const MEMBER_SHIFT = 48n;
 const MAX_PER_MILLISECOND = 16;
 
 /**
- * Detects whether the request ids in a log contain the times of the requests. In etcdkit they do,
- * and the counter in the id restarts every millisecond. In etcd, the ids contain the time at which
- * the member started, and the counter overflows into the bits of that time.
+ * Detects whether the request ids in a log contain the times of the requests, which `wal replay`
+ * needs to send them at their original pace. In etcdkit they do, and the counter in the id restarts
+ * every millisecond. In etcd, the ids contain the time at which the member started, and the counter
+ * overflows into the bits of that time.
  */
 export class RequestTimes {
   readonly #last = new Map<bigint, bigint>();

@@ -24,10 +24,10 @@ export type TranslatedRequest = LoggedRequest & {
 };
 
 /**
- * Translates the writes of a log for another cluster, where keys have different revisions and
- * leases have different ids. Most transactions compare the revision of a key with the revision that
- * the client has read. Such a comparison is assumed to be true, unless the log shows that the key
- * was changed after that read.
+ * Translates the writes of a log for `wal replay` into another cluster, where keys have different
+ * revisions and leases have different ids. Most transactions compare the revision of a key with the
+ * revision that the client has read, and would always fail there. Such a comparison is assumed to
+ * be true and is removed, unless the log shows that the key was changed after that read.
  */
 export class RequestTranslator {
   readonly #keys = new KnownKeys();
@@ -112,7 +112,10 @@ export class RequestTranslator {
     }
   }
 
-  /** @param open comparisons whose result is not known */
+  /**
+   * Updates what is known about the keys after an operation.
+   * @param open the comparisons of unknown result on which the operation depends
+   */
   #note(request: RequestOp['request'], open: readonly Compare[]): void {
     if (request?.$case !== 'requestPut' && request?.$case !== 'requestDeleteRange') return;
     const { key } = request.value;
@@ -130,6 +133,7 @@ export class RequestTranslator {
     } else if (open.length === 0) {
       this.#keys.put(key, lease);
     } else if (open.every((compare) => asksIfMissing(compare) && compare.key.equals(key))) {
+      // The put happens only if the key is missing, so the key exists afterwards either way.
       this.#keys.exists(key, lease);
     } else {
       this.#keys.forget(key);
@@ -206,7 +210,7 @@ function transactionKeys({ compare, success, failure }: TxnRequest): RangeBounds
 /** What is known about a key from the log. */
 interface KnownKey {
   readonly exists: boolean;
-  /** A lower bound for the mod revision of the key. */
+  /** A lower bound for the mod_revision of the key. */
   readonly lowest: number;
   readonly lease: bigint;
 }
