@@ -71,15 +71,18 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
       }
       const editable = editableValue(key, stored.value, { ...decoding, isRaw: flags.raw });
       const draft = await Draft.create(editable);
-      let isNeeded = true;
+      // The draft is kept after an error or a dry run, so that the typed text is not lost.
+      let keepsDraft = true;
       try {
         const value = await this.#editedValue(draft, editable);
         await replace(stored, value, target);
-        isNeeded = target.isDryRun && value !== undefined;
+        keepsDraft = target.isDryRun && value !== undefined;
       } finally {
-        if (isNeeded && (await draft.hasTypedText())) {
+        if (keepsDraft && (await draft.hasTypedText())) {
           this.terminal.error(`Your text is kept in ${draft.path}\n`);
-        } else await draft.remove();
+        } else {
+          await draft.remove();
+        }
       }
     });
   }
@@ -90,6 +93,7 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
     for (;;) {
       try {
         const text = await draft.edit(terminal);
+        // An empty file cancels the edit, unless the value was empty to begin with.
         if (text !== '' || editable.text === '\n') return editable.valueFor(text);
         throw new CommandFailure(ExitCode.Error, 'the file is empty, so nothing was written');
       } catch (error) {
@@ -97,14 +101,16 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
         if (!isInvalid || !terminal.errorIsTerminal) throw error;
         const question = `${error.message}\nThe text is in ${draft.path}. Edit it again?`;
         if (!(await agrees(terminal, question))) throw error;
-        // Otherwise this process would go on reading what is typed into the editor.
+        // Stop reading the keyboard, or this process would take what is typed into the editor.
         (terminal.keyboard ?? terminal.stdin).pause();
       }
     }
   }
 }
 
-/** Text with a carriage return would be shown as base64. */
+/**
+ * Replaces carriage returns with `\r` for the diff, which would otherwise show the text as base64.
+ */
 function withVisibleReturns(keyValue: KeyValue): KeyValue {
   const { key, value } = keyValue;
   if (decodeValue(key, value) !== undefined) return keyValue;
@@ -112,7 +118,10 @@ function withVisibleReturns(keyValue: KeyValue): KeyValue {
   return { ...keyValue, value: Buffer.from(text, 'latin1') };
 }
 
-/** @param value undefined if the user has changed nothing */
+/**
+ * Shows the difference, and writes the value if the key is still at the revision that was edited.
+ * @param value undefined if the user has changed nothing
+ */
 async function replace(
   stored: KeyValue,
   value: Buffer | undefined,

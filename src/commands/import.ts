@@ -10,6 +10,7 @@ import { requireWritten } from '../cli/write/write-exit.js';
 import { countsSummary, printReport, runWrite } from '../cli/write/write-keys.js';
 import { WRITE_FLAGS, writeTarget } from '../cli/write/write-target.js';
 import type { RecordOptions } from '../tools/write/import/record-decoder.js';
+import type { ImportOptions } from '../tools/write/import-plan.js';
 
 const ENCODINGS = ['text', 'base64'] as const;
 
@@ -58,7 +59,7 @@ export default class Import extends ClientCommand<typeof FLAGS> {
     const path = singleArgument(positionals, 'import needs one file, or - for stdin');
     this.requireFormat();
     const { terminal } = this;
-    const replaces = flags.overwrite ? 'all' : flags['same-cluster'] ? 'same-cluster' : 'nothing';
+    const replaces = replacedKeys(flags);
     const options = { ...recordOptions(flags), dropsLostLeases: flags['without-leases'] };
     await withImportPlan(path, terminal, { ...options, replaces }, (plan) =>
       this.withSession(async (session) => {
@@ -79,6 +80,11 @@ export default class Import extends ClientCommand<typeof FLAGS> {
 
 const KEPT_NOTE =
   'Keys that exist with another value count as changed, because the file may come from another cluster. If it comes from this one, set --same-cluster.\n';
+
+function replacedKeys(flags: Input['flags']): ImportOptions['replaces'] {
+  if (flags.overwrite) return 'all';
+  return flags['same-cluster'] ? 'same-cluster' : 'nothing';
+}
 
 function recordOptions(flags: Input['flags']): RecordOptions {
   const encoding = ENCODINGS.find((each) => each === flags.encoding);

@@ -14,8 +14,6 @@ import { stateAt } from '../cli/sources/chosen-time.js';
 import { LISTING_FLAGS } from '../cli/sources/source-flags.js';
 import { sourceNames, stateRequest } from '../cli/sources/state-request.js';
 import { ALL_OBJECTS } from '../tools/decoding/object-selector.js';
-import { nothingSelected, requireKnownKinds } from '../tools/decoding/selection-matches.js';
-import { keyAt } from '../tools/sources/source.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'directory for the files, which must be new or empty', {
@@ -62,13 +60,8 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     });
     const selection = selectionOf(flags) ?? ALL_OBJECTS;
     const decoding = await decodeOptions(flags);
-    const { withManifestDirectory } = await import(
-      '../tools/kubernetes/manifests/manifest-directory.js'
-    );
+    const { writeManifests } = await import('../tools/kubernetes/manifests/write-manifests.js');
     const { manifestJson, manifestText } = await import('../cli/kubernetes/manifest-report.js');
-    const { ManifestWriter } = await import('../tools/kubernetes/manifests/manifest-writer.js');
-    const { SelectionMatches } = await import('../tools/decoding/selection-matches.js');
-    const { selectedObjects, selectKeys } = await import('../tools/sources/selected-objects.js');
     await this.withKeys([request], selectionScope(selection), async ([source]) => {
       const past = await stateAt(source, wanted, {
         ...selection,
@@ -76,27 +69,10 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
         decoding,
       });
       const { revision } = past;
-      const summary = await withManifestDirectory(directory, async (write) => {
-        const keys = await selectKeys([past], selection, decoding);
-        requireKnownKinds(keys);
-        const writer = new ManifestWriter({
-          selector: keys.selector,
-          decoding,
-          read: (key) => keyAt(source, key, revision),
-          write,
-          onProblem: (line) => this.terminal.error(`${line}\n`),
-        });
-        const matches = new SelectionMatches(selection);
-        for await (const object of selectedObjects(past, keys)) {
-          matches.see(object);
-          await writer.add(object, object.keyValue);
-        }
-        const unmatched = matches.unmatched();
-        if (unmatched === undefined) return writer.finish();
-        const hint =
-          '"etcdkit history" with the same selection shows when objects were deleted, and --rev takes the revision before';
-        const where = `in ${source.name} at revision ${revision}`;
-        throw nothingSelected({ selection: unmatched, prefix: keys.selector.prefix }, where, hint);
+      const summary = await writeManifests(past, directory, {
+        selection,
+        decoding,
+        onProblem: (line) => this.terminal.error(`${line}\n`),
       });
       const report = { ...summary, directory, revision };
       await this.write(format === 'json' ? manifestJson(report) : manifestText(report));

@@ -10,8 +10,10 @@ import { fileFailure } from '../file-failure.js';
 const MAX_CONFIG_BYTES = 1024 * 1024;
 
 /**
- * Reads the first document of a YAML or JSON file, which may be a pipe. Every scalar is a string,
- * so a key named 0001 keeps its spelling. Errors repeat nothing from the file, which may hold secrets.
+ * Reads a configuration file that a user names, such as an EncryptionConfiguration or a pod's
+ * manifest: the first document of a YAML or JSON file, which may be a pipe. Every scalar is read as
+ * a string, so that a key named 0001 keeps its spelling. Errors quote nothing from the file,
+ * because it may hold secrets.
  * @throws CommandFailure
  */
 export async function readConfigFile(path: string): Promise<PlainValue> {

@@ -2,7 +2,15 @@ import { boolFlag, valueFlag } from '../../base/flags/declaration.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import { CommandFailure, ExitCode } from '../exit.js';
 
-/** The flag that names the keys for encrypted Kubernetes values. It has the API server's name. */
+/*
+ * The flags that control how stored Kubernetes objects are decoded and shown, and their conversion
+ * into the options of `tools/decoding/`. The commands that print values share them.
+ */
+
+/**
+ * The flag that names the keys for encrypted Kubernetes values. It is spelled like the API
+ * server's.
+ */
 export const PROVIDER_CONFIG_FLAG = {
   'encryption-provider-config': valueFlag(
     'string',
@@ -18,14 +26,18 @@ export const DECODE_FLAGS = {
   ...PROVIDER_CONFIG_FLAG,
 };
 
-/** The flag of the commands that show differences. It has kubectl's name. */
+/** The flag of the commands that show differences. It is spelled like kubectl's. */
 export const MANAGED_FIELDS_FLAG = {
   'show-managed-fields': boolFlag(
     'also compare managedFields and last-applied-configuration (default in a pipe)',
   ),
 };
 
-/** Whether differences leave out the bookkeeping of objects. Scripts have always got it. */
+/**
+ * Whether differences leave out the metadata that changes with every update, such as
+ * `managedFields`. By default it is left out on a terminal, and kept in a pipe, where scripts may
+ * rely on it.
+ */
 export function hidesBookkeeping(
   {
     flags,
@@ -36,16 +48,20 @@ export function hidesBookkeeping(
   return given.has('show-managed-fields') ? !flags['show-managed-fields'] : isTerminal === true;
 }
 
-/** The options of each command line. The file is read only once, because it may be a pipe. */
+/**
+ * The options that have been made for each parsed command line. They are remembered so that the
+ * configuration file is read only once, because it may be a pipe.
+ */
 const known = new WeakMap<
   object,
   { showSecrets: boolean; decryption?: DecodeOptions['decryption'] }
 >();
 
 /**
- * Reads those of {@link DECODE_FLAGS} that the command has.
- * @param keysOfCluster supplies keys if the flag names none. They are known only once a session is
- *   open, so the result of an earlier call gets them too.
+ * Returns the decoding options for those of {@link DECODE_FLAGS} that the command has.
+ * @param keysOfCluster supplies the encryption keys if the flag names no file. These are known only
+ *   once a session is open. Every call returns the same object, so a caller that has asked before
+ *   then gets the keys too.
  * @throws CommandFailure if the configuration cannot be read
  */
 export async function decodeOptions(
@@ -62,8 +78,9 @@ export async function decodeOptions(
 }
 
 /**
- * Ends a command that has shown values.
- * @throws CommandFailure if the given configuration did not decrypt one of them
+ * Is called at the end of a command that has shown values, so that it does not succeed with a wrong
+ * configuration.
+ * @throws CommandFailure if the given configuration did not decrypt one of the values
  */
 export function requireDecrypted({ decryption }: DecodeOptions): void {
   const failure = decryption?.firstFailure;

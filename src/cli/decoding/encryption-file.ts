@@ -6,7 +6,11 @@ import {
 import { CommandFailure, ExitCode } from '../exit.js';
 import { readConfigFile } from './config-file.js';
 
-/** @throws CommandFailure */
+/**
+ * Reads the keys from the file that `--encryption-provider-config` names. This is a module of its
+ * own so that the YAML parser and the ciphers are loaded only when there is such a file.
+ * @throws CommandFailure
+ */
 export async function readEncryptionConfig(path: string): Promise<DecryptionKeys> {
   const config = await readConfigFile(path);
   try {

@@ -9,6 +9,11 @@ import type {
   ResourceCounts,
 } from '../../tools/kubernetes/manifests/manifest-writer.js';
 
+/*
+ * The summary that `manifests` prints, as text or JSON: what was written, what was left out and
+ * why, and the `kubectl` commands that apply the files.
+ */
+
 const OMISSIONS: Readonly<Record<OmissionReason, string>> = {
   automatic: 'left out, because each cluster makes its own',
   owned: 'left out, because their owners make them again',
@@ -70,7 +75,10 @@ function listOf(counts: ResourceCounts): string {
   return items.length === 0 ? '' : `: ${items.join(', ')}`;
 }
 
-/** kubectl looks up the kinds of all files before it applies the first, so definitions come apart. */
+/**
+ * Returns the commands that apply the manifests. kubectl looks up the kinds of all files before it
+ * applies the first, so CustomResourceDefinitions need a command of their own before the rest.
+ */
 function applyCommands(report: ManifestReport): string[] {
   const { directory, needsDefinitionsFirst, needsServerSide } = report;
   const apply = `kubectl apply${needsServerSide ? ' --server-side' : ''}`;

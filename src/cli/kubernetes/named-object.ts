@@ -12,8 +12,10 @@ interface NamedSelection {
 }
 
 /**
- * Beside `--namespace`, a first argument such as `deployment/web` names an object, as for kubectl. The
- * name of a file or of a registry's prefix keeps its meaning.
+ * Lets users name an object as they do with kubectl: `history -n shop deployment/web`. If
+ * `--namespace` is given and the first argument has the form KIND/NAME, the argument is moved into
+ * the selection. An argument that is an existing file, or begins like the registry prefix, is left
+ * alone.
  * @throws CommandFailure
  */
 export function withNamedObject(

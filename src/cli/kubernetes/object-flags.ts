@@ -1,6 +1,9 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 
-/* Only declarations, so that `get` loads nothing else for flags that are not given. */
+/*
+ * The flags that select Kubernetes objects. `selection-flags.ts` interprets them. This file has only
+ * their declarations, so that a plain `get` starts without loading the code for selections.
+ */
 
 const NOT_EMPTY = { mayBeEmpty: false };
 
@@ -25,6 +28,7 @@ export const SELECTION_FLAGS = {
   ),
 };
 
+/** The flags that select objects by their values, and not by their keys. */
 const CONTENT_FLAGS = {
   selector: valueFlag(
     'string',
@@ -40,5 +44,5 @@ const CONTENT_FLAGS = {
   ),
 };
 
-/** For the commands that read the values of objects, and so can select by them too. */
+/** All selection flags, for the commands that read the values of objects anyway. */
 export const OBJECT_FLAGS = { ...SELECTION_FLAGS, ...CONTENT_FLAGS };

@@ -19,7 +19,15 @@ import {
 } from '../../tools/kubernetes/objects/stored-object.js';
 import type { ObjectReport } from '../../tools/write/write-report.js';
 
-/** @param listsAll whether to name every object that is to be written */
+/*
+ * The text and the JSON with which `undelete`, `revert` and `backup restore` report on Kubernetes
+ * objects: the plan with its steps, the objects that are kept, left out or refused, and the result.
+ */
+
+/**
+ * Returns a plan as text: its steps, followed by the remarks.
+ * @param listsAll whether to name every object that is to be written
+ */
 export function planText(source: string, plan: RestorePlan, listsAll: boolean): string {
   const objects = [...plan.writes.keys()];
   const revisions = [...new Set(objects.map(({ revision }) => revision))].sort((a, b) => a - b);
@@ -74,7 +82,10 @@ export function objectCount(count: number): string {
   return `${count} ${count === 1 ? 'object' : 'objects'}`;
 }
 
-/** Returns the warning for a restore that no selection limits. */
+/**
+ * Returns the warning for a restore of a range of keys, which names the namespaces that it touches.
+ * Such a restore also brings back objects that were deleted on purpose.
+ */
 export function namespacesWarning(plan: RestorePlan): string {
   const all = [...plan.writes.keys()].map(({ directory, namespace, name }) =>
     directory === NAMESPACES ? name : namespace,
@@ -97,11 +108,13 @@ export function incompleteHint(plans: readonly RestorePlan[]): string {
   );
   const [revision, other] = new Set(displaced.map(({ object }) => object.revision));
   if (revision === undefined) return next;
-  // Without a revision the last deletion is undone, which would then be that of the new object.
+  // If the user deletes the new object and repeats the command without a revision, the command
+  // undoes the last deletion, which is then that of the new object.
   const flag = other === undefined ? `--rev ${revision}` : '--rev';
   return `${next}\n--overwrite replaces an object that exists again; if you delete it instead, repeat the command with ${flag}, or the new object may come back\ndeleting an object also deletes what it owns or contains, and may erase the volumes of such claims`;
 }
 
+/** Returns the report in the form that `-w json` prints. */
 export function reportObject(report: ObjectReport): PlainObject {
   const { source, plan, result } = report;
   const findings = (list: readonly Finding[]) =>
@@ -127,6 +140,7 @@ export function reportObject(report: ObjectReport): PlainObject {
   };
 }
 
+/** Returns the objects whose update or deletion goes through the API server. */
 function servedObjects({ overwrites }: RestorePlan): StoredObject[] {
   return [...overwrites].flatMap(([object, { apiServer }]) => (apiServer ? [object] : []));
 }

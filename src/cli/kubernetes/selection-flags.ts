@@ -6,6 +6,11 @@ import { ALL_KEYS, prefixRange, type SourceRange } from '../../tools/sources/sou
 import { CommandFailure, ExitCode } from '../exit.js';
 import { OBJECT_FLAGS, SELECTION_FLAGS } from './object-flags.js';
 
+/*
+ * Turns the flags that select Kubernetes objects (`--namespace`, `--kind`, `--name`, `--selector`
+ * and `--release`) into the `Selection` that the tools take.
+ */
+
 export { OBJECT_FLAGS, SELECTION_FLAGS };
 
 export type SelectionValues = FlagValues<typeof SELECTION_FLAGS> &
@@ -21,6 +26,8 @@ export function selectionOf(flags: SelectionValues): Selection | undefined {
   const { selector: labelText = '', release: releases = [] } = flags;
   if (labelText !== '' || releases.length > 0) {
     const labels = labelText === '' ? [] : parseLabelSelector(labelText);
+    // With --release, --namespace says where the release is installed. It does not limit the
+    // objects, because a release may have some in other namespaces, or cluster-wide.
     const [own, releaseNamespaces] = releases.length > 0 ? [[], namespaces] : [namespaces, []];
     const undecided = new Set<string>();
     const content = { labels, labelText, releases, releaseNamespaces, undecided };
@@ -30,7 +37,10 @@ export function selectionOf(flags: SelectionValues): Selection | undefined {
   return isSet ? { namespaces, kinds, names, registryPrefix } : undefined;
 }
 
-/** @throws CommandFailure if the selection has met objects whose labels it could not read */
+/**
+ * Is called at the end of a command, so that it does not succeed if objects may have been missed.
+ * @throws CommandFailure if the selection has met encrypted objects whose labels it could not read
+ */
 export function requireDecided(
   { content }: Selection,
   exitCode: number = ExitCode.Incomplete,

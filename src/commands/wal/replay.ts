@@ -1,5 +1,4 @@
 import { type FlagValues, valueFlag } from '../../base/flags/declaration.js';
-import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { badArguments, CommandFailure, ExitCode, incompleteLog } from '../../cli/exit.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
@@ -13,11 +12,9 @@ import { logFailure } from '../../cli/logs/log-failure.js';
 import { LOG_FLAGS } from '../../cli/logs/log-flags.js';
 import { logPaths, withLog } from '../../cli/logs/log-reading.js';
 import { summaryJson, summaryText } from '../../cli/logs/replay-summary.js';
-import { etcdError } from '../../protocol/proto/errors.js';
-import { logStatistics } from '../../tools/replay/outcomes/log-statistics.js';
 import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
+import { choosePace } from '../../tools/write/wal-replay/choose-pace.js';
 import { LogReplay, type Pace } from '../../tools/write/wal-replay/log-replay.js';
-import { logHasTimes } from '../../tools/write/wal-replay/request-times.js';
 
 const FLAGS = {
   to: valueFlag('string', '', 'endpoints of the cluster that gets the writes', {
@@ -29,10 +26,6 @@ const FLAGS = {
   ...LOG_FLAGS,
   ...CONFIRM_FLAGS,
 };
-
-/** Number of writes per second to send if the log does not show the original rate. */
-const DEFAULT_RATE = 100;
-const DENIALS = ['PermissionDenied', 'UserEmpty'] as const;
 
 /** `wal replay`, which only etcdkit has: sends the writes of a log to another cluster. */
 export default class WalReplay extends ClientCommand<typeof FLAGS> {
@@ -76,19 +69,15 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
             `${flags.to} is the cluster that wrote this log`,
           );
         }
-        if (flags['dry-run']) {
-          const [first, last] = [Math.max(from, outline.firstIndex), outline.lastIndex];
-          const json = JSON.stringify({ dry_run: true, first_index: first, last_index: last });
-          const text = `The writes among the entries ${first} to ${last} would be sent to ${flags.to}.`;
-          return this.write(`${asJson ? json : text}\n`);
-        }
+        if (flags['dry-run']) return this.#dryRun(log, from, flags.to, asJson);
         const signal = abortedBySignals();
         const callOptions = () => ({ ...session.deadline(), expected: 'any' as const });
         const replay = new LogReplay({ client, callOptions, clock: nodeClock, pace, signal });
         const started = nodeClock.monotonicMillis();
-        const failure = await this.#send(log, from, replay, signal);
+        const failure = await this.#send(log, from, replay);
         const seconds = (nodeClock.monotonicMillis() - started) / 1000;
         const { counts } = replay;
+        // The summary is printed even after a failure, because it says how far the replay got.
         await this.write(
           asJson ? summaryJson(counts, seconds) : summaryText(counts, seconds, path, flags.to),
         );
@@ -99,12 +88,22 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     });
   }
 
-  /** Sends all committed entries. If a failure stops the replay early, returns that failure. */
+  /** Prints which entries would be replayed. */
+  #dryRun(log: MemberLog, from: number, to: string, asJson: boolean): Promise<void> {
+    const { outline } = log.reader;
+    const [first, last] = [Math.max(from, outline.firstIndex), outline.lastIndex];
+    const json = JSON.stringify({ dry_run: true, first_index: first, last_index: last });
+    const text = `The writes among the entries ${first} to ${last} would be sent to ${to}.`;
+    return this.write(`${asJson ? json : text}\n`);
+  }
+
+  /**
+   * Runs the replay with a progress line. If it fails, returns the failure instead of throwing it.
+   */
   async #send(
     log: MemberLog,
     from: number,
     replay: LogReplay,
-    signal: AbortSignal,
   ): Promise<CommandFailure | undefined> {
     const progress = new ProgressLine(this.terminal, nodeClock, 'replaying');
     const { outline, files } = log.reader;
@@ -120,20 +119,10 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     let index = start;
     const timer = nodeClock.setPeriodic(1_000, () => show(index));
     try {
-      await log.reader.entries(
-        (entry) => {
-          if (signal.aborted) return undefined;
-          index = entry.index;
-          if (!entry.isVerified) return replay.leaveOut('notVerified');
-          if (!outcomes.isCommitted(entry)) return replay.leaveOut('notCommitted');
-          return replay.take(entry, outcomes.of(entry));
-        },
-        { from },
-      );
-      await replay.end();
-      // Other refusals show how the clusters differ. These only show that the login is wrong.
-      const isDenied = DENIALS.some((name) => replay.counts.refused.has(etcdError(name).message));
-      if (!isDenied) return undefined;
+      await replay.run(log.reader, outcomes, from, (reached) => {
+        index = reached;
+      });
+      if (!replay.wasDenied) return undefined;
       return new CommandFailure(ExitCode.Error, 'the user may not make all writes of the log');
     } catch (error) {
       const failure = logFailure(error, files.directory);
@@ -144,19 +133,17 @@ export default class WalReplay extends ClientCommand<typeof FLAGS> {
     }
   }
 
-  /** Chooses when to send the writes. Prints a message if the log contains no timestamps. */
+  /** Chooses when to send the writes. Prints a message if the log contains no times. */
   async #pace(log: MemberLog, speed: number, { rate }: FlagValues<typeof FLAGS>): Promise<Pace> {
     if (rate > 0n) return { kind: 'rate', perSecond: Number(rate) };
-    if (speed === Number.POSITIVE_INFINITY) return { kind: 'at-once' };
-    if (await logHasTimes((take) => log.reader.entries(take))) return { kind: 'recorded', speed };
-    const options = { depth: 0, separator: '/' };
-    const { perSecond: average } = await logStatistics(nodeFs, log, options);
-    const perSecond = Math.max(1, Math.round((average ?? DEFAULT_RATE) * speed));
-    const reason = average === undefined ? '' : ', the average between its files';
-    this.terminal.error(
-      `The log contains no times. Sending ${perSecond} writes per second${reason}; --rate changes that.\n`,
-    );
-    return { kind: 'rate', perSecond };
+    const { pace, isAverage } = await choosePace(log, speed);
+    if (pace.kind === 'rate') {
+      const reason = isAverage ? ', the average between its files' : '';
+      this.terminal.error(
+        `The log contains no times. Sending ${pace.perSecond} writes per second${reason}; --rate changes that.\n`,
+      );
+    }
+    return pace;
   }
 }
 

@@ -7,13 +7,22 @@ import {
   plainObject,
 } from '../../base/plain-value.js';
 
+/*
+ * Reads the Kubernetes objects that an API server has stored as CBOR, the binary alternative to
+ * JSON that it can use for custom resources. `decode-value.ts` calls this for values with CBOR's
+ * first bytes.
+ */
+
 /** The first bytes of a value that is stored as CBOR: the tag for "self-described CBOR". */
 export const CBOR_MAGIC: Buffer = Buffer.from([0xd9, 0xd9, 0xf7]);
 
 /** Maximum nesting depth of an object. */
 const MAX_DEPTH = 500;
 
-/** Kubernetes writes strings as byte strings, and marks real bytes with tag 22, "base64 in JSON". */
+/**
+ * The CBOR tags that Kubernetes uses. It writes text as untagged byte strings, and marks binary
+ * data with tag 22, which means "base64 in JSON". Tag 55799 is {@link CBOR_MAGIC}.
+ */
 const TAGS: Record<number, TagDecoder> = {
   22: (content) => {
     const bytes: unknown = content();
@@ -28,7 +37,7 @@ export function readCbor(bytes: Buffer): PlainObject | undefined {
     const value = plainValue(decode(bytes, { useMaps: true, tags: TAGS }), MAX_DEPTH);
     return isPlainObject(value) ? value : undefined;
   } catch {
-    // The library has no class for its errors, and their messages may repeat the contents.
+    // The library's errors have no class to test for, and their messages may quote a Secret.
     return undefined;
   }
 }

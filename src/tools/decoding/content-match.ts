@@ -3,12 +3,20 @@ import { type DecodeOptions, decodeValue } from './decode-value.js';
 import { textAt } from './object-fields.js';
 import type { Selection } from './object-selector.js';
 
+/*
+ * Applies the part of a selection that depends on an object's value: labels (`--selector`) and Helm
+ * releases (`--release`). `object-selector.ts` applies the part that its key decides.
+ */
+
 /** The key of the Secret or ConfigMap in which Helm keeps one version of a release. */
 const RELEASE_RECORD = /\/(?:secrets|configmaps)\/([^/]+)\/sh\.helm\.release\.v1\.([^/]+)\.v\d+$/;
 /** Maximum number of keys in `ContentSelection.undecided`. */
 const MAX_UNDECIDED = 100_000;
 
-/** Returns the Helm release whose record a key holds. */
+/**
+ * If a key is that of a Helm record, such as `/registry/secrets/shop/sh.helm.release.v1.web.v7`,
+ * returns the namespace and the name of the release.
+ */
 export function recordedRelease(key: Buffer): { namespace: string; name: string } | undefined {
   const [, namespace, name] = RELEASE_RECORD.exec(key.toString()) ?? [];
   return namespace === undefined || name === undefined ? undefined : { namespace, name };
@@ -16,7 +24,8 @@ export function recordedRelease(key: Buffer): { namespace: string; name: string 
 
 /**
  * Whether an object has the labels of a selection and belongs to its Helm releases. An object that
- * is not decrypted does not match, and is noted in the selection.
+ * is not decrypted does not match. Its key is added to `content.undecided`, so that the command can
+ * say that its result may be incomplete.
  */
 export function matchesContent(
   { content }: Selection,
@@ -37,6 +46,7 @@ export function matchesContent(
   if (decoded === undefined) return false;
   if (decoded.storage === 'encrypted') {
     const key = keyValue.key.toString();
+    // To keep the warning relevant, objects outside the namespaces of the release are not noted.
     const isNear =
       releaseNamespaces.length === 0 || releaseNamespaces.includes(key.split('/').at(-2) ?? '');
     if (isNear && undecided.size < MAX_UNDECIDED) undecided.add(key);

@@ -17,7 +17,10 @@ import { Damage, readFields, type WireFields } from './wire-fields.js';
 /** The first bytes of a value that is stored as protobuf. */
 const PROTOBUF_MAGIC = Buffer.from('k8s\0');
 const OPENING_BRACE = 0x7b;
-/** They rule out most other values cheaply. An encrypted value begins like protobuf. */
+/**
+ * The bytes with which an object can begin. Testing them rules out most other values cheaply. An
+ * encrypted value begins with the same letter as protobuf.
+ */
 const FIRST_BYTES = [PROTOBUF_MAGIC[0], CBOR_MAGIC[0], OPENING_BRACE];
 /** The end of the keys under which Kubernetes stores Secrets: `secrets/NAMESPACE/NAME`. */
 const SECRET_KEY = /(^|\/)secrets\/[^/]+\/[^/]+$/;

@@ -4,6 +4,11 @@ import { asBuffer } from '../../base/bytes.js';
 import { shownKey } from '../../base/shown-key.js';
 import { type DecryptionKeys, encryptionOf, keyText, lackOfKeys } from './encrypted-value.js';
 
+/*
+ * Decrypts and encrypts values as a Kubernetes API server does with its providers `aescbc`,
+ * `aesgcm` and `secretbox`. `encryption-config.ts` reads the keys from the user's file.
+ */
+
 const CBC_IV_BYTES = 16;
 const GCM_NONCE_BYTES = 12;
 const GCM_TAG_BYTES = 16;
@@ -12,8 +17,13 @@ const SECRETBOX_NONCE_BYTES = 24;
 interface Provider {
   /** The possible lengths of a key, in bytes. */
   readonly keyBytes: readonly number[];
-  /** @throws Error if the secret is wrong or the data is damaged */
+  /**
+   * Decrypts a value.
+   * @param storedKey the value's key in etcd, which `aesgcm` authenticates
+   * @throws Error if the secret is wrong or the data is damaged
+   */
   open(secret: Buffer, data: Buffer, storedKey: Uint8Array): Buffer;
+  /** Encrypts a value. */
   seal(secret: Buffer, plain: Buffer, storedKey: Uint8Array): Buffer;
 }
 

@@ -17,13 +17,21 @@ import { typedMessage } from './typed-message.js';
 import { Damage, readFields, type WireValue } from './wire-fields.js';
 
 /*
- * The reverse of `typedMessage`. Whatever is equal to the stored message keeps its stored bytes, so
- * an edit changes nothing else. An API server that cannot decode one object fails every list of its
- * resource, so each changed value is checked against its type.
+ * Encodes the JSON form of a Kubernetes object as protobuf, for `edit` and for the restores that
+ * change an object. It is the reverse of `typed-message.ts`.
+ *
+ * Every field that equals the stored version keeps its stored bytes, so an edit changes nothing but
+ * the edited fields. Every changed field is checked against its type, because an API server that
+ * cannot decode one object fails all lists of that resource.
+ *
+ * A `shape` is the type of a field, in the notation that `schema.ts` explains.
  */
 
 const [VARINT, FIXED_64, DELIMITED] = [0, 1, 2];
-/** The schema does not tell 32 from 64 bits, and Go would cut a larger number silently. */
+/**
+ * The schema does not say whether an integer has 32 or 64 bits, and Go would silently truncate one
+ * that is too large. So only integers that fit into 32 bits are accepted.
+ */
 const MAX_INTEGER = 2 ** 31 - 1;
 const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d:\d\d(?:\.(\d{1,6}))?Z$/;
 const QUANTITY = /^[+-]?(\d+\.?\d*|\.\d+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$/;
@@ -37,7 +45,7 @@ const RAW = 2;
 /** A field's number and values, and whether they are doubles. */
 type WireField = readonly [number: number, values: readonly WireValue[], isDouble?: boolean];
 
-/** A stored value in both forms. */
+/** What a field has in the stored object: its JSON form, and its raw protobuf values. */
 interface Stored {
   readonly value: PlainValue | undefined;
   readonly wire: readonly WireValue[];
@@ -46,10 +54,11 @@ interface Stored {
 const NOTHING: Stored = { value: undefined, wire: [] };
 
 /**
- * Encodes an object in the format of another version, or as JSON in place of CBOR.
- * @param stored that version, which is not encrypted
- * @param other a version whose `spec`, `status` and so on are copied where the object has the same,
- *   with any unknown fields in them
+ * Encodes an object in the format in which another version of it is stored. In place of CBOR it
+ * writes JSON, which API servers also read.
+ * @param stored the other version, decrypted
+ * @param other a further version. Where a top-level field such as `spec` or `status` equals that of
+ *   `object`, its bytes are copied from here, which preserves fields that our schema lacks.
  * @throws ToolError that names an invalid field
  */
 export function encodeObject(object: PlainObject, stored: Buffer, other?: Buffer): Buffer {
@@ -62,6 +71,7 @@ export function encodeObject(object: PlainObject, stored: Buffer, other?: Buffer
       stored.subarray(0, MAGIC_BYTES),
       encodeFields([...new Map(envelopeOf(stored)).set(RAW, [raw])]),
     ]);
+  // An object may also be stored as JSON inside the protobuf envelope.
   if (storage === 'json') return wrapped(json);
   const membersOf = (value: Buffer) =>
     readFields(lastBytes(envelopeOf(value).get(RAW) ?? []), new Damage(value));
@@ -107,6 +117,7 @@ function encodeFields(fields: readonly WireField[]): Buffer {
   return writer.finish();
 }
 
+/** Returns the JSON names of a type's fields, including those of inlined messages. */
 function namesOf(type: string): string[] {
   return fieldsOf(type).flatMap(({ name, shape }) => (name === '' ? namesOf(shape) : name));
 }
@@ -158,6 +169,7 @@ function encodeList(shape: string, list: PlainValue, stored: Stored, path: strin
   if (!isPlainList(list)) throw invalid(path, 'a list');
   const before = isPlainList(stored.value) ? stored.value : [];
   return list.flatMap((item, index) => {
+    // If an item has only moved, its stored bytes are taken from its old position.
     const equal = isSameValue(before[index], item)
       ? -1
       : before.findIndex((old) => isSameValue(old, item));
@@ -218,7 +230,10 @@ function encodeScalar(shape: string, value: PlainValue, path: string): WireValue
   }
 }
 
-/** Returns undefined for a type that has no JSON form of its own. */
+/**
+ * Encodes the types whose JSON form is not an object with their fields, such as a time, which is a
+ * string. Returns undefined for all other types.
+ */
 function encodeSpecial(type: string, value: PlainValue, path: string): WireField[] | undefined {
   const text = typeof value === 'string' ? value : '';
   switch (type) {

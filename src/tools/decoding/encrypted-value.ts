@@ -1,6 +1,12 @@
 import { shownKey } from '../../base/shown-key.js';
 import { Damage, readFields } from './wire-fields.js';
 
+/*
+ * Recognizes the values that an API server has encrypted at rest, by a prefix such as
+ * `k8s:enc:aescbc:v1:key1:`, and describes which key they need. The ciphers are in
+ * `decryption-keys.ts`, which is loaded only if the user supplies keys.
+ */
+
 const ENCRYPTION_MAGIC = Buffer.from('k8s:enc:');
 /** Matches the prefix of an encrypted value: `k8s:enc:PROVIDER:VERSION:KEY:`. */
 const ENCRYPTED = /^k8s:enc:([^:]*):([^:]*):([^:]*)/;
@@ -25,8 +31,9 @@ export interface DecryptionKeys {
    * Decrypts a value and returns what `read` makes of the plain text, or else the reason why the
    * value cannot be decrypted.
    * @param key the value's key, which `aesgcm` authenticates
-   * @param read returns undefined for a text that is no object. Only this reveals a wrong key of
-   * `aescbc`. `encrypt` makes a value for the same key with the same provider and secret.
+   * @param read parses the plain text, and returns undefined if that is no object. `aescbc` has no
+   *   checksum, so this is the only reliable sign of a wrong key. `read` also gets `encrypt`, which
+   *   encrypts another value for the same etcd key with the same provider and secret.
    */
   decrypt<T extends object>(
     key: Uint8Array,
@@ -58,7 +65,10 @@ export function keyText({ provider, key }: Encryption): string {
   return `the ${shownKey(Buffer.from(provider, 'latin1'))} key ${name}`;
 }
 
-/** Says why a value cannot be decrypted without a configuration, or with any if it is from KMS. */
+/**
+ * Says what is needed to decrypt a value when no key is at hand: the configuration file, or for KMS
+ * the plugin, whose keys no file has.
+ */
 export function lackOfKeys(encryption: Encryption): string {
   return encryption.provider === 'kms'
     ? `only ${keyText(encryption)} can decrypt it`

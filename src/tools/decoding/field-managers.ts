@@ -8,23 +8,34 @@ import {
 } from '../../base/plain-value.js';
 import { listAt, objectAt, textAt, valueAt } from './object-fields.js';
 
-/* Reads from `metadata.managedFields` who has made a change. Clients choose these names themselves. */
+/*
+ * Works out who has made a change of a Kubernetes object, from `metadata.managedFields`. There the
+ * API server keeps an entry for each client ("field manager", such as `kubectl-edit` or `helm`),
+ * with the fields that the client has set and the time of its last write. Clients choose their
+ * names themselves, so a name is a hint and no proof.
+ */
 
 type Value = PlainValue | undefined;
 
-/** A field manager, and the time that its entry names. An entry for `scale` names none. */
+/** A field manager, and the time in its entry. An entry for the subresource `scale` has no time. */
 export interface Writer {
   readonly manager: string;
   readonly millis: number | undefined;
 }
 
-/** An entry of the managed fields, and its part of `fieldsV1` for the field that is being compared. */
+/**
+ * A manager's claim to the field that is being compared: its whole entry in `managedFields`, and
+ * the part of the entry's `fieldsV1` tree that describes this field.
+ */
 interface Claim {
   readonly entry: PlainValue;
   readonly fields: PlainObject;
 }
 
-/** Returns the writer whose entry a change has renewed. Times have whole seconds, so there may be none. */
+/**
+ * Returns the writer of a change, as the one manager whose entry has got the newest time. The times
+ * have whole seconds, so two writes within a second may leave the writer unknown.
+ */
 export function renewedWriter(
   before: PlainObject | undefined,
   after: PlainObject,
@@ -35,7 +46,8 @@ export function renewedWriter(
     ['manager', 'operation', 'subresource'].map((field) => textAt(entry, field)).join();
   const fieldsOf = (entry: Value): number =>
     JSON.stringify(valueAt(entry, 'fieldsV1') ?? '').length;
-  // The entries of the others keep their times, and can only lose fields.
+  // The entries of all other managers keep their times, and can only lose fields. So an entry that
+  // has grown is the writer's too, even if its time has not moved.
   const writers = entries.filter((entry) => {
     const earlier = old.find((other) => idOf(other) === idOf(entry));
     const isRenewed = earlier === undefined || timeOf(earlier) < millis;
@@ -46,9 +58,12 @@ export function renewedWriter(
 }
 
 /**
- * Returns the one manager that holds every field in which two contents differ. An API server gives
- * each changed field to the writer alone. A removed field has no manager, and so tells nothing.
- * @param object the whole object after the change
+ * Returns the writer of a change, as the one manager that holds all changed fields. This works
+ * because an API server gives each changed field to its writer alone. A removed field has no
+ * manager, so a change that removes one has no known writer.
+ * @param before the compared part of the object before the change
+ * @param after the same part after the change
+ * @param object the whole object after the change, with its `managedFields`
  */
 export function holderOfChanges(
   before: PlainObject,
@@ -67,14 +82,14 @@ export function holderOfChanges(
   return holder && manager ? { manager, millis: timeOf(holder) || undefined } : undefined;
 }
 
-/** Yields the claims on each field that differs. */
+/** Yields, for each field that differs, the claims to it. The list is empty for a removed field. */
 function* claimsOfChanges(
   before: Value,
   after: Value,
   claims: readonly Claim[],
 ): Generator<readonly Claim[]> {
   if (isSameValue(before, after)) return;
-  // A list or mapping without managed members is held as a whole.
+  // If no claim names a member of this list or map, managers can only hold it as a whole.
   const hasMembers = claims.some(({ fields }) => Object.keys(fields).some((name) => name !== '.'));
   if (after === undefined) {
     yield [];
@@ -98,6 +113,7 @@ function* claimsOfChanges(
   }
 }
 
+/** Narrows claims to a member of the field. A step is a name in `fieldsV1`, such as `f:spec`. */
 function within(claims: readonly Claim[], isStep: (step: string) => boolean): Claim[] {
   return claims.flatMap(({ entry, fields }) =>
     Object.keys(fields)
@@ -106,7 +122,10 @@ function within(claims: readonly Claim[], isStep: (step: string) => boolean): Cl
   );
 }
 
-/** `k:{"name":"app"}` names an item by some of its fields, and `v:"text"` by its value. */
+/**
+ * Whether a step of `fieldsV1` means an item of a list. `k:{"name":"app"}` identifies an item by
+ * some of its fields, and `v:"text"` by its value.
+ */
 function namesItem(step: string, item: PlainValue): boolean {
   const named = /^[kv]:/.test(step) ? readJson(`[${step.slice(2)}]`)?.value : undefined;
   const [id] = listAt(named);

@@ -8,11 +8,13 @@ import {
 import { valueAt } from './object-fields.js';
 
 /*
- * A heartbeat is recognized by what it does: it moves clocks and positions forward, and nothing else.
- * Patroni, for example, keeps noting how far each member has come in PostgreSQL's log.
+ * Recognizes heartbeats, the writes that programs repeat every few seconds to show that they are
+ * alive, so that `history` can hide them. There is no list of such programs. A heartbeat is
+ * recognized by its effect: it moves times and positions forward, and changes nothing else. Patroni,
+ * for example, keeps noting how far each member has come in PostgreSQL's log.
  */
 
-/** Times since 1970 and positions in a log are at least this large. */
+/** Smaller numbers are not taken for a Unix time or a position in a log. */
 const MIN_POSITION = 1_000_000;
 const TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d/;
 const MAX_DEPTH = 10;
@@ -20,8 +22,9 @@ const MAX_DEPTH = 10;
 type Value = PlainValue | undefined;
 
 /**
- * What has moved forward. `clocks`: only times, and numbers that no person would type. `counters`:
- * also other numbers, which may as well be settings.
+ * What a change has moved forward:
+ * - `clocks`: only times, and large numbers that no person would type.
+ * - `counters`: also other numbers. A step from 3 to 4 may be a heartbeat, or a changed setting.
  */
 type Progress = 'clocks' | 'counters';
 
@@ -39,7 +42,11 @@ export function progressOf(before: Value, after: Value, depth = 0): Progress | u
   return progress;
 }
 
-/** A text may hold JSON, as the value of a key and an annotation do. */
+/**
+ * Pairs the members of two objects or lists, or returns undefined if they cannot be paired. Two
+ * strings that hold JSON, as plain values and annotations often do, are parsed and returned as one
+ * pair.
+ */
 function membersOf(before: Value, after: Value): [Value, Value][] | undefined {
   if (isPlainObject(before) && isPlainObject(after)) {
     const names = Object.keys({ ...before, ...after });
@@ -61,6 +68,7 @@ function progressOfScalar(before: Value, after: Value): Progress | undefined {
     return Date.parse(current) >= Date.parse(old) ? 'clocks' : undefined;
   const areNumbers = [old, current].every((text) => /^\d+(\.\d+)?$/.test(text));
   if (!areNumbers || Number(current) < Number(old)) return undefined;
+  // A large round number, such as 2000000 or 4 MiB, is more likely a limit that a person has set.
   const isRound = [1000, 1024].some((unit) => Number(current) % unit === 0);
   return Number(old) >= MIN_POSITION && !isRound ? 'clocks' : 'counters';
 }

@@ -4,7 +4,10 @@ import { type DecodeOptions, decodeValue } from './decode-value.js';
 import { textAt } from './object-fields.js';
 
 const LEASE_KEY = /(?:^|\/)leases\/([^/]+)\/[^/]+$/;
-/** Number of Leases that are followed in `kube-system`, and again in all other namespaces. */
+/**
+ * Maximum number of Leases that are tracked in `kube-system`, and again in all other namespaces
+ * together. The separate limit keeps the Leases of nodes from crowding out the control plane's.
+ */
 const MAX_LEASES = 12;
 /** Maximum number of holders and of renewals that are kept. The latest ones are kept. */
 const MAX_HOLDERS = 64;
@@ -14,21 +17,25 @@ const MARGIN_MILLIS = 500;
 /** A running cluster whose last renewal is older than this gets a note, in ms. */
 const STALE_MILLIS = 120_000;
 
-/** The spans of one holder, in order, by its own clock. */
+/** The renewals of one Lease by one holder, in order, with the times of that holder's clock. */
 interface Witness {
   readonly holder: string;
   spans: TimeSpan[];
 }
 
 /**
- * Dates revisions by the renewals of Kubernetes' Leases. A holder reads its clock, writes that time
- * into its Lease, and waits for the answer before it reads the clock again. So the revision of a
- * renewal lies between its own time and that of the next one.
+ * Estimates when revisions were written, from the renewals of Kubernetes' Lease objects. etcd
+ * stores no times, but options such as `--since 10m` need them (`sources/time/`).
+ *
+ * The holder of a Lease reads its clock, writes that time into the Lease, and waits for the answer
+ * before it reads the clock again. So if revision 500 renews a Lease with the time 12:00:02, and
+ * the next renewal has 12:00:04, revision 500 was written between these two times.
  */
 export class LeaseClocks {
   readonly #decoding: DecodeOptions;
-  /** The holder of the last renewal of each Lease that is followed. */
+  /** For each tracked Lease in `kube-system`, the holder that renewed it last. */
   readonly #control = new Map<string, string>();
+  /** The same for the other namespaces. */
   readonly #others = new Map<string, string>();
   readonly #witnesses = new Map<string, Witness>();
 
@@ -37,16 +44,16 @@ export class LeaseClocks {
   }
 
   /**
-   * Takes any change, in order.
+   * Takes the changes of all keys in the order of their revisions, and picks out the renewals.
    * @param value undefined for a deletion
    */
   see(key: Buffer, value: Buffer | undefined, revision: number): void {
     const name = key.toString('latin1');
     const namespace = LEASE_KEY.exec(name)?.[1];
     if (namespace === undefined) return;
-    const followed = namespace === 'kube-system' ? this.#control : this.#others;
-    if (value === undefined) return void followed.delete(name);
-    if (!followed.has(name) && followed.size >= MAX_LEASES) return;
+    const tracked = namespace === 'kube-system' ? this.#control : this.#others;
+    if (value === undefined) return void tracked.delete(name);
+    if (!tracked.has(name) && tracked.size >= MAX_LEASES) return;
     const { kind, object } = decodeValue(key, value, this.#decoding) ?? {};
     const holder = textAt(object, 'spec', 'holderIdentity');
     const millis = Date.parse(textAt(object, 'spec', 'renewTime') ?? '');
@@ -56,12 +63,14 @@ export class LeaseClocks {
     const last = witness.spans.at(-1);
     const notBefore = millis - MARGIN_MILLIS;
     if (last?.notBefore === notBefore) return;
-    if (last !== undefined && followed.get(name) === holder) {
+    // This renewal gives the upper bound for the holder's previous one.
+    if (last !== undefined && tracked.get(name) === holder) {
       witness.spans[witness.spans.length - 1] = { ...last, notAfter: millis + 1 + MARGIN_MILLIS };
     }
-    followed.set(name, holder);
+    tracked.set(name, holder);
     if (witness.spans.length >= MAX_RENEWALS) witness.spans = thinned(witness.spans);
     witness.spans.push({ first: revision, last: revision, notBefore, notAfter: Infinity });
+    // Inserting the witness anew keeps the map in the order of the last renewals.
     this.#witnesses.delete(id);
     this.#witnesses.set(id, witness);
     const [oldest = ''] = this.#witnesses.keys();
@@ -69,7 +78,7 @@ export class LeaseClocks {
   }
 
   /**
-   * Returns what the holders tell, without those whose clocks contradict the others.
+   * Returns the times of the renewals, without the holders whose clocks contradict the others.
    * @param nowMillis this machine's time, if the cluster is running
    */
   evidence(nowMillis?: number): TimeEvidence {
@@ -87,7 +96,9 @@ export class LeaseClocks {
         `the last Lease was renewed ${minutes} minutes ago: Kubernetes has stopped, or its clocks are behind this machine's`,
       );
     }
-    // If this machine's clock is behind, the cluster's is a renewal or so after the last one.
+    // A renewal in the future shows that this machine's clock is behind the cluster's. The
+    // cluster's present time is then estimated as the last renewal plus one interval between
+    // renewals.
     const isBehind = nowMillis !== undefined && latest > nowMillis;
     const intervals = trusted
       .flatMap((witness) => witness.spans.slice(-2, -1))
@@ -107,8 +118,9 @@ function thinned(spans: readonly TimeSpan[]): TimeSpan[] {
 }
 
 /**
- * Removes the witnesses that contradict most others, until the rest agree. Between equals this
- * machine's clock decides, if there is one to ask; otherwise none of them is believed.
+ * Repeatedly removes the witness that contradicts the most others, until the rest agree. If several
+ * contradict equally many, the one whose clock is furthest from this machine's is removed. Without
+ * this machine's time, as for a file, all of those are removed.
  */
 function agreeing(all: readonly Witness[], nowMillis: number | undefined): Witness[] {
   const opponents = new Map(
@@ -131,7 +143,10 @@ function agreeing(all: readonly Witness[], nowMillis: number | undefined): Witne
   }
 }
 
-/** Whether one witness dates a revision later than the other dates the same or a later one. */
+/**
+ * Whether the clock of `one` is provably ahead: it puts some revision at a later time than `other`
+ * allows for the same or a later revision.
+ */
 function isAhead(one: Witness, other: Witness): boolean {
   let at = 0;
   for (const { first, notBefore } of one.spans) {

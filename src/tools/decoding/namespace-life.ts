@@ -6,7 +6,9 @@ import { type DecodeOptions, decodeValue } from './decode-value.js';
 export interface NamespaceDeletion {
   /** The `deletionTimestamp`, if a state with it was seen. */
   readonly time: string | undefined;
-  /** The last revision at which the namespace is known to have been whole. */
+  /**
+   * The last revision at which the namespace is known to have existed, and not to be terminating.
+   */
   readonly before: number | undefined;
   /** Whether the deletion is known to have begun right after `before`. */
   readonly isExact: boolean;
@@ -16,7 +18,11 @@ export interface NamespaceDeletion {
   readonly createdAgain: number | undefined;
 }
 
-/** Follows the key of one Namespace through revisions, of which some may be missing. */
+/**
+ * Finds the last deletion of a namespace from the versions of its key, so that `history` can say
+ * when it happened and from which revision to restore. The versions may come from several backups,
+ * with unknown revisions between them.
+ */
 export class NamespaceLife {
   readonly #options: DecodeOptions;
   /** The key as it was last seen. */
@@ -42,6 +48,7 @@ export class NamespaceLife {
   see(keyValue: KeyValue | undefined, revision: number): void {
     const last = this.#last;
     const isSame = keyValue !== undefined && keyValue.createRevision === last?.createRevision;
+    // The namespace that was last seen may be gone, and another may have taken its name.
     if (last !== undefined && !isSame) {
       const begun = this.#isTerminating ? this.#deletion : undefined;
       const gone = keyValue?.createRevision ?? revision;
@@ -60,6 +67,10 @@ export class NamespaceLife {
     this.#lastRevision = revision;
   }
 
+  /**
+   * Returns a deletion that is first seen at a revision.
+   * @param wasWhole whether the same namespace was seen before, and was not terminating then
+   */
   #begin(revision: number, wasWhole: boolean): NamespaceDeletion {
     const before = wasWhole ? this.#lastRevision : undefined;
     const isExact = before === revision - 1;

@@ -2,6 +2,11 @@ import { isPlainObject, type PlainObject, plainObject } from '../../base/plain-v
 import { toYaml } from '../../base/yaml.js';
 import type { DecodedValue } from './decode-value.js';
 
+/*
+ * Prepares a decoded Kubernetes object for people to read: as a YAML document like the one that
+ * `kubectl get -o yaml` prints, and for diffs without the metadata that changes with every update.
+ */
+
 /** What an API server and `kubectl apply` change in the metadata with every update. */
 const BOOKKEEPING = [
   'managedFields',
@@ -9,7 +14,7 @@ const BOOKKEEPING = [
   'kubectl.kubernetes.io/last-applied-configuration',
 ];
 
-/** Returns an object without the metadata that only repeats its changes. */
+/** Returns an object without {@link BOOKKEEPING}, which would repeat each change in a diff. */
 export function withoutBookkeeping(decoded: DecodedValue): DecodedValue {
   const { metadata } = decoded.object;
   if (!isPlainObject(metadata)) return decoded;

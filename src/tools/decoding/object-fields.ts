@@ -6,6 +6,11 @@ import {
   plainObject,
 } from '../../base/plain-value.js';
 
+/*
+ * Reads nested fields of a decoded object, as in `textAt(pod, 'spec', 'nodeName')`. A stored object
+ * may be damaged or of any shape, so a missing field or a wrong type is never an error.
+ */
+
 /** Returns the member at a path of names, or undefined if there is none. */
 export function valueAt(value: PlainValue | undefined, ...path: string[]): PlainValue | undefined {
   let found = value;

@@ -55,7 +55,11 @@ export function objectText({ resource, namespace, name }: ObjectKey): string {
   return `${resource} ${namespace === '' ? '' : `${namespace}/`}${name}`;
 }
 
-/** Returns the prefixes below which a key would be that of an object. Most keys have none. */
+/**
+ * Returns the beginnings of a key that could be its registry prefix, because the rest names a
+ * built-in or custom resource. For `/registry/pods/shop/web` that is `/registry/`; most plain keys
+ * have none.
+ */
 export function possiblePrefixes(key: string): string[] {
   const prefixes: string[] = [];
   for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) {

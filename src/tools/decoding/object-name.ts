@@ -8,7 +8,10 @@ export interface ObjectName extends Pick<ObjectKey, 'resource' | 'namespace' | '
   readonly kind: string;
 }
 
-/** Returns undefined unless the key and its value are those of a Kubernetes object. */
+/**
+ * Names the object in a key as kubectl would, for the reports of `history` and `revert`. Returns
+ * undefined unless both the key and the value are those of a Kubernetes object.
+ */
 export function objectNameOf(key: Buffer, value: DecodedValue | undefined): ObjectName | undefined {
   const text = key.toString();
   const [prefix] = value === undefined ? [] : possiblePrefixes(text);

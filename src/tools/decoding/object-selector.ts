@@ -15,7 +15,10 @@ export interface Selection {
   readonly names: readonly string[];
   /** The API server's `--etcd-prefix`. Undefined if it is to be found among the keys. */
   readonly registryPrefix: string | undefined;
-  /** What only the values tell. {@link ObjectSelector} ignores it; see `matchesContent`. */
+  /**
+   * Conditions on the values of objects. {@link ObjectSelector} sees only keys and ignores them;
+   * `matchesContent` in `content-match.ts` applies them.
+   */
   readonly content?: ContentSelection | undefined;
 }
 
@@ -54,15 +57,20 @@ export function hasCustomKinds({ kinds }: Selection): boolean {
 }
 
 /**
- * Returns the key prefixes that a typed registry prefix may mean. An API server puts a slash before
- * its prefix, but a proxy may put more before that.
+ * Returns the key prefixes that a typed `--registry-prefix` may mean. An API server turns
+ * `registry` into `/registry/`. But a proxy can put its own prefix before that, as in
+ * `tenant/registry/`, so the spelling without a leading slash is tried too.
  */
 export function prefixSpellings(typed: string): string[] {
   const prefix = typed.endsWith('/') ? typed : `${typed}/`;
   return prefix.startsWith('/') ? [prefix] : [`/${prefix}`, prefix];
 }
 
-/** Decides by their keys which objects belong to a selection. */
+/**
+ * Decides by their keys which objects belong to a selection such as `--namespace shop --kind
+ * deploy`, and which ranges of keys must be read to find them. A directory is the part of a key
+ * that names the resource: `deployments` in `/registry/deployments/shop/web`.
+ */
 export class ObjectSelector {
   readonly selection: Selection;
   /** The registry prefix, with a slash at its end. */
@@ -70,12 +78,15 @@ export class ObjectSelector {
   /** The directories of the kinds that are built in or defined. */
   readonly #directories = new Set<string>();
   readonly #customKinds: KindName[] = [];
-  /** The definitions that a kind of the selection means, by directory. */
+  /**
+   * The custom resources that the selection names and whose definitions are known, by directory.
+   */
   readonly #defined = new Map<string, Resource>();
 
   /**
-   * @param defined the custom resources. One whose definition is missing is still selected by its
-   * plural and by a regular singular.
+   * @param defined the custom resources whose definitions were found. Without its definition, a
+   *   custom resource is still selected by its plural and by a regular singular, but not by a short
+   *   name.
    */
   constructor(selection: Selection, prefix: string, defined: readonly Resource[] = []) {
     this.selection = selection;
@@ -119,6 +130,7 @@ export class ObjectSelector {
    * @param end exclusive; undefined if the range has no upper bound
    */
   overlaps(key: Buffer, end: Buffer | undefined): boolean {
+    // A range that ends with its first key plus a zero byte holds just that key.
     if (end?.length === key.length + 1 && end.at(-1) === 0) {
       if (end.subarray(0, -1).equals(key)) return this.matches(key);
     }
@@ -132,7 +144,10 @@ export class ObjectSelector {
       .some((start) => key.compare(prefixEnd(start)) < 0 && (!end || start.compare(end) < 0));
   }
 
-  /** The directories of the selected kinds. Undefined if only the keys can tell them. */
+  /**
+   * The directories of the selected kinds. Undefined if all kinds or a custom one are selected,
+   * because only the stored keys show which directories exist then.
+   */
   get directories(): readonly string[] | undefined {
     const isKnown = this.selection.kinds.length > 0 && this.#customKinds.length === 0;
     return isKnown ? [...this.#directories] : undefined;
@@ -163,7 +178,10 @@ export class ObjectSelector {
   }
 }
 
-/** Returns the names that a directory alone gives to its resource. */
+/**
+ * Returns the names of a resource whose definition is not known, as far as its directory shows
+ * them.
+ */
 function undefinedResource(directory: string): Pick<Resource, 'plural' | 'group' | 'aliases'> {
   const [first = '', second = ''] = directory.split('/');
   return first.includes('.')

@@ -1,3 +1,9 @@
+/*
+ * The resources that are built into Kubernetes, with the names that kubectl accepts for them and
+ * the directories in which an API server stores them. A snapshot has no API server to ask, so this
+ * table is what turns `--kind deploy` into the keys below `/registry/deployments/`.
+ */
+
 /** A type of objects, with the names that kubectl accepts for it. */
 export interface Resource {
   readonly plural: string;
@@ -89,7 +95,10 @@ export function pluralOf(singular: string): string {
 export class KindName {
   readonly typed: string;
   readonly #name: string;
-  /** What the text after the first dot may mean. Undefined if there is no such text. */
+  /**
+   * The API groups that the text after the first dot may mean: `v1.batch` is a group of that name,
+   * or version `v1` of `batch`. Undefined if the name has no dot.
+   */
   readonly #groups: readonly string[] | undefined;
 
   constructor(typed: string) {

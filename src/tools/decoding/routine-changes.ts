@@ -6,12 +6,16 @@ import { listAt, objectAt, textAt, valueAt } from './object-fields.js';
 import { directoryOf } from './object-key.js';
 
 /*
- * Tells what people and their tools change from what Kubernetes keeps changing by itself. A change is
- * judged by its writer and by the fields that it touches. An object that is being deleted, or that an
- * autoscaler manages, can still be changed by a person.
+ * Tells the changes that people and their tools make from routine ones, which Kubernetes keeps making
+ * by itself, such as renewed Leases and status updates. By default, `history` folds routine changes
+ * into counts, and `revert` does not take them back. A routine change has a category, such as
+ * `leases`, under which it is counted.
+ *
+ * Each change is judged by its writer and by the fields that it touches, and not only by its object:
+ * a person can still change an object that is being deleted, or that an autoscaler manages.
  */
 
-/** The directories of heartbeats and of the API server's own records, and what they count as. */
+/** The directories in which every change is routine, with their categories. */
 const ROUTINE_DIRECTORIES: ReadonlyMap<string, string> = new Map([
   ['leases', 'leases'],
   ['leasecandidates', 'leases'],
@@ -21,13 +25,14 @@ const ROUTINE_DIRECTORIES: ReadonlyMap<string, string> = new Map([
   ['ranges', 'allocations'],
   ['ipaddresses', 'allocations'],
 ]);
-/** The commonest of them by their types, for a registry whose prefix is not known. */
+/** The commonest of these objects by their types, for a registry whose prefix is not known. */
 const ROUTINE_TYPES: ReadonlyMap<string, string> = new Map([
   ['coordination.k8s.io/v1 Lease', 'leases'],
   ['v1 Event', 'events'],
   ['v1 RangeAllocation', 'allocations'],
 ]);
 const USUAL_PREFIX = /^(?:.*?\/)?registry\//;
+/** The key in which API servers agree on the next compaction. */
 const COMPACTION_KEY = 'compact_rev_key';
 /** The kinds that controllers make for their owners all the time, with their plurals. */
 const DERIVED_KINDS: ReadonlyMap<string, string> = new Map([
@@ -56,14 +61,14 @@ const CONTROL_PLANE = new Set([
 ]);
 const DELETION_METADATA = ['deletionTimestamp', 'deletionGracePeriodSeconds', 'finalizers'];
 
-/** What routine changes count as, where other code has to tell them apart. */
+/** The categories that other files test for. */
 export const STATUS_UPDATES = 'status updates';
 export const AUTOSCALING = 'autoscaling';
 export const HEARTBEATS = 'heartbeats';
 export const OWNED_OBJECTS = 'owned objects';
 
 /**
- * Returns what a key of Kubernetes counts as, if all its changes are routine.
+ * Returns the category of a key all of whose changes are routine, and undefined for any other key.
  * @param registry the API server's prefix. Default: one that ends with `registry/`.
  */
 export function routineOfKey(key: Buffer, registry?: string): string | undefined {
@@ -76,9 +81,9 @@ export function routineOfKey(key: Buffer, registry?: string): string | undefined
 }
 
 /**
- * Returns what a change of an object counts as, if it is routine.
- * @param before undefined if it is created, or unknown
- * @param after undefined if it is deleted
+ * Returns the category of a routine change of an object, or undefined if a person may have made it.
+ * @param before undefined if the object is created, or if its earlier version is unknown
+ * @param after undefined if the object is deleted
  */
 export function routineOfChange(
   before: PlainObject | undefined,
@@ -89,21 +94,42 @@ export function routineOfChange(
   if (byType !== undefined) return byType;
   if (before && after && isDeepStrictEqual(userContent(before), userContent(after)))
     return STATUS_UPDATES;
+  // What kubectl writes is a person's change, even in an object that a controller has made.
   if (after && writerOf(before, after)?.manager.startsWith('kubectl')) return undefined;
+  const byMaker = routineOfControllersObject(before, after);
+  if (byMaker !== undefined) return byMaker;
+  return before && after && routineOfUpdate(before, after);
+}
+
+/** Returns the category of a change that is routine because a controller has made the object. */
+function routineOfControllersObject(
+  before: PlainObject | undefined,
+  after: PlainObject | undefined,
+): string | undefined {
+  const object = after ?? before;
   const [kind = '', name] = [textAt(object, 'kind'), textAt(object, 'metadata', 'name')];
   const derived = hasController(object) ? DERIVED_KINDS.get(kind) : undefined;
   if (derived !== undefined) return derived;
-  // An owner takes care of what it has created.
+  // For any other kind with a controller, such as an operator's ConfigMap, the creation is routine:
+  // an owner takes care of what it has created.
   if (before === undefined && hasController(after)) return OWNED_OBJECTS;
   const managers = listAt(object, 'metadata', 'managedFields').map((one) => textAt(one, 'manager'));
-  const isUntouched = (all: boolean) => all && managers.every((one) => one === CONTROLLER_MANAGER);
-  if (kind === 'Endpoints' && isUntouched(managers.length > 0)) return 'endpoints';
+  if (managers.some((manager) => manager !== CONTROLLER_MANAGER)) return undefined;
+  if (kind === 'Endpoints' && managers.length > 0) return 'endpoints';
+  // Kubernetes creates these two in every namespace.
   const isDefault =
     (kind === 'ServiceAccount' && name === 'default') ||
     (kind === 'ConfigMap' && name === 'kube-root-ca.crt');
-  if (isUntouched(isDefault && !(before && after))) return 'namespace defaults';
-  // The claim that a volume names must go back together with that claim.
-  if (before === undefined || after === undefined || kind === 'PersistentVolume') return undefined;
+  const isUpdate = before !== undefined && after !== undefined;
+  return isDefault && !isUpdate ? 'namespace defaults' : undefined;
+}
+
+/** Returns the category of an update that is routine by the fields that it changes. */
+function routineOfUpdate(before: PlainObject, after: PlainObject): string | undefined {
+  const kind = textAt(after, 'kind');
+  // A controller binds a volume to its claim. That change is still not routine, because a revert
+  // that brings a claim back must also reset the volume's reference to it.
+  if (kind === 'PersistentVolume') return undefined;
   if (kind === 'Job' && isDefaultedJob(before, after)) return STATUS_UPDATES;
   if (isHeartbeat(before, after)) return HEARTBEATS;
   const holder = holderOfChanges(userContent(before), userContent(after), after);
@@ -121,8 +147,9 @@ export function isAnonymousScaling(before: PlainObject, after: PlainObject): boo
 }
 
 /**
- * Returns the part that a change has in the deletion of an object. One without finalizers is deleted
- * at once. Another is marked first, then loses its finalizers, and then its key.
+ * Returns whether a change begins or continues the deletion of an object; undefined if it does
+ * neither. An object without finalizers is deleted in one change. Any other first gets a
+ * `deletionTimestamp`, then loses its finalizers, and then its key is deleted.
  */
 export function deletionPhase(
   before: PlainObject | undefined,
@@ -136,7 +163,10 @@ export function deletionPhase(
   return isStep ? 'continues' : undefined;
 }
 
-/** Returns an object with those fields of another version that a deletion changes. */
+/**
+ * Returns `object` with the fields that a deletion changes, such as `deletionTimestamp` and the
+ * finalizers, taken from another version.
+ */
 export function withDeletionOf(object: PlainObject, other: PlainObject): PlainObject {
   const mixed = (name: string, members: readonly string[]): PlainObject =>
     plainObject([
@@ -154,7 +184,10 @@ export function withDeletionOf(object: PlainObject, other: PlainObject): PlainOb
   );
 }
 
-/** Patroni and older leader elections keep their clocks in the annotations of an object. */
+/**
+ * Whether a change only advances times in the annotations, where Patroni and older leader elections
+ * keep their heartbeats.
+ */
 function isHeartbeat(before: PlainObject, after: PlainObject): boolean {
   const [old, current] = [userContent(before), userContent(after)];
   const annotations = objectAt(current, 'metadata', 'annotations');
@@ -162,7 +195,10 @@ function isHeartbeat(before: PlainObject, after: PlainObject): boolean {
   return isSameValue(annotated, current) && progressOf(old, current) === 'clocks';
 }
 
-/** With the first status, the API server gives a Job without labels those of its pods. */
+/**
+ * Whether a change only copies the labels of a Job's pod template to the Job. The API server does
+ * that to a Job without labels when its first status is written.
+ */
 function isDefaultedJob(before: PlainObject, after: PlainObject): boolean {
   const labels = objectAt(before, 'spec', 'template', 'metadata', 'labels');
   const labelled = { ...before, metadata: { labels, ...objectAt(before, 'metadata') } };

@@ -1,5 +1,11 @@
 import { SCHEMA } from './gen/schema.js';
 
+/*
+ * The protobuf schema of Kubernetes' built-in types, which gives names and types to the numbered
+ * fields of a stored object. `scripts/kubernetes` generates it as compact text (`gen/schema.ts`),
+ * and this file parses the parts that are asked for.
+ */
+
 /** A field of a type that Kubernetes stores. */
 export interface Field {
   /**

@@ -7,8 +7,16 @@ import {
 } from '../../base/plain-value.js';
 import { objectAt, valueAt } from './object-fields.js';
 
+/*
+ * Hides the contents of Kubernetes Secrets in decoded objects, unless `--show-secrets` is given. It
+ * also hides the metadata into which the contents may have been copied, as `kubectl apply` does.
+ */
+
 const DATA_FIELDS = new Set(['data', 'stringData']);
-/** Only what these lists name is shown, because any program may put secret data anywhere else. */
+/**
+ * The fields that are shown. All that this list and the next two do not name is hidden, because any
+ * program may put secret data anywhere else.
+ */
 const OPEN_FIELDS = new Set(['apiVersion', 'kind', 'type', 'immutable']);
 const OPEN_METADATA = new Set([
   'name',
@@ -33,12 +41,15 @@ const OPEN_ANNOTATIONS = [
   /^cert-manager\.io\/((certificate|common|issuer)-name|issuer-(kind|group)|alt-names|ip-sans)$/,
   /^argocd\.argoproj\.io\/(tracking-id|sync-wave)$/,
 ];
-/** A shorter entry, such as a user's name, may be part of a label by chance. */
+/**
+ * A label or annotation is hidden if it contains one of the Secret's values. Values below this
+ * length, such as a user name, are ignored, because they may appear there by chance.
+ */
 const MIN_COPY_LENGTH = 8;
 
 /**
  * Returns a Secret with all that may be secret replaced by its size.
- * @param earlier an earlier version with its contents. What differs from it is marked.
+ * @param earlier an earlier version, not hidden. Values that differ from it are marked as changed.
  */
 export function withoutContents(secret: PlainObject, earlier?: PlainObject): PlainObject {
   const hidden = (...path: string[]): string => {
@@ -77,7 +88,7 @@ function contentsOf(secret: PlainObject | undefined): string[] {
     ...textsAt('data').map((text) => Buffer.from(text, 'base64')),
     ...textsAt('stringData').map((text) => Buffer.from(text)),
   ];
-  // The token of a ServiceAccount has the name of its namespace as an entry.
+  // A ServiceAccount's token Secret has the name of its namespace as a value, which is no secret.
   const namespace = valueAt(secret, 'metadata', 'namespace');
   return entries
     .filter((bytes) => bytes.length >= MIN_COPY_LENGTH && bytes.toString() !== namespace)

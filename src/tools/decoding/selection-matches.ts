@@ -4,7 +4,10 @@ import { ToolError } from '../../base/tool-error.js';
 import type { ObjectKey } from './object-key.js';
 import { NAMESPACES_DIRECTORY, type Selection } from './object-selector.js';
 
-/** Finds the namespaces and names that select nothing, so that a typing error in a list shows. */
+/**
+ * Tracks which namespaces and names of a selection have matched an object. With `--name web,wbe`, a
+ * command can then fail for the misspelled name instead of succeeding with half of the objects.
+ */
 export class SelectionMatches {
   readonly #selection: Selection;
   readonly #unseenNamespaces: Set<string>;
@@ -34,7 +37,7 @@ export class SelectionMatches {
   }
 }
 
-/** @throws ToolError if a kind is unknown, so that a typing error in a list does not pass */
+/** @throws ToolError if one of the selected kinds is unknown, as a misspelled one is */
 export function requireKnownKinds({
   unknownKinds,
 }: {

@@ -16,18 +16,22 @@ const MAX_DIRECTORIES = 10_000;
 const CUSTOM_DIRECTORIES = [/([^/]+\/[^/]+)\/[^/]+\/[^/]+$/, /([^/]+\/[^/]+)\/[^/]+$/];
 
 /**
- * Finds the registry prefix and the custom resources of a selection among keys that come in any
- * order, such as the rows of a database or the entries of a log.
+ * Prepares an `ObjectSelector` for files whose keys cannot be looked up, such as the rows of a
+ * database or the entries of a log. The caller passes the keys to {@link see} in any order. The
+ * scan finds the registry prefix, and the definitions of the custom kinds that the selection names.
  */
 export class SelectionScan {
   readonly #selection: Selection;
   readonly #options: DecodeOptions;
   readonly #hasCustomKinds: boolean;
-  /** The prefixes that count if they have any key, the best one first. */
+  /**
+   * The spellings of the typed or default prefix, the preferred one first. A single key with such a
+   * prefix is enough to choose it. Any other prefix must be recognized by its directories.
+   */
   readonly #expected: readonly string[];
   readonly #seen = new Set<string>();
   readonly #registries = new RegistryKeys();
-  /** Collects the definitions that the selection means. */
+  /** Collects the definitions of the selected custom kinds. Its prefix is not used. */
   readonly #names: ObjectSelector;
   readonly #directories = new Set<string>();
 
@@ -50,7 +54,7 @@ export class SelectionScan {
     return this.#seen.size > 0 || this.#found().length > 0;
   }
 
-  /** @param readValue is called only for definitions */
+  /** @param readValue is called only if the key is that of a CustomResourceDefinition */
   see(key: Buffer, readValue: () => Buffer): void {
     if (this.isComplete) return;
     const text = key.toString();
@@ -82,6 +86,7 @@ export class SelectionScan {
     return { selector, unknownKinds: selector.unknownKinds(this.#directories) };
   }
 
+  /** Returns the recognized prefixes. They do not count if the user has named a prefix. */
   #found(): string[] {
     return this.#selection.registryPrefix === undefined ? this.#registries.prefixes : [];
   }

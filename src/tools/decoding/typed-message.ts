@@ -5,13 +5,21 @@ import { type Field, fieldsOf } from './schema.js';
 import { safeNumber, untypedValues } from './untyped-message.js';
 import { type Damage, readFields, type WireFields, type WireValue } from './wire-fields.js';
 
+/*
+ * Decodes the protobuf of a built-in Kubernetes type into the JSON form that the API server would
+ * return, with the field names of `schema.ts`. That file also explains the notation of a `shape`,
+ * the type of a field.
+ */
+
 const DURATION_BITS = 64;
 const NANOS_PER_MICRO = 1_000n;
 
 /** Returns the JSON form of a value; null if it is not set. */
 type Convert = (fields: WireFields) => PlainValue;
 
-/** The types that have a JSON form of their own. */
+/**
+ * The types whose JSON form is not an object with their fields. A time, for example, is a string.
+ */
 const SPECIAL_TYPES: ReadonlyMap<string, Convert> = new Map<string, Convert>([
   ['meta/v1.Time', (fields) => (fields.size === 0 ? null : `${time(fields)}Z`)],
   [
@@ -85,8 +93,9 @@ function unknownMembers(found: WireFields, fields: readonly Field[]): [string, P
 }
 
 /**
- * Kubernetes writes fields that are not set, too. So the objects of an older release have an empty
- * value for each field that has been removed since, such as `clusterName`.
+ * Whether an unknown field can be left out. Kubernetes also writes the fields that are not set, so
+ * the objects of an older release have an empty value for each field that has been removed since,
+ * such as `clusterName`.
  */
 function isEmpty(value: WireValue): boolean {
   return typeof value === 'bigint' ? value === 0n : value.length === 0;

@@ -3,6 +3,12 @@ import { isPrintable } from '../../base/go-format.js';
 import { type PlainObject, type PlainValue, plainObject } from '../../base/plain-value.js';
 import { Damage, readFields, type WireFields, type WireValue } from './wire-fields.js';
 
+/*
+ * The fallback for protobuf that the schema does not cover, such as a kind or a field from a newer
+ * Kubernetes. Like `protoc --decode_raw`, it shows field numbers in place of names and guesses the
+ * types.
+ */
+
 /** Maximum nesting depth that is shown. Deeper messages are shown as bytes. */
 const MAX_DEPTH = 50;
 

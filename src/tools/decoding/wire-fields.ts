@@ -1,6 +1,12 @@
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import { BinaryReader } from '../../protocol/proto/wire/reader.js';
 
+/*
+ * Splits a protobuf message into its numbered fields, without a schema. Unlike an ordinary decoder
+ * it does not throw on damaged bytes, but keeps what it could read, so that a damaged Kubernetes
+ * object can still be shown in part.
+ */
+
 /** A raw protobuf value: an integer for a varint, and bytes for all other wire types. */
 export type WireValue = bigint | Buffer;
 
@@ -53,6 +59,7 @@ export function readFields(message: Buffer, damage: Damage): WireFields {
 
 /** @throws DecodeError */
 function readValue(reader: BinaryReader, tag: number, damage: Damage): WireValue {
+  // The lowest three bits are the wire type: 0 for a varint, and 2 for bytes with a length.
   if ((tag & 7) === 0) return reader.uint64();
   if ((tag & 7) !== 2) {
     const start = reader.pos;

@@ -2,6 +2,13 @@ import { posix } from 'node:path';
 import { isPlainList, type PlainValue } from '../../base/plain-value.js';
 import { listAt, objectAt, textAt } from '../decoding/object-fields.js';
 
+/*
+ * Finds out how to reach etcd on a Kubernetes control-plane node, from the manifest of a static pod
+ * such as `/etc/kubernetes/manifests/etcd.yaml`. The manifest of etcd or of the API server names
+ * the endpoints and the certificates, so users need not type them. Paths inside the container are
+ * translated to paths on the machine.
+ */
+
 /** How a client on the same machine reaches the etcd that a static pod runs or uses. */
 export interface PodConnection {
   readonly endpoints: readonly string[];
@@ -13,7 +20,7 @@ export interface PodConnection {
   readonly isServerCertificate: boolean;
 }
 
-/** What a container is told by its flags, its variables and its configuration file. */
+/** The settings of one container, from its flags, its environment and its configuration file. */
 export interface ProgramSettings {
   /** By the names of flags and of variables. */
   readonly values: ReadonlyMap<string, string>;
@@ -28,7 +35,7 @@ const FILE_FLAGS = ['config-file', 'openshift-config'];
 
 /**
  * Returns the settings of each container of a pod.
- * @param document a pod, or etcd's configuration file, which is all that k3s has
+ * @param document a pod, or else etcd's configuration file: k3s runs etcd without a pod
  * @param read reads a YAML file of the machine
  */
 export async function settingsOf(
@@ -48,7 +55,10 @@ export async function settingsOf(
   return programs;
 }
 
-/** Returns undefined if no program names endpoints. */
+/**
+ * Returns the connection that the first suitable container describes. The flags of an API server or
+ * of etcd are preferred to `ETCDCTL_ENDPOINTS`. Undefined if no container names endpoints.
+ */
 export function connectionOf(programs: readonly ProgramSettings[]): PodConnection | undefined {
   const connections = [
     ...programs.map(
@@ -63,6 +73,7 @@ export function connectionOf(programs: readonly ProgramSettings[]): PodConnectio
   return connections.find((connection) => connection !== undefined);
 }
 
+/** Returns the connection of a client of etcd, given the names of its four settings. */
 function ofClient(
   { values, file }: ProgramSettings,
   [servers, ca, cert, key]: readonly [string, string, string, string],
@@ -72,12 +83,14 @@ function ofClient(
   return endpoints && { endpoints, ...files, isServerCertificate: false };
 }
 
+/** Returns a connection to etcd itself. Without a client certificate, it uses the server's own. */
 function ofMember({ values, file }: ProgramSettings): PodConnection | undefined {
   const urls = (values.get('listen-client-urls') ?? values.get('advertise-client-urls') ?? '')
     .split(',')
     .filter((url) => url !== '' && !url.includes('$'))
     .map((url) => url.replace(ANY_ADDRESS, (_, scheme: string) => `${scheme}127.0.0.1`));
-  // All URLs lead to one member, which commands must not take for several.
+  // Only one URL is used. They all lead to the same member, which commands would count several
+  // times.
   const endpoint = urls.find((url) => LOOPBACK.test(url)) ?? urls[0];
   if (endpoint === undefined) return undefined;
   const hasClient = values.has('ETCDCTL_CERT') && values.has('ETCDCTL_KEY');

@@ -9,11 +9,16 @@ import { backupError } from '../backup/backup-error.js';
 import type { DecryptionKeys } from '../backup/encryption-keys.js';
 
 /*
- * The files of this folder are `etcdkit/tools`. They copy options and results field by field, so
- * that the engines can change while the exported types stay.
+ * What the files of this folder share: the options for reading backups, time limits, and the
+ * conversion of errors.
+ *
+ * The folder is the public API `etcdkit/tools`. Its functions copy options and results field by
+ * field, so that the internal operations can change while the exported types stay the same.
  */
 
-/** The time limit of a call, unless `callTimeoutMillis` is set. It is that of the commands. */
+/**
+ * The time limit of a call, unless `callTimeoutMillis` is set. The commands have the same default.
+ */
 const CALL_MILLIS = 5_000;
 
 /** The options for reading backups. */
@@ -21,7 +26,7 @@ export interface BackupAccess extends OperationOptions {
   /** age identities (`AGE-SECRET-KEY-1…`), or the texts of private SSH keys. */
   readonly identities?: readonly string[] | undefined;
   readonly passphrase?: string | undefined;
-  /** Gets warnings, and which backup was chosen. */
+  /** Is called with warnings, and with a line that says which backup was chosen. */
   readonly onNotice?: ((line: string) => void) | undefined;
 }
 
@@ -29,6 +34,7 @@ export function keysOf({ identities = [], passphrase }: BackupAccess): Decryptio
   return { identities, passphrase };
 }
 
+/** Returns a function that makes the options for a call that starts now. */
 export function deadlines(
   { callTimeoutMillis = CALL_MILLIS }: Partial<ClientOptions>,
   signal?: AbortSignal,
@@ -36,7 +42,10 @@ export function deadlines(
   return () => ({ deadlineMillis: nodeClock.monotonicMillis() + callTimeoutMillis, signal });
 }
 
-/** Returns the reason of the signal, an RpcError from a cluster, or else a {@link ToolError}. */
+/**
+ * Converts any error into one that the API documents: the reason of an aborted signal, an RpcError
+ * from a cluster, or else a {@link ToolError}.
+ */
 export function exportedError(error: unknown, signal: AbortSignal | undefined): unknown {
   if (signal?.aborted) return signal.reason;
   const known = backupError(error);

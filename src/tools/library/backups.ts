@@ -13,12 +13,17 @@ import { checkBackups } from '../backup/restore/check-backups.js';
 import { chooseMember, type SnapshotSource } from '../backup/snapshot-source.js';
 import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
 
+/*
+ * The functions of the public API `etcdkit/tools` that make and verify backups. They run the same
+ * operations as `backup run` and `backup verify`.
+ */
+
 export interface BackupOptions extends OperationOptions, Pick<BackupAccess, 'onNotice'> {
   /** Default: gzip. zstd is several times faster. */
   readonly compression?: 'gzip' | 'zstd' | undefined;
   /** Encrypts the backup for these age recipients or public SSH keys. */
   readonly recipients?: readonly string[] | undefined;
-  /** Or with this passphrase. */
+  /** Encrypts the backup with this passphrase instead. */
   readonly passphrase?: string | undefined;
 }
 
@@ -31,8 +36,9 @@ export interface Backup {
 }
 
 /**
- * Backs up the first endpoint that is up to date, of the cluster that most endpoints serve. A
- * failure leaves nothing behind.
+ * Makes a backup of a cluster. The snapshot comes from the first endpoint that is up to date. If
+ * the endpoints belong to several clusters, the cluster that most of them serve is backed up. A
+ * failure leaves no file behind.
  * @param to a directory, or an `s3://`, `az://` or `gs://` URL
  * @throws ToolError, RpcError
  */
@@ -122,15 +128,18 @@ export async function verifyBackup(
     if (location === '') throw new ToolError('invalid-argument', 'the location is empty');
     const settings = { keys: keysOf(options), signal, onProgress, onNotice };
     for await (const check of checkBackups(location, settings)) {
+      // This part judges the time that a whole store covers, and not the backup.
       if (check.part === 'window') continue;
       const subject = `the backup ${check.name}`;
-      if (check.state === 'sound') {
-        if (check.revision >= sound.revision)
-          sound = { name: check.name, revision: check.revision };
-      } else if (check.state === 'refused') failure = new ToolError('io', check.problem);
-      else if (check.state === 'damaged')
+      if (check.state === 'refused') {
+        failure = new ToolError('io', check.problem);
+      } else if (check.state === 'damaged') {
         failure = new ToolError('failed', `${subject} is damaged: ${check.problem}`);
-      else failure = new ToolError('invalid-input', `${subject} cannot be read: ${check.problem}`);
+      } else if (check.state !== 'sound') {
+        failure = new ToolError('invalid-input', `${subject} cannot be read: ${check.problem}`);
+      } else if (check.revision >= sound.revision) {
+        sound = { name: check.name, revision: check.revision };
+      }
     }
   } catch (error) {
     throw exportedError(error, signal);

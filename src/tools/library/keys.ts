@@ -7,17 +7,26 @@ import { historyQuestion } from '../read/history-question.js';
 import { read } from '../read/read.js';
 import { requireSound } from '../sources/completeness.js';
 import { openSource } from '../sources/open/open-source.js';
+import type { SourceRange } from '../sources/source.js';
 import { applyPlan } from '../write/apply-plan.js';
 import { type KeyPlan, planKeyRestore } from '../write/key-restore-plan.js';
 import { exportedError } from './access.js';
 import { partsOf, requireCurrent, type Source, type SourceParts } from './source.js';
+
+/*
+ * The functions of the public API `etcdkit/tools` that work on the keys of opened sources
+ * (`source.ts`): listing changes, comparing two states, and restoring keys into a cluster.
+ */
 
 export interface HistoryOptions extends OperationOptions {
   /** Default: all keys of the source. */
   readonly key?: string | Uint8Array | undefined;
   /** The first revision. Default: the oldest one. */
   readonly from?: number | undefined;
-  /** Whether to yield the net difference across a gap, too. Default: only with `key`. */
+  /**
+   * Whether to yield the net difference across a gap, which is a range of revisions whose single
+   * changes no source has. Default: only with `key`.
+   */
   readonly netChanges?: boolean | undefined;
   /** Called at the end for each range of revisions whose changes a compaction has removed. */
   readonly onGap?: ((from: number, to: number) => void) | undefined;
@@ -30,7 +39,7 @@ export interface KeyDifference {
   readonly after: KeyValue | undefined;
 }
 
-/** `before` is also undefined if a compaction has removed it. */
+/** One change of a key. `before` is also undefined if a compaction has removed that version. */
 export interface KeyChange extends KeyDifference {
   readonly revision: number;
   /** Set for the net difference across these revisions, whose single changes no source has. */
@@ -48,17 +57,11 @@ export async function* history(
 ): AsyncGenerator<KeyChange> {
   const { from = 0, signal, onProgress, onGap, netChanges = options.key !== undefined } = options;
   const { source: keys, revision, prefix, opened, request, range: all } = partsOf(source);
-  const range =
-    options.key === undefined ? all : { key: Buffer.from(options.key), rangeEnd: EMPTY_BYTES };
-  if (
-    range !== all &&
-    (range.key.length === 0 || !prefix.equals(range.key.subarray(0, prefix.length)))
-  ) {
-    throw new ToolError('invalid-argument', 'the key is empty, or lacks the prefix of the source');
-  }
+  const range = options.key === undefined ? all : rangeOfKey(options.key, prefix);
   let store: Awaited<ReturnType<typeof openSource>> | undefined;
   try {
-    // The source itself is only one state of its backups.
+    // A source that was opened on a store of backups holds just one state. To read the changes
+    // before that state, the store is opened again.
     if (opened.backup?.isChosen)
       store = await openSource({ ...request, signal, onProgress, readsChanges: true });
     const whole = (await store?.keys({ scope: range })) ?? keys;
@@ -86,6 +89,15 @@ export async function* history(
   } finally {
     await store?.close();
   }
+}
+
+/** @throws ToolError if the key is outside the prefix with which its source was opened */
+function rangeOfKey(text: string | Uint8Array, prefix: Buffer): SourceRange {
+  const key = Buffer.from(text);
+  if (key.length === 0 || !prefix.equals(key.subarray(0, prefix.length))) {
+    throw new ToolError('invalid-argument', 'the key is empty, or lacks the prefix of the source');
+  }
+  return { key, rangeEnd: EMPTY_BYTES };
 }
 
 /**
@@ -126,7 +138,7 @@ export interface RestoreOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** It can be used as long as both of its sources are open. */
+/** The result of {@link planRestore}. It can be applied as long as both of its sources are open. */
 export interface RestorePlan {
   /** The revision of the cluster that was compared. Keys that change later are left alone. */
   readonly revision: number;
@@ -150,6 +162,7 @@ export interface RestoreResult {
   readonly notRestored: number;
 }
 
+/** The internal plan behind each exported one, which callers cannot reach and so cannot rely on. */
 const plans = new WeakMap<RestorePlan, { plan: KeyPlan; from: Source; into: Source }>();
 
 /**
@@ -220,7 +233,10 @@ export async function applyRestore(
   }
 }
 
-/** A source would seem to lack the keys outside its prefix. */
+/**
+ * Returns the internals of two sources, which must have the same prefix. Otherwise one of them
+ * would seem to lack the keys outside its prefix.
+ */
 function pairOf(one: Source, other: Source): [SourceParts, SourceParts] {
   const pair: [SourceParts, SourceParts] = [partsOf(one), partsOf(other)];
   if (pair[0].prefix.equals(pair[1].prefix)) return pair;

@@ -7,6 +7,10 @@ import { LogReader } from '../logs/log-reader.js';
 import { writtenKeys } from '../logs/written-keys.js';
 import { exportedError } from './access.js';
 
+/*
+ * The function of the public API `etcdkit/tools` that reads a member's write-ahead log.
+ */
+
 export interface LogOptions extends OperationOptions {
   /** The first and the last index. Default: all entries. */
   readonly from?: number | undefined;
@@ -16,7 +20,10 @@ export interface LogOptions extends OperationOptions {
 export interface LogEntry {
   readonly index: number;
   readonly term: number;
-  /** False if the log does not show that the entry was committed, or its checksum is not proved. */
+  /**
+   * False if the log does not show that the entry was committed, or if its checksum could not be
+   * verified.
+   */
   readonly isCertain: boolean;
   /** The encoded request or change of members. */
   readonly data: Buffer;
@@ -43,6 +50,7 @@ export async function readLog(
   options: LogOptions = {},
 ): Promise<void> {
   const { from, to, signal } = options;
+  // An error from the caller's callback is passed on as it is, and not converted to a ToolError.
   let isInCallback = false;
   await runStep('reading the log', options, async (onProgress) => {
     const log = await LogReader.open(nodeFs, location, { onProgress });
@@ -51,7 +59,7 @@ export async function readLog(
         async (entry) => {
           signal?.throwIfAborted();
           const { index, term, status, isVerified } = entry;
-          // The reader reuses its memory.
+          // The data is copied, because the reader overwrites its buffer with the next entries.
           const data = Buffer.from(entry.data);
           const content = decodeEntryContent({ ...entry, data });
           const written = content.kind === 'request' ? [...writtenKeys(content.request)] : [];

@@ -13,6 +13,12 @@ import { type SourceState, stateOf } from '../sources/source-diff.js';
 import { RevisionChooser } from '../sources/time/choose-revision.js';
 import { type BackupAccess, deadlines, exportedError, keysOf } from './access.js';
 
+/*
+ * `openSource` of the public API `etcdkit/tools`. It opens a cluster, a file or backups at one
+ * revision, for the functions of `keys.ts`. The caller gets a small object with a stable type, and
+ * the internal objects stay behind it in a WeakMap.
+ */
+
 export interface OpenOptions extends BackupAccess {
   /** Limits the source to the keys with this prefix. Default: all keys. */
   readonly prefix?: string | Uint8Array | undefined;
@@ -32,7 +38,7 @@ export interface Source {
   close(): Promise<void>;
 }
 
-/** What the other operations need of a source. */
+/** The internal objects behind an exported {@link Source}. */
 export interface SourceParts extends SourceState {
   readonly prefix: Buffer;
   readonly range: SourceRange;
@@ -52,8 +58,8 @@ export function partsOf(source: Source): SourceParts {
 }
 
 /**
- * Passes on what an answer may lack.
- * @throws ToolError if it may be wrong or out of date
+ * Checks an answer after it has been read. What it may lack is reported through `onNotice`.
+ * @throws ToolError if the answer may be wrong or out of date
  */
 export function requireCurrent(
   completeness: Completeness,
@@ -89,13 +95,10 @@ export async function openSource(
     await opened?.close();
   };
   try {
-    if ([location, ...others].includes(''))
-      throw new ToolError('invalid-argument', 'the location is empty');
-    for (const other of others) {
-      if (await isEndpoint(nodeFs, other))
-        throw new ToolError('invalid-argument', 'only the first location can be a cluster');
-    }
+    await checkLocations(location, others);
     const state = chosenState(options);
+    // A single store of backups resolves a time while it is opened. With several locations, the
+    // time is resolved afterwards, in their joined history.
     const millis = others.length > 0 ? state.timeMillis : undefined;
     const request: open.SourceRequest = {
       location:
@@ -151,6 +154,19 @@ export async function openSource(
   } catch (error) {
     await close();
     throw exportedError(opened?.named(error) ?? error, signal);
+  }
+}
+
+/** @throws ToolError if a location is empty, or if any but the first is a cluster */
+async function checkLocations(
+  first: string | ClientOptions,
+  others: readonly string[],
+): Promise<void> {
+  if ([first, ...others].includes(''))
+    throw new ToolError('invalid-argument', 'the location is empty');
+  for (const other of others) {
+    if (await isEndpoint(nodeFs, other))
+      throw new ToolError('invalid-argument', 'only the first location can be a cluster');
   }
 }
 

@@ -3,7 +3,11 @@ import { TakeBackCommand } from './parts.js';
 import { linkWith } from './route.js';
 import { numberText, printable, timeText } from './text.js';
 
-/** What people and their tools have done, each with the command that takes it back. */
+/**
+ * The list of actions in the Changes view of `etcdkit ui`. An action is a group of changes that a
+ * person or a tool made together, such as one `helm upgrade`. Each comes with the command that
+ * takes it back.
+ */
 export function Actions({ list }: { readonly list: ActionList }) {
   if (list.actions.length === 0) return <p class="empty">No actions.</p>;
   return (

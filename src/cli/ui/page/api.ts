@@ -1,6 +1,10 @@
 /*
- * What the server sends to the page. Keys and prefixes have one character for each byte (Latin-1).
- * Times are in milliseconds since 1970.
+ * The JSON that the server of `etcdkit ui` (the folder above) sends to its page in the browser. Both
+ * sides import these types.
+ *
+ * Keys and prefixes have one character for each byte (Latin-1), because a key need not be UTF-8.
+ * Times are in milliseconds since 1970. A gap is a range of revisions whose single changes no source
+ * has, so that only the net difference across it is known.
  */
 
 /** The answer of each path below `api/`. */
@@ -26,6 +30,7 @@ export interface Failure {
   readonly hint?: string | undefined;
 }
 
+/** The facts about the source that every view needs. The page polls for them. */
 export interface Overview {
   readonly name: string;
   readonly kind: 'cluster' | 'file' | 'backup' | 'directory';
@@ -57,14 +62,15 @@ export interface Time {
   readonly isDoubtful?: boolean | undefined;
 }
 
-/** Revisions. Both ends are included. */
+/** A range of revisions. Both ends are included. */
 export interface Span {
   readonly from: number;
   readonly to: number;
 }
 
+/** The data of the timeline: the numbers of changes in columns of equal width, by prefix. */
 export interface Activity extends Span {
-  /** Whether the span that was asked for has too many changes, so that it begins later. */
+  /** Whether the requested span has too many changes, so that only its later part is included. */
   readonly isCut: boolean;
   /** The first column begins at `start`, and each is `step` wide. */
   readonly axis: {
@@ -81,7 +87,10 @@ export interface Activity extends Span {
   readonly namespaces: readonly string[];
   /** Where the times come from. Empty if there are none; undefined while they are read. */
   readonly evidence: readonly string[] | undefined;
-  /** Set if the changes before this revision are too many to tell the statuses among them. */
+  /**
+   * Set if the changes before this revision were too many to decode. Their counts then include the
+   * status updates of Kubernetes, which are left out of the later counts.
+   */
   readonly countsStatusesBefore: number | undefined;
   /** Whether the time of some change is not known to a second. */
   readonly isEstimate: boolean;
@@ -116,7 +125,9 @@ export interface Change {
 export interface ChangeList {
   /** Newest first. */
   readonly changes: readonly Change[];
-  /** The heartbeats and the bookkeeping among them that were left out. */
+  /**
+   * The routine changes that were left out of the list, such as heartbeats, counted by category.
+   */
   readonly folded: readonly { readonly name: string; readonly count: number }[];
   /** Where the list continues; undefined after the oldest change. */
   readonly next: string | undefined;
@@ -131,7 +142,7 @@ export interface ActionList {
   readonly hasMore: boolean;
 }
 
-/** Changes that seem to belong together. */
+/** Changes that a person or a tool seems to have made together, such as one `helm upgrade`. */
 export interface ShownAction {
   readonly title: string;
   readonly user: string | undefined;
@@ -142,7 +153,7 @@ export interface ShownAction {
     readonly key: string;
     readonly revision: number;
     readonly effect: Change['action'];
-    /** This and `fields` are printable. */
+    /** Unlike keys, `name` and `fields` are already escaped for display. */
     readonly name: string;
     readonly fields: string;
   }[];
@@ -152,7 +163,9 @@ export interface ShownAction {
 }
 
 export interface TakeBack {
-  /** Undefined if there is none, and `text` then says why. */
+  /**
+   * The command that takes something back. Undefined if there is none, and `text` then says why.
+   */
   readonly command: string | undefined;
   readonly text: string;
 }
@@ -244,7 +257,7 @@ export interface Usage {
   /** Values that were replaced or deleted; undefined if only current values were measured. */
   readonly history: number | undefined;
   readonly isEstimate: boolean;
-  /** Whether it stands for what is left of `name` without the other entries. */
+  /** Whether this is the sum of the keys below `name` that have no entry of their own. */
   readonly isRest?: boolean;
   readonly children?: readonly Usage[];
 }

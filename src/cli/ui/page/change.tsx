@@ -5,6 +5,11 @@ import type { Query } from './query.js';
 import { printable, shownKey, spanText, timeText } from './text.js';
 import { useAnswer } from './use-answer.js';
 
+/*
+ * The components of `etcdkit ui` that show one change of a key: a summary for lists, and the
+ * details with the diff. The Changes view and the history of a key both use them.
+ */
+
 const SHOWN_FIELDS = 2;
 
 function Who({ change: { user, manager } }: { readonly change: Change }) {

@@ -9,7 +9,13 @@ import { numberText, shownKey, spanText, toBytes } from './text.js';
 import { Timeline } from './timeline.js';
 import { useAnswer } from './use-answer.js';
 
-/** The choices for the parameter `from`. */
+/*
+ * The Changes view of `etcdkit ui`. A timeline of the writes is at the top. Below it are the list
+ * of changes, and beside that either the actions or the diff of the selected change. All that the
+ * user has chosen is in the parameters of the URL.
+ */
+
+/** The periods that the user can choose: the value of the parameter `from`, and its label. */
 const WINDOWS = [
   ['', 'Newest changes'],
   ['5m', 'Last 5 minutes'],
@@ -20,9 +26,12 @@ const WINDOWS = [
   ['1', 'All history'],
 ] as const;
 
+/** Up to this many gaps in the history are named. More are only counted. */
 const NAMED_GAPS = 3;
 
-/** The parameters that belong to one timeline. */
+/**
+ * Clears the selected span and the position in the list, when the timeline shows another period.
+ */
 const NO_SELECTION: Query = { span: undefined, before: undefined };
 
 const windowLink = ({ from, to }: Span): string =>
@@ -43,17 +52,25 @@ export function ChangesView({ overview, query }: ViewProps) {
   const [, first, last] = /^(\d+)-(\d+)$/.exec(query.span ?? '') ?? [];
   const selected = first && last ? { from: Number(first), to: Number(last) } : undefined;
   const { timesVersion, revisions } = overview;
-  const live = `${timesVersion} ${to === undefined && revisions?.current}`;
-  const activity = useAnswer('activity', { prefix, namespace, from, to, axis, routine }, live);
+  // An answer is fetched again whenever its version changes: when more times are known, and, if the
+  // period is open at its end, at each new revision.
+  const liveVersion = `${timesVersion} ${to === undefined && revisions?.current}`;
+  const activity = useAnswer(
+    'activity',
+    { prefix, namespace, from, to, axis, routine },
+    liveVersion,
+  );
   const listed = selected ? { from: first, to: last, whole: '1' } : { from, to };
-  const isStill = selected !== undefined || before !== undefined;
+  // New revisions do not affect a selected span, or an older page of the list.
+  const isListFixed = selected !== undefined || before !== undefined;
   const list = useAnswer(
     'changes',
     { prefix, namespace, ...listed, before, routine },
-    isStill ? timesVersion : live,
+    isListFixed ? timesVersion : liveVersion,
   );
   const isOpen = key !== undefined && rev !== undefined;
-  // Heartbeats change no action, so they are read again only after another change.
+  // Heartbeats raise the revision all the time, but belong to no action. So the actions are fetched
+  // again only when the list has a new first change.
   const actions = useAnswer(
     'actions',
     list.data && !isOpen ? { prefix, namespace, ...listed, before } : undefined,
@@ -151,16 +168,7 @@ export function ChangesView({ overview, query }: ViewProps) {
             <>
               <div class="bar">
                 <h2 class="key">{shownKey(key)}</h2>
-                <a
-                  href={linkTo('keys', {
-                    key,
-                    at: String(
-                      activity.data?.gaps.find(
-                        (gap) => gap.from <= Number(rev) && Number(rev) <= gap.to,
-                      )?.to ?? rev,
-                    ),
-                  })}
-                >
+                <a href={linkTo('keys', { key, at: readableRevision(rev, activity.data) })}>
                   Key and history
                 </a>
                 <CloseLink />
@@ -174,7 +182,19 @@ export function ChangesView({ overview, query }: ViewProps) {
   );
 }
 
-/** Appears when there are objects of Kubernetes. A namespace without recent changes can be typed. */
+/**
+ * Returns the revision at which to show a key. The state within a gap is unknown, so for a change
+ * in a gap, that is the gap's end.
+ */
+function readableRevision(rev: string, activity: Activity | undefined): string {
+  const gap = activity?.gaps.find(({ from, to }) => from <= Number(rev) && Number(rev) <= to);
+  return String(gap?.to ?? rev);
+}
+
+/**
+ * The field that filters by namespace. It appears only if the source has Kubernetes objects. It
+ * suggests the namespaces with recent changes, and any other can be typed.
+ */
 function NamespaceFilter({
   chosen,
   seen,
@@ -221,7 +241,6 @@ function Coverage({ activity, overview, hasEnd }: CoverageProps) {
   const { current = to, compacted = 0 } = overview.revisions ?? {};
   const oldest = Math.max(2, compacted + 1);
   const width = Math.max(100, to - from + 1);
-  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   return (
     <p class="note coverage">
       {from <= to && <span>Shows {spanText(activity)}.</span>}
@@ -251,19 +270,30 @@ function Coverage({ activity, overview, hasEnd }: CoverageProps) {
       {hasEnd && to < current && (
         <a href={windowLink({ from: to + 1, to: Math.min(current, to + width) })}>Later</a>
       )}
-      <span>
-        {evidence === undefined
-          ? 'Reading the times…'
-          : evidence.length === 0
-            ? 'This source has no times. Backups, members that run etcdkit and Kubernetes’ Leases have some.'
-            : `Times are ${isEstimate ? 'estimated ' : ''}from ${[...new Set(evidence)].join(' and ')}, in ${zone}.`}
-      </span>
+      <span>{timesText(evidence, isEstimate)}</span>
     </p>
   );
 }
 
+/** Says where the times of the timeline come from. */
+function timesText(evidence: Activity['evidence'], isEstimate: boolean): string {
+  if (evidence === undefined) return 'Reading the times…';
+  if (evidence.length === 0) {
+    return 'This source has no times. Backups, members that run etcdkit and Kubernetes’ Leases have some.';
+  }
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const sources = [...new Set(evidence)].join(' and ');
+  return `Times are ${isEstimate ? 'estimated ' : ''}from ${sources}, in ${zone}.`;
+}
+
+/** Says why a list has no changes. */
+function emptyListText({ folded, hasGap }: ChangeList): string {
+  if (folded.length > 0) return 'Only heartbeats and bookkeeping.';
+  return hasGap ? 'No difference, but a gap may hide changes.' : 'No changes.';
+}
+
 function List({ list, query }: { readonly list: ChangeList; readonly query: Query }) {
-  const { changes, folded, next, takeBack, hasGap } = list;
+  const { changes, folded, next, takeBack } = list;
   const counts = folded.map(({ name, count }) => `${name} (${numberText(count)})`);
   return (
     <>
@@ -274,15 +304,7 @@ function List({ list, query }: { readonly list: ChangeList; readonly query: Quer
         </details>
       )}
       {counts.length > 0 && <p class="facts folded">Folded: {counts.join(', ')}</p>}
-      {changes.length === 0 && (
-        <p class="empty">
-          {counts.length > 0
-            ? 'Only heartbeats and bookkeeping.'
-            : hasGap
-              ? 'No difference, but a gap may hide changes.'
-              : 'No changes.'}
-        </p>
-      )}
+      {changes.length === 0 && <p class="empty">{emptyListText(list)}</p>}
       <ol class="rows" onKeyDown={moveFocus}>
         {changes.map((change) => {
           const [key, rev] = [change.key, String(change.revision)];

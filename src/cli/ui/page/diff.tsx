@@ -1,7 +1,10 @@
 /** Kinds of lines, by their first character. */
 const KINDS: Readonly<Record<string, string>> = { '+': 'added', '-': 'removed' };
 
-/** Returns the line that a line replaces or is replaced by, if lines are replaced one for one. */
+/**
+ * Pairs the lines of a diff where some removed lines are followed by as many added ones. Returns,
+ * for the index of each such line, the line that it is paired with.
+ */
 function counterparts(lines: readonly string[]): Map<number, string> {
   const pairs = new Map<number, string>();
   const signs = lines.map((line) => line[0] ?? ' ').join('');
@@ -32,7 +35,7 @@ function Marked({ text, other }: { readonly text: string; readonly other: string
   );
 }
 
-/** Shows the lines of a unified diff. */
+/** Shows a unified diff in `etcdkit ui`, with the changed words of replaced lines highlighted. */
 export function Diff({ lines }: { readonly lines: readonly string[] }) {
   const pairs = counterparts(lines);
   return (

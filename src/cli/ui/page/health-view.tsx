@@ -4,7 +4,9 @@ import { Command, Loaded, Notes } from './parts.js';
 import { bytesText, printable } from './text.js';
 import { useAnswer } from './use-answer.js';
 
+/** The Health view of `etcdkit ui`: the findings of `doctor`, and a table of the members. */
 export function HealthView() {
+  // The counter is a part of the request, so raising it makes the page ask again.
   const [round, setRound] = useState(0);
   return (
     <Loaded answer={useAnswer('health', { round: String(round) })} waiting="Examining…">

@@ -11,20 +11,22 @@ interface KeyDetailProps {
   readonly at: string | undefined;
   /** The revision of the change whose difference is shown. */
   readonly opened: string | undefined;
-  /** Set to show the bookkeeping of Kubernetes. */
+  /** Set to include `managedFields` and the like in the value of a Kubernetes object. */
   readonly routine: string | undefined;
-  /** From where on the history is read. */
+  /** The revision from which the history is read. Undefined leaves that to the server. */
   readonly since: string | undefined;
   readonly overview: Overview;
 }
 
-/** A key's value and history. */
+/**
+ * The right half of the Keys view of `etcdkit ui`: the value and the history of the selected key.
+ */
 export function KeyDetail({ name: key, at, opened, routine, since, overview }: KeyDetailProps) {
   const state = useAnswer('value', { key, rev: at, routine }, at ?? overview.revisions?.current);
   const version = `${overview.timesVersion > 0} ${state.data?.value?.modRevision}`;
   const isAnswered = state.data ?? state.failure;
   const history = useAnswer('history', isAnswered && { key, from: since }, version);
-  // Of a deleted key, the last value is what people look for.
+  // If the key is deleted, its deletion is opened at once, because that shows the last value.
   const deletion = history.data?.changes.find(({ revision }) => revision <= Number(at ?? Infinity));
   const isGone = state.data && !state.data.value && deletion?.action === 'deleted';
   const open = opened ?? (isGone ? String(deletion.revision) : undefined);

@@ -11,16 +11,25 @@ interface Tree {
   readonly rev: string | undefined;
   /** The key that is shown, or a prefix to open. */
   readonly selected: string;
-  /** From where on deletions are read, as the parameter `from` of the timeline. */
+  /**
+   * The revision from which the history is searched for deleted keys. Undefined leaves that to the
+   * server.
+   */
   readonly since: string | undefined;
   readonly compacted: number;
 }
 
+/** A row of the tree. `live` is set if it exists, and `deleted` counts its deleted keys. */
 type Entry = Pick<LevelEntry, 'name' | 'isDirectory'> & {
   readonly live?: LevelEntry;
   readonly deleted?: number;
 };
 
+/**
+ * The tree of keys in the Keys view of `etcdkit ui`. Each level is fetched when it is opened.
+ * Deleted keys are shown struck through among the others, so that users can find what they have
+ * lost.
+ */
 export function KeyTree({ tree, prefix }: { readonly tree: Tree; readonly prefix: string }) {
   return <Level tree={tree} prefix={prefix} isTop />;
 }

@@ -11,12 +11,17 @@ import { useAnswer } from './use-answer.js';
 /** The names of the form's fields, which are also the parameters of the URL. */
 const FIELDS = ['q', 'regexp', 'past', 'at'];
 
+/**
+ * The Keys view of `etcdkit ui`: a search form, the tree of keys or the search results, and the
+ * selected key. With the parameter `at`, it shows the keys at an earlier revision or time.
+ */
 export function KeysView({ overview, query }: ViewProps) {
   const { at, q, key, open, since } = query;
+  // Raising this counter makes the whole view fetch its answers again.
   const [reads, setReads] = useState(0);
   const point = useAnswer('point', at === undefined ? undefined : { at: withZone(at) }, reads);
   const form = useRef<HTMLFormElement>(null);
-  // The fields follow the URL, for example after the browser's Back.
+  // Reset the form to the URL's parameters whenever they change, as with the browser's Back button.
   useLayoutEffect(() => form.current?.reset(), [q, at, query.regexp, query.past]);
   const submit = (event: SubmitEvent & { readonly currentTarget: HTMLFormElement }): void => {
     event.preventDefault();
@@ -108,7 +113,10 @@ export function KeysView({ overview, query }: ViewProps) {
   );
 }
 
-/** Listing keys is too costly to repeat at every revision, so the list says when it is older. */
+/**
+ * Offers a refresh once the cluster has moved past the revision of the list. Listing keys is too
+ * costly to repeat at every revision.
+ */
 function Outdated({
   current,
   onRefresh,

@@ -10,6 +10,11 @@ import { SpaceView } from './space-view.js';
 import { printable } from './text.js';
 import { useAnswer } from './use-answer.js';
 
+/*
+ * The entry point of the page that `etcdkit ui` serves to the browser. It draws the header, polls
+ * the server for the overview of the source, and shows the view that the URL names.
+ */
+
 const POLL_MILLIS = 2000;
 
 type View = readonly [path: string, title: string, FunctionComponent<ViewProps>];
@@ -42,7 +47,7 @@ function Page() {
   useEffect(() => {
     document.title = `${title} · ${printable(overview?.name ?? '')} · etcdkit`;
   }, [title, overview?.name]);
-  const isCut = answer.failure !== undefined || overview?.failure !== undefined;
+  const isDisconnected = answer.failure !== undefined || overview?.failure !== undefined;
   return (
     <>
       <header>
@@ -58,7 +63,7 @@ function Page() {
         {overview?.kind === 'cluster' && (
           <button
             type="button"
-            class={isPaused || isCut ? 'pulse' : 'pulse live'}
+            class={isPaused || isDisconnected ? 'pulse' : 'pulse live'}
             onClick={() => setPaused(!isPaused)}
           >
             {isPaused ? 'Resume' : 'Pause'}

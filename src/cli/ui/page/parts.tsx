@@ -5,6 +5,10 @@ import { linkWith } from './route.js';
 import { printable, shownKey } from './text.js';
 import type { Answer } from './use-answer.js';
 
+/*
+ * Small components that several views of the `etcdkit ui` page share.
+ */
+
 export function Problem({ failure }: { readonly failure: Failure }) {
   return (
     <div class="banner bad" role="alert">
@@ -20,7 +24,7 @@ interface LoadedProps<Data> {
   readonly children: (data: Data) => ComponentChildren;
 }
 
-/** Shows an answer, its failure, or that it is still due. */
+/** Shows a waiting text until the server has answered, and then the answer or the failure. */
 export function Loaded<Data>({ answer, waiting = 'Reading…', children }: LoadedProps<Data>) {
   const { data, failure } = answer;
   if (data === undefined && failure === undefined) {
@@ -50,13 +54,14 @@ export function Notes({ notes }: { readonly notes: readonly string[] }) {
   );
 }
 
+/** A shell command with a button that copies it. The page itself never changes anything. */
 export function Command({ command }: { readonly command: string }) {
   const code = useRef<HTMLElement>(null);
   const [copied, setCopied] = useState<string>();
   const copy = () =>
     navigator.clipboard.writeText(command).then(
       () => setCopied(command),
-      // Without the permission, the user copies the selection.
+      // If the browser denies the clipboard, select the text so that the user can copy it.
       () => code.current && getSelection()?.selectAllChildren(code.current),
     );
   return (

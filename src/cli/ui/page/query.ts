@@ -1,4 +1,7 @@
-/** The parameters in a URL. A value has one character for each byte, because keys are not text. */
+/**
+ * The parameters in a URL of `etcdkit ui`. A value has one character for each byte, because a key
+ * may have any bytes. `URLSearchParams` is not used, because it assumes UTF-8.
+ */
 export type Query = Readonly<Record<string, string | undefined>>;
 
 /** Returns the part of a URL after the question mark. Leaves out empty values. */

@@ -2,7 +2,12 @@ import { useEffect, useState } from 'preact/hooks';
 import type { Overview } from './api.js';
 import { formatQuery, parseQuery, type Query } from './query.js';
 
-/** The part of the URL after `#`, which has all that a view shows. */
+/*
+ * Routing for the page of `etcdkit ui`. The view and all that the user has chosen in it are kept in
+ * the URL, as in `#/keys?key=/app/color`, so that links, reloading and the Back button work.
+ */
+
+/** The part of the URL after `#`. */
 interface Route {
   readonly view: string;
   readonly query: Query;
@@ -40,7 +45,10 @@ export function linkWith(changed: Query): string {
   return linkTo(view || 'changes', { ...query, ...changed });
 }
 
-/** @param replaces whether the current URL leaves the browser's history */
+/**
+ * Goes to the current view with some parameters changed.
+ * @param replaces whether the new URL replaces the current one in the browser's history
+ */
 export function navigate(changed: Query, replaces = false): void {
   if (replaces) location.replace(linkWith(changed));
   else location.assign(linkWith(changed));

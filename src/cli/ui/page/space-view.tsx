@@ -23,6 +23,9 @@ function nameOf({ name, isRest }: Usage, parent: string): string {
   return isRest ? 'other keys' : shownKey(name.slice(parent.length) || name);
 }
 
+/**
+ * The Space view of `etcdkit ui`: which prefixes take up the database, as a treemap and a table.
+ */
 export function SpaceView({ overview, query }: ViewProps) {
   const { prefix = overview.prefix, history } = query;
   const answer = useAnswer('space', { prefix, history });
@@ -97,7 +100,10 @@ interface UsageProps {
   readonly prefix: string;
 }
 
-/** The table has the same links and figures, so the keyboard and screen readers skip the tiles. */
+/**
+ * Draws the entries as tiles whose areas match their sizes. The tiles are hidden from the keyboard
+ * and from screen readers, because the table below has the same links and figures.
+ */
 function Treemap({ entries, prefix }: UsageProps) {
   const frame = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);

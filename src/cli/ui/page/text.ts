@@ -1,5 +1,10 @@
 import type { Span, Time } from './api.js';
 
+/*
+ * Formats keys, numbers, sizes and times for the page of `etcdkit ui`. Keys arrive from the server
+ * as strings with one character for each byte, and are converted here.
+ */
+
 /** Characters that are invisible, or that change the direction of the text around them. */
 const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/gu;
 const BYTE_UNITS = ['B', 'kB', 'MB', 'GB', 'TB'];
@@ -54,7 +59,7 @@ export function spanText({ from, to }: Span): string {
   return from === to ? `revision ${from}` : `revisions ${from} to ${to}`;
 }
 
-// Swedish writes dates and times as ISO 8601 does.
+// The Swedish locale is used because it writes dates and times as ISO 8601 does.
 const dayOf = (millis: number): string => new Date(millis).toLocaleDateString('sv');
 
 /** Returns a local time, with its date unless that is the day of `beside`. */
@@ -73,14 +78,19 @@ export function timeText({ notBefore, notAfter, isExact, isDoubtful }: Time): st
   return `between ${clockText(notBefore)} and ${clockText(latest, notBefore)}`;
 }
 
-/** Adds the browser's time zone to a typed time: behind a tunnel, the server may have another. */
+/**
+ * Adds the browser's time zone to a time that the user has typed. The server interprets the text,
+ * and behind an SSH tunnel it may be in another zone.
+ */
 export function withZone(typed: string): string {
   const [, day = dayOf(Date.now()), clock] =
     /^(?:(\d{4}-\d\d-\d\d)[T ])?(\d\d?:\d\d(?::\d\d)?)$/.exec(typed) ?? [];
   const local = `${day}T${clock?.replace(/^\d:/, '0$&')}`;
   const minutes = -new Date(local).getTimezoneOffset();
   if (Number.isNaN(minutes)) {
-    // A day or a time of the day at the end has no zone.
+    // The text is not a plain clock time. If it ends with a day or a time of day, such as
+    // `yesterday` or `3pm`, it gets the zone's name. A revision, a duration or a text with its own
+    // zone stays as it is.
     const isLocal =
       /((yester|to|mon|tues|nes|thurs|fri|tur|sun)day|noon|\d ?[ap]m|[-/.]\d\d?[-/.]\d+|^[a-z]+ +\d\d?|[ T]\d\d?:[\d:.,]+)$/i;
     return isLocal.test(typed)

@@ -20,11 +20,15 @@ interface TimelineProps {
 
 const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b, 0);
 
-/** Writes and deletions by prefix. A span is selected by dragging, or by the arrow keys. */
+/**
+ * The chart in the Changes view of `etcdkit ui`: a lane of bars for each prefix, with its writes
+ * and deletions over time. The user selects a span by dragging, or with the arrow keys.
+ */
 export function Timeline({ activity, selected, onSelect, linkOf }: TimelineProps) {
   const { columns, lanes, axis, gaps } = activity;
   const [dragged, setDragged] = useState<Columns>();
   const [hovered, setHovered] = useState<number>();
+  // Whether the keyboard has extended the selection to the left, so that its head is its left end.
   const [growsLeft, setGrowsLeft] = useState(false);
   const filled = columns.flatMap((column, at) => (column === null ? [] : [at]));
   const inside = filled.filter((at) => {
@@ -32,12 +36,8 @@ export function Timeline({ activity, selected, onSelect, linkOf }: TimelineProps
     return selected && column && column.to >= selected.from && column.from <= selected.to;
   });
   const [first, last] = [inside[0], inside.at(-1)];
-  const chosen: Columns | undefined =
-    first === undefined || last === undefined
-      ? undefined
-      : growsLeft
-        ? [last, first]
-        : [first, last];
+  let chosen: Columns | undefined;
+  if (first !== undefined && last !== undefined) chosen = growsLeft ? [last, first] : [first, last];
   const shown = dragged ?? chosen;
 
   const spanOf = (range: Columns): Span | undefined => {
@@ -89,7 +89,7 @@ export function Timeline({ activity, selected, onSelect, linkOf }: TimelineProps
   const largest = Math.max(...named.flatMap(({ writes, deletions }) => [...writes, ...deletions]));
   const height = scaleSqrt([0, largest], [MIN_BAR, HALF_LANE - 0.5]).clamp(true);
   const percent = (count: number): string => `${(100 * count) / columns.length}%`;
-  const told: Columns | undefined =
+  const described: Columns | undefined =
     dragged ?? (hovered === undefined ? chosen : [hovered, hovered]);
   return (
     <div class="timeline">
@@ -165,7 +165,9 @@ export function Timeline({ activity, selected, onSelect, linkOf }: TimelineProps
         <span class="writes">writes</span>
         <span class="deletions">deletions</span>
       </div>
-      <p class="readout">{told ? describe(told) : 'Drag over the timeline to select a span.'}</p>
+      <p class="readout">
+        {described ? describe(described) : 'Drag over the timeline to select a span.'}
+      </p>
     </div>
   );
 }

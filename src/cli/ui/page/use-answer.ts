@@ -24,9 +24,12 @@ async function ask<Data>(url: string, signal: AbortSignal): Promise<Answer<Data>
 }
 
 /**
- * Asks the server. An answer is never shown for other parameters than its own.
- * @param query undefined asks nothing
- * @param version a change asks again, once the request in flight has ended
+ * The hook with which all views of `etcdkit ui` fetch data from the server. When the query changes,
+ * the old answer disappears at once, so it is never shown for the wrong parameters. When only the
+ * version changes, the old answer stays until the new one arrives.
+ * @param query if undefined, nothing is fetched
+ * @param version any value. When it changes, the query is sent again, after the request in flight
+ *   has ended.
  */
 export function useAnswer<Path extends keyof Answers>(
   path: Path,
@@ -38,6 +41,7 @@ export function useAnswer<Path extends keyof Answers>(
     {},
   );
   const inFlight = useRef<AbortController | undefined>(undefined);
+  // Cancel the request in flight when the URL changes or the component is removed.
   useEffect(
     () => () => {
       inFlight.current?.abort();

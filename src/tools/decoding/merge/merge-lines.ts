@@ -5,7 +5,10 @@ import type { Merged, Versions } from './merge-values.js';
 const MAX_EDITS = 2000;
 const LINE = /[^\n]*\n|[^\n]+/g;
 
-/** Replaces the lines from `start` to before `end` of the text after the change. */
+/**
+ * Replaces the lines from `start` to before `end` of the text as it was right after the change. The
+ * `undo` edits lead from there back to the earlier text, and the `later` ones to the present text.
+ */
 interface Edit {
   readonly side: 'undo' | 'later';
   readonly start: number;
@@ -21,8 +24,9 @@ interface Region {
 }
 
 /**
- * Takes a change back in a text by a three-way merge of its lines. As in git, edits of neighbouring
- * lines are a conflict. Returns undefined for single lines, and for texts that differ too much.
+ * Takes a change back in a text by a three-way merge of its lines, and keeps the later changes. As
+ * in git, edits of neighbouring lines are a conflict; the result then has the earlier lines.
+ * Returns undefined for single lines, and for texts that differ too much.
  */
 export function mergeLines(versions: Versions<string>): Merged<string> | undefined {
   const [before = [], after = [], now = []] = versions.map((text) => text.match(LINE) ?? []);
@@ -31,7 +35,7 @@ export function mergeLines(versions: Versions<string>): Merged<string> | undefin
   if (undoing === undefined || later === undefined) return undefined;
   const conflicts: string[] = [];
   let [value, at] = ['', 0];
-  /** How many more lines the present text has before the region. */
+  /** By how many lines the later edits have moved the region, for the line number of a conflict. */
   let shift = 0;
   for (const region of regionsOf([...undoing, ...later])) {
     const changed = after.slice(region.start, region.end).join('');

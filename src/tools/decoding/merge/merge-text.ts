@@ -17,24 +17,35 @@ import {
 } from './merge-values.js';
 import { type Entry, flowText, readWritten, VERBATIM, type Written } from './written-value.js';
 
+/*
+ * Takes one change back in a JSON or YAML text, such as a plain value or a file in a ConfigMap, for
+ * `revert`. `merge-values.ts` decides what the value becomes. This file writes that value so that
+ * the present text keeps its layout, comments and order, which parsing and printing it would lose.
+ *
+ * As in YAML, a `flow` collection is written in brackets (so all of JSON is), and a `block` one by
+ * indentation.
+ */
+
 const BYTE_ORDER_MARK = /^\ufeff?/;
 const LINE_END = /\r?\n|$/g;
 
-/** Takes a change back by fields if the texts have some, and otherwise by lines. */
+/** Takes a change back by fields if the texts are JSON or YAML, and otherwise by lines. */
 export function mergeFile(versions: Versions<string>): Merged<string> | undefined {
   const byFields = mergeText(versions);
   if (byFields !== undefined) return byFields;
   const byLines = mergeLines(versions);
-  // Lines know nothing of brackets, anchors and repeated names.
+  // A merge by lines can unbalance brackets, lose an anchor or repeat a name. So if all three
+  // versions were valid JSON or YAML, the result must be too.
   const breaks = (isValid: (text: string) => boolean): boolean =>
     byLines !== undefined && versions.every(isValid) && !isValid(byLines.value);
   return breaks(isJson) || breaks((text) => readWritten(text) !== undefined) ? undefined : byLines;
 }
 
 /**
- * Takes a change back in a JSON or YAML text. Its fields are copied from the earlier text into the
- * present one, and the rest stays as it is written. Returns undefined if the texts have no fields,
- * the change has changed none, or the result would not read as the merged value.
+ * Takes a change back in a JSON or YAML text. The changed fields are copied from the earlier text
+ * into the present one, and the rest stays as it is written. Returns undefined if the texts have no
+ * fields, if the change has touched only layout or comments, or if the new text does not parse to
+ * the merged value.
  */
 export function mergeText(versions: Versions<string>): Merged<string> | undefined {
   const texts = mapVersions(versions, (text) => text.replace(BYTE_ORDER_MARK, ''));
@@ -70,7 +81,7 @@ export function mergeText(versions: Versions<string>): Merged<string> | undefine
   };
 }
 
-/** An entry of a merged collection, and where the two texts have it. */
+/** An entry of a merged map or list, and its places in the present and the earlier text. */
 interface Member {
   /** Undefined in a list. */
   readonly name: string | undefined;
@@ -79,8 +90,9 @@ interface Member {
   readonly before: Entry | undefined;
 }
 
-/** Writes merged values with the pieces of two texts. */
+/** Writes merged values, reusing as much as possible of the present and the earlier text. */
 class TextWriter {
+  /** For each merged map or list, the three versions that it was merged from. */
   readonly origins = new Map<PlainValue, Versions<PlainValue>>();
   readonly #before: string;
   readonly #now: string;
@@ -92,7 +104,10 @@ class TextWriter {
     this.#newline = now.includes('\r\n') ? '\r\n' : '\n';
   }
 
-  /** Returns what replaces a node, or undefined if its whole entry must be written anew. */
+  /**
+   * Returns the text that replaces the node `now`. Undefined if the value cannot simply take that
+   * place, so that its whole entry, with the name or dash, must be written anew.
+   */
   inPlace(value: PlainValue, now: Written, before: Written | undefined): string | undefined {
     const present = this.#now.slice(now.start, endOf(now, this.#now));
     if (isSameValue(value, now.value)) return present;
@@ -112,6 +127,10 @@ class TextWriter {
     return isInline(now, present) && isInline(before, earlier) ? earlier : undefined;
   }
 
+  /**
+   * Returns the entries of a merged map or list in the order in which they are written. Empty if
+   * the value is a scalar, or of another type than the node that it replaces.
+   */
   #membersOf(value: PlainValue, now: Written, before: Written | undefined): Member[] {
     if (isPlainObject(value) && isPlainObject(now.value)) {
       const byName = (node: Written | undefined) =>
@@ -135,7 +154,11 @@ class TextWriter {
     });
   }
 
-  /** Each entry keeps what follows it: its comma, and in YAML perhaps a comment. */
+  /**
+   * Writes a collection in brackets. An entry of the present text keeps what follows it: its comma,
+   * and in YAML perhaps a comment. Any other entry is followed by a comma and the usual white
+   * space.
+   */
   #flow(members: readonly Member[], now: Written, before: Written | undefined): string {
     const text = this.#now;
     const { entries } = now;
@@ -146,11 +169,14 @@ class TextWriter {
         .map((entry, at) => [entry, text.slice(entry.node.end, entries[at + 1]?.start)]),
     );
     const [first, second] = before?.style === 'flow' ? before.entries : [];
-    const [
-      model = first && second && !opening.includes('\n')
+    const earlierGap =
+      first && second && !opening.includes('\n')
         ? this.#before.slice(first.node.end, second.start)
-        : opening,
-    ] = gaps.values();
+        : undefined;
+    // The white space after a comma is copied from between two present entries, or else from
+    // between two earlier ones, or else from after the opening bracket.
+    const [presentGap] = gaps.values();
+    const model = presentGap ?? earlierGap ?? opening;
     const usual = `,${model.slice(model.trimEnd().length)}`;
     const parts = members.map((member, at) => {
       const gap = at === members.length - 1 ? '' : ((member.now && gaps.get(member.now)) ?? usual);
@@ -159,7 +185,10 @@ class TextWriter {
     return opening + parts.join('') + text.slice(entries.at(-1)?.node.end, now.end);
   }
 
-  /** Each entry keeps the lines of comments above it. Those of a removed entry pass to the next. */
+  /**
+   * Writes an indented collection. Each entry keeps the comment lines above it. The comments of a
+   * removed entry pass to the next entry.
+   */
   #block(members: readonly Member[], now: Written, before: Written | undefined): string {
     const indent = this.#newline + ' '.repeat(columnOf(this.#now, now.start));
     const kept = new Set(members.map((member) => member.now));
@@ -173,7 +202,8 @@ class TextWriter {
     const parts = members.map((member, at) => {
       let lead = leads.get(member.now) ?? (member.before && earlier?.get(member.before)) ?? '';
       if (member.now === undefined) {
-        // The comment of an entry that comes back may have stayed behind.
+        // An entry that comes back brings its earlier comment. If the comment was not deleted with
+        // the entry, it must not appear twice.
         const next = members[at + 1]?.now;
         const left = leads.get(next);
         if (left?.startsWith(lead)) leads.set(next, left.slice(lead.length));
@@ -184,7 +214,11 @@ class TextWriter {
     return parts.join('').trimStart() + pending;
   }
 
-  /** In a block, the result includes the rest of the last line. */
+  /**
+   * Writes one entry with its name or dash. It is the present entry with a new value if possible,
+   * else a copy of the earlier entry with its indentation adjusted, else new text on one line. In a
+   * block, the result includes the rest of the entry's last line.
+   */
   #entry(
     { name, value, now, before }: Member,
     parent: Written,
@@ -217,7 +251,10 @@ class TextWriter {
   }
 }
 
-/** Returns a function that finds each item of a list once, by its value. */
+/**
+ * Returns a function that looks up the entry of a list by its value. Each entry is returned only
+ * once, so that equal items get different entries.
+ */
 function finderOf(list: Written | undefined): (value: PlainValue) => Entry | undefined {
   const unused = new Map<string, Entry[]>();
   for (const entry of list?.entries.toReversed() ?? []) {
@@ -227,7 +264,10 @@ function finderOf(list: Written | undefined): (value: PlainValue) => Entry | und
   return (value) => unused.get(canonicalText(value))?.pop();
 }
 
-/** Returns the lines between each entry of a block and the one before. Each begins with a line end. */
+/**
+ * Returns the comments and empty lines above each entry of a block, back to the previous entry.
+ * Each line in the result is preceded by its line break.
+ */
 function linesAbove({ entries }: Written, text: string): Map<Entry, string> {
   return new Map(
     entries.map((entry, at) => {

@@ -11,7 +11,16 @@ import {
 } from '../../../base/plain-value.js';
 import { valueAt } from '../object-fields.js';
 
-/** The fields by which the items of a list are matched, if each item has a value of its own. */
+/*
+ * The three-way merge with which `revert` takes one change back and keeps the later ones. Suppose a
+ * change turned `{a: 1, b: 1}` into `{a: 2, b: 1}`, and the value is now `{a: 2, b: 5}`. The result
+ * is `{a: 1, b: 5}`. If `a` had been changed again since, that would be a conflict.
+ */
+
+/**
+ * The fields by which the items of a list may be matched, tried in this order. A field is used if
+ * every item has it, and no two have the same value in it.
+ */
 const ITEM_KEYS = ['name', 'id', 'key', 'mountPath', 'uid'];
 /** Lists that differ in more items than this count as replaced as a whole. */
 const MAX_EDITS = 2000;
@@ -26,16 +35,22 @@ export type Versions<T> = readonly [before: T, after: T, now: T];
 export interface Merged<T> {
   /** A field with a conflict has its value from before the change. */
   readonly value: T;
-  /** The paths of the fields that were changed again; '' for the whole. They are not escaped. */
+  /**
+   * The paths of the fields that were changed again after the change, or '' for the whole value.
+   * They are not escaped for a terminal.
+   */
   readonly conflicts: readonly string[];
 }
 
 export interface MergeRules {
-  /** The names of the mappings that are left out when empty. If it is set, so are all lists. */
+  /**
+   * The names of the maps that the format leaves out when they are empty, so that a missing one
+   * counts as empty. If this is set, a missing list counts as empty too.
+   */
   readonly omitted?: ReadonlySet<string>;
-  /** Merges a string that was changed again, if it has fields of its own. */
+  /** Merges a string that was changed again, by its own fields or lines. Undefined if it cannot. */
   readonly mergeText?: (texts: Versions<string>) => Merged<string> | undefined;
-  /** Is told what each new list and mapping was made of. */
+  /** Is called with each merged list or map, and the three versions that it was made from. */
   readonly onMerged?: (merged: PlainValue, versions: Versions<PlainValue>) => void;
 }
 
@@ -60,7 +75,7 @@ export function canonicalText(value: PlainValue): string {
   return `{${members.sort().join()}}`;
 }
 
-/** Replaces the items from `start` to before `end`. */
+/** One difference between two lists: `items` replace the items from `start` to before `end`. */
 interface Hunk {
   readonly start: number;
   end: number;
@@ -75,33 +90,52 @@ class Merge {
     this.#rules = rules;
   }
 
+  /**
+   * Merges the versions of one field, and records its conflicts.
+   * @param name the field's name, unless it is an item of a list or the whole value
+   */
   value(versions: Versions<Value>, path: string, name?: string): Value {
     const [before, after, now] = versions;
+    // There is nothing to do if the change has not touched this field, or is taken back already.
     if (isSameValue(before, after) || isSameValue(before, now)) return now;
     const isUntouched = isSameValue(after, now);
     const empty = isUntouched ? undefined : this.#emptyValue(versions, name);
     const filled = mapVersions(versions, (one) => one ?? empty ?? null);
     const merged = this.#collection(filled, path);
-    if (merged !== undefined) {
-      this.#rules.onMerged?.(merged, filled);
-      return empty && Object.keys(merged).length === 0 && !(before && now) ? undefined : merged;
-    }
-    if (isUntouched) return before;
+    if (merged === undefined) return isUntouched ? before : this.#changedAgain(versions, path);
+    this.#rules.onMerged?.(merged, filled);
+    // A collection that ends up empty is left out again, unless it was there before and is now.
+    const isOmitted = empty && Object.keys(merged).length === 0 && !(before && now);
+    return isOmitted ? undefined : merged;
+  }
+
+  /**
+   * Settles a field that was changed again and that has no members to merge. That is a conflict,
+   * unless the field is a string whose own fields or lines can be merged.
+   */
+  #changedAgain(versions: Versions<Value>, path: string): Value {
+    const [before] = versions;
     const text = areAll(versions, (one) => typeof one === 'string')
       ? this.#rules.mergeText?.(versions)
       : undefined;
-    for (const inner of text?.conflicts ?? [''])
+    for (const inner of text?.conflicts ?? ['']) {
       this.conflicts.push(inner === '' ? path : `${path}: ${inner}`);
+    }
     return text?.value ?? before;
   }
 
+  /** Returns the empty list or map that stands for a missing field, if the rules give it one. */
   #emptyValue(versions: Versions<Value>, name: string | undefined): Value {
     const { omitted } = this.#rules;
     if (omitted === undefined || name === undefined) return undefined;
-    return versions.some(isPlainList) ? [] : omitted.has(name) ? {} : undefined;
+    if (versions.some(isPlainList)) return [];
+    return omitted.has(name) ? {} : undefined;
   }
 
-  /** Returns undefined if the members cannot be matched. */
+  /**
+   * Merges three maps or three lists member by member. Returns undefined for other values, and for
+   * lists whose items cannot be matched.
+   */
   #collection(versions: Versions<PlainValue>, path: string): PlainObject | List | undefined {
     if (areAll(versions, isPlainObject)) {
       const names = new Set([...Object.keys(versions[2]), ...Object.keys(versions[0])]);
@@ -127,12 +161,19 @@ class Merge {
     return this.#sequence(versions, path);
   }
 
+  /**
+   * Merges lists whose items have ids, such as containers with their names. Returns undefined if
+   * the ids or the order are ambiguous.
+   */
   #keyed(versions: Versions<Map<string, PlainValue>>, path: string): List | undefined {
     const [before, after, now] = mapVersions(versions, (items) => [...items.keys()]);
     const countOf = (id: string): number => versions.filter((items) => items.has(id)).length;
     const hasOwnItem = (ids: readonly string[]): boolean => ids.some((id) => countOf(id) === 1);
-    // It may be one item that was renamed twice.
+    // If each version has an id that the others lack, one item may have been renamed twice. Merging
+    // by ids would then leave two copies of it.
     if ([before, after, now].every(hasOwnItem)) return undefined;
+    // The order of the common items stays as it is now, unless the change reordered them. If they
+    // were reordered once more after that, the two orders cannot be merged.
     const [old, changed, present] = [before, after, now].map((ids) =>
       ids.filter((id) => countOf(id) === 3),
     );
@@ -149,7 +190,10 @@ class Merge {
       .filter((item) => item !== undefined);
   }
 
-  /** Merges items as `diff3` merges lines, except that neighbours are no conflict. */
+  /**
+   * Merges lists without ids as `diff3` merges lines, except that edits of neighbouring items are
+   * no conflict. Returns undefined if the edits cannot be combined.
+   */
   #sequence([before, after, now]: Versions<List>, path: string): List | undefined {
     const [undoing, later] = [hunksOf(after, before), hunksOf(after, now)];
     if (sharesMovedItem(after, undoing, later) || sharesMovedItem(after, later, undoing))
@@ -159,26 +203,32 @@ class Merge {
       const { start, end, items } = hunk;
       if (later.some((other) => isSameHunk(hunk, other))) continue;
       const rival = later.find((other) => other.start < end && start < other.end);
+      // Overlapping edits can be merged only if both replace the same single item.
       if (rival !== undefined && !(isOneForOne(hunk) && isOneForOne(rival))) return undefined;
+      if (!isOneForOne(hunk)) {
+        hunks.add(hunk);
+        continue;
+      }
       if (rival !== undefined) hunks.delete(rival);
       const versions = [items[0], after[start], rival ? rival.items[0] : after[start]] as const;
-      hunks.add(
-        isOneForOne(hunk)
-          ? { start, end, items: [this.value(versions, `${path}[${start}]`) ?? null] }
-          : hunk,
-      );
+      hunks.add({ start, end, items: [this.value(versions, `${path}[${start}]`) ?? null] });
     }
-    const parts: List[] = [];
-    let at = 0;
-    // At one place, what comes back precedes what was added later.
-    for (const { start, end, items } of [...hunks]
-      .reverse()
-      .sort((a, b) => a.start - b.start || a.end - b.end)) {
-      parts.push(after.slice(at, start), items);
-      at = end;
-    }
-    return [...parts.flat(), ...after.slice(at)];
+    // The undoing hunks were added last. Reversed, an item that comes back precedes an item that
+    // was inserted later at the same place.
+    return withHunks(after, [...hunks].reverse());
   }
+}
+
+/** Applies hunks that do not overlap. Those at the same place are applied in the given order. */
+function withHunks(list: List, hunks: readonly Hunk[]): List {
+  const sorted = hunks.toSorted((a, b) => a.start - b.start || a.end - b.end);
+  const parts: List[] = [];
+  let at = 0;
+  for (const { start, end, items } of sorted) {
+    parts.push(list.slice(at, start), items);
+    at = end;
+  }
+  return [...parts.flat(), ...list.slice(at)];
 }
 
 export function areAll<T, U extends T>(
@@ -188,7 +238,10 @@ export function areAll<T, U extends T>(
   return versions.every(is);
 }
 
-/** Returns `main` with the further names of `other`, each after its predecessor there. */
+/**
+ * Returns the names of `main` in their order, with the names that only `other` has inserted after
+ * the name that precedes them there: `[a, c]` and `[a, b]` give `[a, b, c]`.
+ */
 export function interleaved(main: readonly string[], other: readonly string[]): string[] {
   const groups = new Map(main.map((name) => [name, [name]]));
   const first: string[] = [];
@@ -210,12 +263,31 @@ function byKey(list: List, key: string): Map<string, PlainValue> | undefined {
   return items;
 }
 
+/** Returns the edits that turn one list into another. */
 function hunksOf(from: List, to: List): Hunk[] {
   const [old, current] = [from.map(canonicalText), to.map(canonicalText)];
-  const parts = diffArrays(old, current, { maxEditLength: MAX_EDITS });
   const whole = { start: 0, end: from.length, items: to };
-  if (parts === undefined) return [whole];
-  let hunks: Hunk[] = [];
+  const shortest = shortestHunks(old, current, to);
+  if (shortest === undefined) return [whole];
+  const hunks = isChangedInPlace(old, current, shortest) ? [whole] : shortest;
+  // A hunk that keeps the length is split into single items, which can be merged field by field.
+  return hunks.flatMap(({ start, end, items }): Hunk[] => {
+    if (items.length !== end - start) return [{ start, end, items }];
+    return items
+      .map((item, index) => ({ start: start + index, end: start + index + 1, items: [item] }))
+      .filter((one) => !isSameValue(one.items[0], from[one.start]));
+  });
+}
+
+/**
+ * Returns the shortest diff of two lists, or undefined if it has too many edits.
+ * @param old the canonical texts of the first list's items
+ * @param current the canonical texts of the items of `to`
+ */
+function shortestHunks(old: string[], current: string[], to: List): Hunk[] | undefined {
+  const parts = diffArrays(old, current, { maxEditLength: MAX_EDITS });
+  if (parts === undefined) return undefined;
+  const hunks: Hunk[] = [];
   let [at, target] = [0, 0];
   for (const { added, removed, count } of parts) {
     if ((added || removed) && hunks.at(-1)?.end !== at)
@@ -226,19 +298,19 @@ function hunksOf(from: List, to: List): Hunk[] {
     if (!added) at += count;
     if (!removed) target += count;
   }
-  // In a list such as [0, 0, 1], the position tells more than the value.
+  return hunks;
+}
+
+/**
+ * Whether two lists are better compared position by position. With repeated values the shortest
+ * diff is arbitrary: it may read `[0, 0, 1]` to `[0, 1, 1]` as a removal at the front and an
+ * insertion at the end, although only the middle item has changed.
+ */
+function isChangedInPlace(old: string[], current: string[], hunks: readonly Hunk[]): boolean {
   const repeats = [old, current].some((texts) => new Set(texts).size < texts.length);
+  if (!repeats || old.length !== current.length) return false;
   const edits = hunks.reduce((sum, { start, end, items }) => sum + end - start + items.length, 0);
-  const isInPlace =
-    old.length === current.length &&
-    old.filter((text, index) => text !== current[index]).length <= edits;
-  if (repeats && isInPlace) hunks = [whole];
-  return hunks.flatMap(({ start, end, items }): Hunk[] => {
-    if (items.length !== end - start) return [{ start, end, items }];
-    return items
-      .map((item, index) => ({ start: start + index, end: start + index + 1, items: [item] }))
-      .filter((one) => !isSameValue(one.items[0], from[one.start]));
-  });
+  return old.filter((text, index) => text !== current[index]).length <= edits;
 }
 
 function isOneForOne({ start, end, items }: Hunk): boolean {
@@ -249,7 +321,10 @@ function isSameHunk(a: Hunk, b: Hunk): boolean {
   return a.start === b.start && a.end === b.end && isSameValue(a.items, b.items);
 }
 
-/** Whether one side inserts an item that the other inserts elsewhere, or removes. */
+/**
+ * Whether one side inserts an item that the other side inserts elsewhere, or removes. Applying both
+ * would duplicate the item, or bring a removed one back.
+ */
 function sharesMovedItem(base: List, own: readonly Hunk[], others: readonly Hunk[]): boolean {
   const touched = new Set(
     others

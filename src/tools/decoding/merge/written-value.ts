@@ -1,4 +1,13 @@
-import { isAlias, isMap, isScalar, type ParsedNode, parseAllDocuments } from 'yaml';
+import {
+  isAlias,
+  isMap,
+  isScalar,
+  type ParsedNode,
+  parseAllDocuments,
+  type Scalar,
+  type YAMLMap,
+  type YAMLSeq,
+} from 'yaml';
 import {
   isPlainList,
   isPlainObject,
@@ -7,19 +16,26 @@ import {
 } from '../../../base/plain-value.js';
 import { plainScalar } from '../../../base/yaml-scalar.js';
 
+/*
+ * Parses a JSON or YAML text into values that remember where they are written. With these
+ * positions, `merge-text.ts` replaces single fields and leaves the rest of the text as it is.
+ */
+
 /**
- * Begins a scalar that is known by its spelling: a number, a word such as `true`, an alias, or
- * something with a tag. No digit is lost that way. It is a noncharacter of Unicode.
+ * All scalars are kept as strings, so that a number such as `1.10` loses no digit. This first
+ * character marks the strings that stand for something else, and must be written back without
+ * quotes: a number, a word such as `true`, an alias, or a value with a tag. It is a noncharacter of
+ * Unicode, so real texts do not begin with it.
  */
 export const VERBATIM = '\uffff';
 const MAX_DEPTH = 200;
 
 /** A value of a JSON or YAML text, and where it is written. */
 export interface Written {
-  /** All its scalars are strings. */
+  /** The value, with all its scalars as strings; see {@link VERBATIM}. */
   readonly value: PlainValue;
   readonly start: number;
-  /** Before any white space and comment. */
+  /** The offset after the value, before any white space or comment that follows. */
   readonly end: number;
   /** Undefined for a scalar. */
   readonly style: 'block' | 'flow' | undefined;
@@ -29,7 +45,7 @@ export interface Written {
 /** A member of a mapping, or an item of a list. */
 export interface Entry {
   readonly name: string;
-  /** Where its name or its dash is. */
+  /** The offset of the entry's name, or of its dash. */
   readonly start: number;
   readonly node: Written;
 }
@@ -39,7 +55,7 @@ class UnsupportedText extends Error {}
 
 /** Returns the documents of a JSON or YAML text, or undefined if it has no mapping and no list. */
 export function readWritten(text: string): Written[] | undefined {
-  // The library's check for equal names takes quadratic time.
+  // The library's check for repeated names takes quadratic time, so `readMap` checks that instead.
   const documents = parseAllDocuments(text, {
     schema: 'failsafe',
     resolveKnownTags: false,
@@ -70,6 +86,10 @@ export function flowText(value: PlainValue): string {
   return String(value).startsWith(VERBATIM) ? String(value).slice(1) : JSON.stringify(value);
 }
 
+/**
+ * @param anchors the names of the anchors that have been defined so far
+ * @throws UnsupportedText
+ */
 function writtenOf(
   node: ParsedNode | null,
   text: string,
@@ -88,33 +108,9 @@ function writtenOf(
     return scalar(`${VERBATIM}*${node.source}`);
   }
   if (node.anchor !== undefined) anchors.add(node.anchor);
-  if (isScalar(node)) {
-    const value = String(node.value ?? '');
-    if (value.startsWith(VERBATIM)) throw new UnsupportedText();
-    if (node.tag !== undefined) return scalar(`${VERBATIM}!<${node.tag}> ${JSON.stringify(value)}`);
-    const isText =
-      node.type !== 'PLAIN' ||
-      (typeof plainScalar(value) === 'string' && Number.isNaN(Number(value)));
-    return scalar(isText ? value : VERBATIM + (value || 'null'));
-  }
+  if (isScalar(node)) return scalar(scalarText(node));
   const inner = (one: ParsedNode | null) => writtenOf(one, text, anchors, depth - 1);
-  let entries: Entry[];
-  let value: PlainValue;
-  if (isMap(node)) {
-    entries = node.items.map(({ key, value: member }) => {
-      if (!isScalar(key)) throw new UnsupportedText();
-      return { name: String(key.value), start: key.range[0], node: inner(member) };
-    });
-    value = plainObject(entries.map((entry) => [entry.name, entry.node.value]));
-    if (Object.keys(value).length < entries.length) throw new UnsupportedText();
-  } else {
-    const tokens = node.srcToken?.type === 'block-seq' ? node.srcToken.items : [];
-    entries = node.items.map(inner).map((item, index) => {
-      const dash = tokens[index]?.start.find(({ type }) => type === 'seq-item-ind');
-      return { name: '', start: dash?.offset ?? item.start, node: item };
-    });
-    value = entries.map((entry) => entry.node.value);
-  }
+  const { value, entries } = isMap(node) ? readMap(node, inner) : readList(node, inner);
   if (node.flow) return { value, ...place, style: 'flow', entries };
   return {
     value,
@@ -123,4 +119,36 @@ function writtenOf(
     style: 'block',
     entries,
   };
+}
+
+function scalarText(node: Scalar.Parsed): string {
+  const value = String(node.value ?? '');
+  if (value.startsWith(VERBATIM)) throw new UnsupportedText();
+  if (node.tag !== undefined) return `${VERBATIM}!<${node.tag}> ${JSON.stringify(value)}`;
+  const isText =
+    node.type !== 'PLAIN' ||
+    (typeof plainScalar(value) === 'string' && Number.isNaN(Number(value)));
+  return isText ? value : VERBATIM + (value || 'null');
+}
+
+type ReadNode = (node: ParsedNode | null) => Written;
+
+function readMap(node: YAMLMap.Parsed, read: ReadNode): Pick<Written, 'value' | 'entries'> {
+  const entries = node.items.map(({ key, value: member }) => {
+    if (!isScalar(key)) throw new UnsupportedText();
+    return { name: String(key.value), start: key.range[0], node: read(member) };
+  });
+  const value = plainObject(entries.map((entry) => [entry.name, entry.node.value]));
+  const hasRepeatedName = Object.keys(value).length < entries.length;
+  if (hasRepeatedName) throw new UnsupportedText();
+  return { value, entries };
+}
+
+function readList(node: YAMLSeq.Parsed, read: ReadNode): Pick<Written, 'value' | 'entries'> {
+  const tokens = node.srcToken?.type === 'block-seq' ? node.srcToken.items : [];
+  const entries = node.items.map(read).map((item, index) => {
+    const dash = tokens[index]?.start.find(({ type }) => type === 'seq-item-ind');
+    return { name: '', start: dash?.offset ?? item.start, node: item };
+  });
+  return { value: entries.map((entry) => entry.node.value), entries };
 }

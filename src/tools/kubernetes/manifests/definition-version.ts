@@ -10,9 +10,10 @@ import { withMembers } from './edit-object.js';
 const KEEPS_UNKNOWN = 'x-kubernetes-preserve-unknown-fields';
 
 /**
- * Returns a CustomResourceDefinition in version v1. API servers store definitions as v1beta1, which
- * they no longer accept. That version has at its top level what is the same in all versions of the
- * resource.
+ * Converts a stored CustomResourceDefinition to API version v1. API servers store definitions as
+ * v1beta1, but no longer accept that version in a request. In v1beta1, the schema, subresources and
+ * columns that all versions of the resource share are at the top of the spec; v1 repeats them in
+ * each version.
  */
 export function definitionAsV1(definition: PlainObject): PlainObject {
   if (definition.apiVersion !== 'apiextensions.k8s.io/v1beta1') return definition;

@@ -7,7 +7,12 @@ import {
 } from '../../../base/plain-value.js';
 import { valueAt } from '../../decoding/object-fields.js';
 
-/** Returns an object with other members. An undefined member is removed. */
+/*
+ * Helpers that return a changed copy of a decoded Kubernetes object, and leave the original as it
+ * is.
+ */
+
+/** Returns a copy with some members added or replaced. A member given as undefined is removed. */
 export function withMembers(
   object: PlainObject,
   members: Readonly<Record<string, PlainValue | undefined>>,
@@ -18,7 +23,7 @@ export function withMembers(
   );
 }
 
-/** Returns an object in which the object at a path is changed, if there is one. */
+/** Returns a copy in which `edit` has replaced the nested object at a path, if there is one. */
 export function editedAt(
   object: PlainObject,
   [name, ...rest]: readonly string[],

@@ -2,6 +2,12 @@ import type { PlainObject } from '../../../base/plain-value.js';
 import { listAt, objectAt, textAt, valueAt } from '../../decoding/object-fields.js';
 import type { ObjectKey } from '../../decoding/object-key.js';
 
+/*
+ * The rules for which objects `manifests` leaves out. Applying them to another cluster would be
+ * useless or harmful: that cluster makes its own, their owners make them again, or they are
+ * finished Jobs that would run once more. `manifest-writer.ts` applies the rules.
+ */
+
 /** Why a selected object gets no manifest. */
 export type OmissionReason = 'automatic' | 'owned' | 'finished' | 'secret';
 
@@ -107,7 +113,11 @@ export function makerOf(resource: string, object: PlainObject): string | undefin
   );
 }
 
-/** Returns the UIDs that lead back to themselves in a map from each UID to that of its owner. */
+/**
+ * Returns the objects that own themselves, directly or through others. If each were left out in
+ * favour of its owner, none of them would be written.
+ * @param owners maps the UID of each object to that of its owner
+ */
 export function ownerCycles(owners: ReadonlyMap<string, string>): Set<string> {
   const inCycle = new Set<string>();
   const visited = new Set<string>();

@@ -5,17 +5,21 @@ import { fileErrorText } from '../../../base/platform/files/file-error-text.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 
-/** The files are written here first, so that an interrupted run leaves no tree that looks whole. */
+/**
+ * The subdirectory into which the files are written first. They are moved out of it at the end, so
+ * that an interrupted run leaves no tree that looks complete.
+ */
 const STAGING = 'incomplete';
-/** Manifests may hold Secrets. */
+/** Only the owner may read the files, because manifests may hold Secrets. */
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
 export type WriteManifest = (path: readonly string[], text: string) => Promise<void>;
 
 /**
- * Runs `work`, which writes files into a directory that is new or empty. If `work` fails or writes
- * nothing, the directory is left as it was.
+ * Provides the output directory of `manifests`, which must be new or empty, and runs `work` with a
+ * function that writes a file into it. If `work` fails or writes nothing, the directory is left as
+ * it was.
  * @throws ToolError
  */
 export async function withManifestDirectory<T>(
@@ -48,7 +52,7 @@ export async function withManifestDirectory<T>(
   }
 }
 
-/** Returns whether the directory does not exist. */
+/** Refuses a directory that has files in it. Returns true if the directory does not exist yet. */
 async function requireEmpty(directory: string): Promise<boolean> {
   const names = await readdir(directory).catch((error: unknown) => {
     if (isErrno(error, 'ENOENT')) return undefined;

@@ -2,7 +2,9 @@ import { createHash } from 'node:crypto';
 import type { ObjectKey } from '../../decoding/object-key.js';
 
 /*
- * kubectl applies the files of a tree in the order of their names, so the names begin with numbers.
+ * Chooses the file in which `manifests` writes an object, such as
+ * `3-namespaces/shop/2-secrets/db.yaml`. kubectl applies the files of a tree in the order of their
+ * names, so the directories begin with numbers that put each object after those that it needs.
  */
 
 /** The directory of the CustomResourceDefinitions, which must be applied before all else. */
@@ -12,7 +14,10 @@ export const DEFINITIONS_FOLDER = '1-definitions';
 const MAX_NAME = 200;
 const HASH_DIGITS = 16;
 
-/** Cluster-wide resources that would refuse other objects as long as their servers do not run. */
+/**
+ * Resources that are applied last. A webhook whose server does not run yet would make the cluster
+ * refuse the other objects.
+ */
 const ADMISSION_RESOURCES = new Set([
   'apiservices.apiregistration.k8s.io',
   'mutatingadmissionpolicybindings',
@@ -21,7 +26,10 @@ const ADMISSION_RESOURCES = new Set([
   'validatingwebhookconfigurations',
 ]);
 
-/** The order within a namespace. A new quota refuses objects until its usage has been counted. */
+/**
+ * The order within a namespace. Quotas come last, because a new quota refuses objects until its
+ * usage has been counted.
+ */
 const RANKS: ReadonlyMap<string, number> = new Map([
   ['limitranges', 1],
   ['roles', 1],
@@ -51,8 +59,9 @@ export function manifestPath({ resource, namespace, name }: ObjectKey): string[]
 }
 
 /**
- * Writes all bytes but a few as `%XX`, including capitals, which some file systems do not tell from
- * small letters, and a dot at the start. Different names get different results.
+ * Makes a name safe for any file system, such that different names stay different. All bytes other
+ * than small letters, digits and `._-` are written as `%XX`. That includes capitals, which some
+ * file systems do not tell from small letters, and a dot at the start.
  */
 function fileName(name: string): string {
   const escaped = Buffer.from(name)

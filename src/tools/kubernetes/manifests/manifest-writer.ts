@@ -34,16 +34,21 @@ const POD_SPECS = [
   ['spec', 'jobTemplate', 'spec', 'template', 'spec'],
 ];
 
-/** `kubectl apply` copies an object into an annotation, and all annotations may have 256 KiB. */
+/**
+ * The size up to which an object can be applied without `--server-side`. Plain `kubectl apply`
+ * copies the whole object into an annotation, and all annotations together may have 256 KiB.
+ */
 const MAX_CLIENT_SIDE_BYTES = 255 * 1024;
 
 export interface ManifestOptions {
   readonly selector: ObjectSelector;
   readonly decoding: DecodeOptions;
-  /** Returns a key of the state from which the objects come. */
+  /** Reads a key at the same revision from which the objects come. */
   readonly read: (key: Buffer) => Promise<KeyValue | undefined>;
   readonly write: (path: readonly string[], text: string) => Promise<void>;
-  /** Is told what is missing from the manifests although it should be there. */
+  /**
+   * Is called with a message for each object or field that should be in the manifests but is not.
+   */
   readonly onProblem: (line: string) => void;
 }
 
@@ -67,8 +72,9 @@ export interface ManifestSummary {
 }
 
 /**
- * Turns stored objects into manifests. It keeps the UIDs and the keys of the objects in memory, but
- * no object.
+ * Turns stored objects into files for `kubectl apply`. The caller passes each selected object to
+ * {@link add}, and then calls {@link finish}. Only UIDs and keys are kept in memory, so that a
+ * whole cluster can be exported.
  */
 export class ManifestWriter {
   readonly #options: ManifestOptions;
@@ -92,7 +98,11 @@ export class ManifestWriter {
     this.#options = options;
   }
 
-  /** Takes a selected object. What the selection names explicitly is not left out as unwanted. */
+  /**
+   * Writes a selected object, leaves it out, or sets it aside until its owner is known. Objects
+   * that are normally left out are written if the selection asks for them: by kind for transient
+   * ones such as Events, and by kind and name for automatic and finished ones.
+   */
   async add(key: ObjectKey, keyValue: KeyValue): Promise<void> {
     const { selector, decoding } = this.#options;
     const { resource } = key;
@@ -104,38 +114,20 @@ export class ManifestWriter {
     const uid = textAt(object, 'metadata', 'uid') ?? '';
     this.#uids.add(uid);
     const isWanted = kinds.length > 0 && names.length > 0;
-    if (!isWanted && (isAutomatic(key, object) || (await this.#followsService(key)))) {
+    if (!isWanted && (isAutomatic(key, object) || (await this.#isManagedEndpoints(key)))) {
       return this.#leaveOut('automatic', resource);
     }
     if (!isWanted && isFinished(resource, object)) return this.#leaveOut('finished', resource);
     const owner = makerOf(resource, object);
     if (!owner) return this.#write(key, object);
-    // The key may be a part of a large buffer.
+    // The key is copied, because it may be a slice that would keep a large buffer in memory.
     this.#owned.push({ key: Buffer.from(keyValue.key), resource, uid, owner });
   }
 
   /** Writes the objects whose owners are not selected, and the objects that the others need. */
   async finish(): Promise<ManifestSummary> {
-    const { selector } = this.#options;
-    const cycles = ownerCycles(new Map(this.#owned.map(({ uid, owner }) => [uid, owner])));
-    for (const { key, resource, uid, owner } of this.#owned) {
-      if (this.#uids.has(owner) && !cycles.has(uid)) {
-        this.#leaveOut('owned', resource);
-      } else {
-        const found = await this.#read(key);
-        if (found !== undefined) await this.#write(...found);
-      }
-    }
-    for (const path of this.#neededKeys) {
-      const key = Buffer.from(selector.prefix + path);
-      const isSelected = selector.matches(key);
-      const found = isSelected ? undefined : await this.#read(key);
-      const exists = isSelected ? await this.#options.read(key) : found;
-      if (!exists) count(this.#missing, resourceAt(directoryOf(path, '') ?? path));
-      if (found === undefined || isAutomatic(...found)) continue;
-      await this.#write(...found);
-      count(this.#needed, found[0].resource);
-    }
+    await this.#settleOwned();
+    await this.#writeNeeded();
     return {
       written: this.#written,
       needed: this.#needed,
@@ -148,6 +140,42 @@ export class ManifestWriter {
     };
   }
 
+  /** Leaves out the objects that a selected owner makes again, and writes the other owned ones. */
+  async #settleOwned(): Promise<void> {
+    const cycles = ownerCycles(new Map(this.#owned.map(({ uid, owner }) => [uid, owner])));
+    for (const { key, resource, uid, owner } of this.#owned) {
+      if (this.#uids.has(owner) && !cycles.has(uid)) {
+        this.#leaveOut('owned', resource);
+      } else {
+        const found = await this.#read(key);
+        if (found !== undefined) await this.#write(...found);
+      }
+    }
+  }
+
+  /** Writes the unselected objects that the written ones need, and counts the missing ones. */
+  async #writeNeeded(): Promise<void> {
+    const { selector } = this.#options;
+    const countMissing = (path: string): void =>
+      count(this.#missing, resourceAt(directoryOf(path, '') ?? path));
+    // The set grows during the loop, because a needed object may need others.
+    for (const path of this.#neededKeys) {
+      const key = Buffer.from(selector.prefix + path);
+      if (selector.matches(key)) {
+        // If a selected object exists, `add` has dealt with it.
+        if (!(await this.#options.read(key))) countMissing(path);
+        continue;
+      }
+      const found = await this.#read(key);
+      if (found === undefined) {
+        countMissing(path);
+      } else if (!isAutomatic(...found)) {
+        await this.#write(...found);
+        count(this.#needed, found[0].resource);
+      }
+    }
+  }
+
   async #read(bytes: Buffer): Promise<[ObjectKey, PlainObject] | undefined> {
     const key = parseObjectKey(bytes.toString(), this.#options.selector.prefix);
     const keyValue = key && (await this.#options.read(bytes));
@@ -155,7 +183,7 @@ export class ManifestWriter {
     return key && object && [key, object];
   }
 
-  /** Returns an object for its contents only; undefined if it is missing or cannot be read. */
+  /** Reads an object that is only consulted and not written, so its faults are not reported. */
   async #peek(path: string): Promise<PlainObject | undefined> {
     const { selector, read, decoding } = this.#options;
     const found = await read(Buffer.from(selector.prefix + path));
@@ -163,16 +191,18 @@ export class ManifestWriter {
   }
 
   /** Returns whether an object is the Endpoints that Kubernetes keeps for a Service's selector. */
-  async #followsService({ resource, namespace, name }: ObjectKey): Promise<boolean> {
+  async #isManagedEndpoints({ resource, namespace, name }: ObjectKey): Promise<boolean> {
     if (resource !== 'endpoints') return false;
     const service = await this.#peek(`services/specs/${namespace}/${name}`);
     return valueAt(service, 'spec', 'selector') !== undefined;
   }
 
-  /** Returns undefined, and reports why, if a value is no whole object. */
+  /** Decodes an object. If it cannot become a manifest, reports why and returns undefined. */
   #decode(key: ObjectKey, keyValue: KeyValue): PlainObject | undefined {
     const unknown = new Set<string>();
-    // Secrets have been left out by now, and other kinds of that name must not be altered.
+    // Nothing is hidden while decoding, because a custom kind that is also called Secret would get
+    // placeholders in its manifest. Real Secrets are left out by their key or, below, by their
+    // type.
     const options = {
       ...this.#options.decoding,
       showSecrets: true,
@@ -219,7 +249,9 @@ export class ManifestWriter {
     count(this.#written, key.resource);
     for (const needed of neededKeys(key, object)) this.#neededKeys.add(needed);
     this.#hasDefinitions ||= path[0] === DEFINITIONS_FOLDER;
-    // The limit includes the object's own annotations, and Go's JSON escapes these three characters.
+    // Estimate the size of the annotations after `kubectl apply`: the object's own, and a copy of
+    // the object in Go's JSON, which writes each of `<`, `>` and `&` as an escape of six
+    // characters.
     const annotations = plainJson(objectAt(portable, 'metadata', 'annotations'));
     const json = (plainJson(portable) + annotations).replace(/[<>&]/g, '\\u0000');
     this.#needsServerSide ||= Buffer.byteLength(json) > MAX_CLIENT_SIDE_BYTES;
@@ -229,7 +261,10 @@ export class ManifestWriter {
     }
   }
 
-  /** Without the subresource `status`, the status of a custom object is data like any other. */
+  /**
+   * Whether the status of an object belongs in its manifest. That is so for a custom resource whose
+   * definition lacks the subresource `status`: its status is then data like any other field.
+   */
   async #hasOwnStatus(key: ObjectKey, object: PlainObject): Promise<boolean> {
     const definitionKey = definitionKeyOf(key);
     if (definitionKey === undefined) return false;

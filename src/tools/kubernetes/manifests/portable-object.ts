@@ -22,7 +22,7 @@ const JOB_LABELS = ['controller-uid', 'job-name'].flatMap((name) => [
   `batch.kubernetes.io/${name}`,
 ]);
 
-/** What else must change, by resource. Each function gets the object with all its metadata. */
+/** The further edits that some resources need. They run while the object has all its metadata. */
 const EDITS: ReadonlyMap<string, (object: PlainObject) => PlainObject> = new Map([
   [
     'apiservices.apiregistration.k8s.io',
@@ -47,7 +47,8 @@ const EDITS: ReadonlyMap<string, (object: PlainObject) => PlainObject> = new Map
 ]);
 
 /**
- * Returns an object without what its cluster has assigned to it, so that any cluster accepts it.
+ * Returns an object as `manifests` writes it: without what its cluster has assigned to it, such as
+ * its UID, status, node and addresses, so that any cluster accepts it.
  * @param keepsStatus whether `status` is a part of the object that its author writes
  */
 export function portableObject(
@@ -62,7 +63,8 @@ export function portableObject(
   );
   const filled = (name: string) =>
     Object.keys(objectAt(metadata, name)).length > 0 ? metadata[name] : undefined;
-  // An owner has another UID in another cluster, whose garbage collector would delete what it owns.
+  // Owner references are among what is dropped. In another cluster the owner has another UID, so
+  // the garbage collector would delete the object.
   const kept = {
     name: metadata.name,
     namespace: metadata.namespace,
@@ -75,6 +77,10 @@ export function portableObject(
   });
 }
 
+/**
+ * Removes the selector and the labels that the API server has generated from the Job's UID and
+ * name.
+ */
 function portableJob(job: PlainObject): PlainObject {
   if (valueAt(job, 'spec', 'manualSelector') === true) return job;
   const unselected = without(job, ['spec'], ['selector']);
@@ -82,7 +88,10 @@ function portableJob(job: PlainObject): PlainObject {
   return without(unlabelled, ['spec', 'template', 'metadata', 'labels'], JOB_LABELS);
 }
 
-/** Two clusters may now know the same disk, so deleting the claim in one must not destroy it. */
+/**
+ * Keeps a volume reserved for a claim of the same name, and sets its reclaim policy to Retain. Two
+ * clusters may now know the same disk, so deleting the claim in one of them must not erase it.
+ */
 function portableVolume(volume: PlainObject): PlainObject {
   const reserved = without(volume, ['spec', 'claimRef'], ['uid', 'resourceVersion']);
   return editedAt(reserved, ['spec'], (spec) =>
@@ -115,8 +124,9 @@ function portableEndpoints(endpoints: PlainObject): PlainObject {
 }
 
 /**
- * Removes the addresses, and the node ports that the cluster has chosen. `managedFields` lists the
- * ports that a client has chosen; without it all ports stay.
+ * Removes the cluster IPs of a Service, and the node ports that the cluster has assigned. A node
+ * port that a client has asked for stays; `managedFields` shows which those are. If the Service has
+ * no `managedFields`, all node ports stay.
  */
 function portableService(service: PlainObject): PlainObject {
   const managers = listAt(service, 'metadata', 'managedFields');

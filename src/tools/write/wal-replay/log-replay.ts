@@ -4,7 +4,7 @@ import { overlap, type RangeBounds } from '../../../base/range-bounds.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
-import { EtcdError, GrpcCode, isEtcdError } from '../../../protocol/proto/errors.js';
+import { EtcdError, etcdError, GrpcCode, isEtcdError } from '../../../protocol/proto/errors.js';
 import {
   DeleteRangeRequest,
   LeaseGrantRequest,
@@ -17,6 +17,8 @@ import {
   decodeInternalRaftRequest,
   type InternalRequest,
 } from '../../../protocol/proto/hot/internal-request.js';
+import type { LogReader } from '../../logs/log-reader.js';
+import type { LogOutcomes } from '../../replay/outcomes/log-outcomes.js';
 import type { Outcome } from '../../replay/outcomes/outcome.js';
 import { timeOf } from '../../sources/logged-writes.js';
 import {
@@ -43,6 +45,9 @@ const REFUSALS: readonly GrpcCode[] = [
   GrpcCode.FailedPrecondition,
   GrpcCode.OutOfRange,
 ];
+
+/** The refusals that only show that the login is wrong. Others show how the clusters differ. */
+const DENIALS = ['PermissionDenied', 'UserEmpty'] as const;
 
 /** How fast the requests are sent: at the times in the log, at a fixed rate, or at once. */
 export type Pace =
@@ -106,12 +111,42 @@ export class LogReplay {
     this.#options = options;
   }
 
+  /** Whether the other cluster has refused a request because the user may not make it. */
+  get wasDenied(): boolean {
+    return DENIALS.some((name) => this.counts.refused.has(etcdError(name).message));
+  }
+
+  /**
+   * Sends the committed entries of a log from the index `from` on, and waits for all answers.
+   * @param onIndex is told the index of each entry that is reached
+   * @throws the error of a request, if that error makes it pointless to continue
+   */
+  async run(
+    reader: LogReader,
+    outcomes: LogOutcomes,
+    from: number,
+    onIndex: (index: number) => void,
+  ): Promise<void> {
+    const { leftOut } = this.counts;
+    await reader.entries(
+      (entry) => {
+        if (this.#options.signal.aborted) return undefined;
+        onIndex(entry.index);
+        if (!entry.isVerified) return increment(leftOut, 'notVerified');
+        if (!outcomes.isCommitted(entry)) return increment(leftOut, 'notCommitted');
+        return this.#take(entry, outcomes.of(entry));
+      },
+      { from },
+    );
+    await this.#end();
+  }
+
   /**
    * Sends the request of an entry if it writes keys, or grants or revokes a lease, unless it was
    * refused. Await the result before the next call.
    * @throws the error of an earlier request, if that error makes it pointless to continue
    */
-  async take({ type, data }: EntryFields, outcome: Outcome): Promise<void> {
+  async #take({ type, data }: EntryFields, outcome: Outcome): Promise<void> {
     // Type 0 is a normal Raft entry. The other types change the list of members.
     if (type !== 0) {
       increment(this.counts.leftOut, 'memberChange');
@@ -136,13 +171,8 @@ export class LogReplay {
     else await this.#revoke(LeaseRevokeRequest.decode(request.request).ID);
   }
 
-  /** Counts an entry that must not be sent. */
-  leaveOut(reason: 'notCommitted' | 'notVerified'): void {
-    increment(this.counts.leftOut, reason);
-  }
-
   /** Waits for all answers. Leases then expire after their TTL, as if their owners were gone. */
-  async end(): Promise<void> {
+  async #end(): Promise<void> {
     await Promise.all(this.#inFlight.keys());
     for (const { end } of this.#leases.values()) end();
     if (this.#failure !== undefined) throw this.#failure;
