@@ -1,7 +1,7 @@
 import { isSameValue } from '../../base/plain-value.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import { possiblePrefixes } from '../decoding/object-key.js';
-import { type ApiServer, isServable } from '../kubernetes/objects/api-server.js';
+import { type ApiServer, canAskApiServer } from '../kubernetes/objects/api-server.js';
 import {
   type DeletionOptions,
   deletionOrder,
@@ -154,7 +154,7 @@ export class ObjectWrites {
     change: { now: Registry; current: StoredObject; wanted: StoredObject },
   ): Promise<KeyOutcome> {
     const { key } = change.current.keyValue;
-    if (!isServable(change)) return refused(key, NOT_SERVED);
+    if (!canAskApiServer(change)) return refused(key, NOT_SERVED);
     const { isDryRun } = this.#writer.report;
     let revision: number | undefined;
     let refusal = await apiServer.refusalOf(change);
@@ -242,7 +242,7 @@ async function deleteObject(
   if (found === undefined) return writer.record([{ key, result: 'unchanged' }]);
   if (refusal !== undefined) return writer.record([refused(key, `is not deleted: ${refusal}`)]);
   const change = { now, current: object, wanted: undefined };
-  if (apiServer !== undefined && isServable(change) && !writer.report.isDryRun)
+  if (apiServer !== undefined && canAskApiServer(change) && !writer.report.isDryRun)
     return writer.record([await deleteThrough(apiServer, object, now)]);
   // A new status since the plan was made does not stop the deletion, whereas any other change does.
   const isSame = isSameObjectContent(object.keyValue, found.keyValue, now.options);

@@ -16,9 +16,9 @@ import { withStatusOf } from '../kubernetes/objects/object-update.js';
 import { pastObjectsOfRange } from '../kubernetes/objects/past-objects.js';
 import { Registry } from '../kubernetes/objects/registry.js';
 import {
-  isInert,
   isSameObject,
   isSameObjectContent,
+  isSecretOrConfigMap,
   type StoredObject,
 } from '../kubernetes/objects/stored-object.js';
 import { extendTo, partsIn } from '../sources/abilities.js';
@@ -259,7 +259,8 @@ class Comparison {
     const restore = await planRestore(found, { ...state, ...settings });
     if (!overwrites || merges) await this.#requireAsJudged(steps, restore);
     const unvalidated = merged.filter(
-      (object) => merges && !apiServer && restore.writes.has(object) && !isInert(object),
+      (object) =>
+        merges && !apiServer && restore.writes.has(object) && !isSecretOrConfigMap(object),
     );
     return {
       ...restore,

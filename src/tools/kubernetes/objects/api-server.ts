@@ -20,8 +20,8 @@ import type { Registry } from './registry.js';
 import { ServedVersions } from './served-versions.js';
 import {
   contentOf,
-  isInert,
   isSameObjectContent,
+  isSecretOrConfigMap,
   NAMESPACES,
   type StoredObject,
 } from './stored-object.js';
@@ -84,9 +84,9 @@ class Refusal extends Error {
  * value, and an update must keep the UID. A value that is not decrypted has no known UID, and can
  * then only be deleted, and only if it is a Secret or a ConfigMap.
  */
-export function isServable({ current, wanted }: Omit<ObjectChange, 'now'>): boolean {
+export function canAskApiServer({ current, wanted }: Omit<ObjectChange, 'now'>): boolean {
   if (current.fault !== undefined) return false;
-  if (wanted === undefined) return current.uid !== '' || isInert(current);
+  if (wanted === undefined) return current.uid !== '' || isSecretOrConfigMap(current);
   return current.uid !== '' && wanted.uid === current.uid;
 }
 

@@ -1,8 +1,8 @@
 import { ALL_OBJECTS } from '../../decoding/object-selector.js';
 import { hasController, routineOfChange } from '../../decoding/routine-changes.js';
-import { type ApiServer, isServable } from './api-server.js';
+import { type ApiServer, canAskApiServer } from './api-server.js';
 import { addTo } from './object-set.js';
-import { reachOf } from './past-objects.js';
+import { namespaceOfDependents } from './past-objects.js';
 import type { Registry } from './registry.js';
 import {
   CLAIMS,
@@ -10,8 +10,8 @@ import {
   contentOf,
   ENDPOINTS,
   isContainer,
-  isInert,
   isRemade,
+  isSecretOrConfigMap,
   kubectlCommand,
   NODES,
   type StoredObject,
@@ -60,7 +60,7 @@ function needsCleanUp(object: StoredObject): boolean {
   const { directory, hiddenBy, node, hasFinalizers, ports, addresses } = object;
   return (
     hasFinalizers ||
-    (hiddenBy !== undefined && !isInert(object)) ||
+    (hiddenBy !== undefined && !isSecretOrConfigMap(object)) ||
     isContainer(object) ||
     [VOLUMES, NODES].includes(directory) ||
     node !== undefined ||
@@ -127,10 +127,10 @@ class DeletionCheck {
   /** Reads the affected namespaces as they will be after the planned writes. */
   async readNeighbours(): Promise<void> {
     const { now, planned = [] } = this.#options;
-    const reaches = new Set([...this.doomed.values()].map(reachOf));
-    if (reaches.size === 0) return;
+    const namespaces = new Set([...this.doomed.values()].map(namespaceOfDependents));
+    if (namespaces.size === 0) return;
     const written = new Map([...planned].map((object) => [object.path, object]));
-    const selection = { ...ALL_OBJECTS, namespaces: reaches.has('') ? [] : [...reaches] };
+    const selection = { ...ALL_OBJECTS, namespaces: namespaces.has('') ? [] : [...namespaces] };
     for await (const object of now.select(selection, (await now.source.revisions()).current)) {
       if (!written.has(object.path)) this.#note(object);
     }
@@ -151,7 +151,7 @@ class DeletionCheck {
     if (volume)
       return `its deletion may erase the data of ${shownObject(volume)}; to delete it anyway`;
     const change = { now, current: object, wanted: undefined };
-    if (apiServer === undefined || !isServable(change)) {
+    if (apiServer === undefined || !canAskApiServer(change)) {
       return needsCleanUp(object) ? 'Kubernetes must clean up after it' : undefined;
     }
     const refusal = await apiServer.refusalOf(change);

@@ -4,7 +4,7 @@ import { DEFINITIONS_DIRECTORY } from '../../decoding/definitions.js';
 import { ALL_OBJECTS } from '../../decoding/object-selector.js';
 import type { ApiServer } from './api-server.js';
 import { addTo } from './object-set.js';
-import { reachOf } from './past-objects.js';
+import { namespaceOfDependents } from './past-objects.js';
 import type { Registry } from './registry.js';
 import {
   ACCOUNTS,
@@ -226,7 +226,7 @@ export class HarmCheck {
    * gone.
    */
   async #orphansOf(owner: StoredObject, displaced: ReadonlySet<string>): Promise<Dependent[]> {
-    const dependents = await this.#dependentsIn(reachOf(owner));
+    const dependents = await this.#dependentsIn(namespaceOfDependents(owner));
     const orphans = new Map<string, Dependent>();
     const queue = [owner.uid];
     for (const uid of queue) {
@@ -244,21 +244,21 @@ export class HarmCheck {
 
   /**
    * Returns the cluster's objects by the UIDs of their owners.
-   * @param reach a namespace, or '' for the whole cluster
+   * @param scope a namespace, or '' for the whole cluster
    */
-  async #dependentsIn(reach: string): Promise<Map<string, Dependent[]>> {
-    const known = this.#dependents.get(reach);
+  async #dependentsIn(scope: string): Promise<Map<string, Dependent[]>> {
+    const known = this.#dependents.get(scope);
     if (known !== undefined) return known;
     const { now } = this.#state;
     const { current } = await now.source.revisions();
     const found = new Map<string, Dependent[]>();
-    const selection = { ...ALL_OBJECTS, namespaces: reach === '' ? [] : [reach] };
+    const selection = { ...ALL_OBJECTS, namespaces: scope === '' ? [] : [scope] };
     for await (const object of now.select(selection, current)) {
       const { path, directory, resource, namespace, name, uid, owners } = object;
       const dependent = { path, directory, resource, namespace, name, uid, owners };
       for (const owner of owners) addTo(found, owner.uid, dependent);
     }
-    this.#dependents.set(reach, found);
+    this.#dependents.set(scope, found);
     return found;
   }
 }

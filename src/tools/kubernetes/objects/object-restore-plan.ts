@@ -1,6 +1,6 @@
 import { shownText } from '../../../base/shown-key.js';
 import { Allocations } from './allocations.js';
-import { type ApiServer, isServable } from './api-server.js';
+import { type ApiServer, canAskApiServer } from './api-server.js';
 import { EncryptionCheck } from './encryption-check.js';
 import { keepJobsFinished } from './finished-jobs.js';
 import { HarmCheck, retainAdvice } from './harm-check.js';
@@ -398,7 +398,7 @@ class Planner {
       (this.#objects.get(object.holder ?? '') !== undefined &&
         object.holderUid !== current.holderUid);
     const isServed =
-      apiServer !== undefined && !needsEtcd && isServable({ current, wanted: object });
+      apiServer !== undefined && !needsEtcd && canAskApiServer({ current, wanted: object });
     this.#overwrites.set(object, { current, kind: 'update', ...(isServed && { apiServer }) });
     if (apiServer !== undefined && !isServed) {
       this.#warnings.push({

@@ -26,7 +26,7 @@ import { editedAt, withMembers } from '../manifests/edit-object.js';
 import {
   CLAIMS,
   contentOf,
-  isInert,
+  isSecretOrConfigMap,
   JOBS,
   kubectlCommand,
   NAMESPACES,
@@ -139,7 +139,7 @@ export function directUpdate(
   // A present value that no API server can read has no status to keep.
   if (current.fault !== undefined) return wanted.keyValue.value;
   if (wanted.hiddenBy ?? current.hiddenBy) {
-    if (isInert(wanted)) return wanted.keyValue.value;
+    if (isSecretOrConfigMap(wanted)) return wanted.keyValue.value;
     return 'it is not decrypted, so its status cannot be kept; add --encryption-provider-config';
   }
   const [earlier, present] = [contentOf(wanted, options), contentOf(current, options)];
@@ -171,7 +171,7 @@ export function refusalIfImmutable(
   options: DecodeOptions,
   flags?: readonly string[],
 ): string | undefined {
-  if (!isInert(current) || wanted.hiddenBy !== undefined) return undefined;
+  if (!isSecretOrConfigMap(current) || wanted.hiddenBy !== undefined) return undefined;
   const [earlier, present] = [contentOf(wanted, options), contentOf(current, options)];
   if (present.immutable !== true || isSameValue(specOf(earlier), specOf(present))) return undefined;
   return `it is immutable; repeat the command for this object with --overwrite after: ${kubectlCommand('delete', current, flags)}`;

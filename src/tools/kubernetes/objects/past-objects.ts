@@ -281,7 +281,8 @@ class Finder {
 
   async #addDependents(owners: readonly StoredObject[]): Promise<void> {
     const groups = new Map<string, StoredObject[]>();
-    for (const owner of owners) addTo(groups, `${owner.revision} ${reachOf(owner)}`, owner);
+    for (const owner of owners)
+      addTo(groups, `${owner.revision} ${namespaceOfDependents(owner)}`, owner);
     // An object may be found in several states. The earliest state is read last, so its version
     // wins.
     const revisionOf = (group: readonly StoredObject[]) => group[0]?.revision ?? 0;
@@ -297,14 +298,14 @@ class Finder {
 
   /**
    * Returns the paths of all objects that the owners own or contain, directly or through others.
-   * The owners have the same revision and the same {@link reachOf}, so that one listing serves them
+   * The owners have the same revision and the same {@link namespaceOfDependents}, so that one listing serves them
    * all.
    */
   async #dependents(owners: readonly StoredObject[]): Promise<string[]> {
     const [first] = owners;
     if (first === undefined) return [];
-    const reach = reachOf(first);
-    const selection = { ...ALL_OBJECTS, namespaces: reach === '' ? [] : [reach] };
+    const scope = namespaceOfDependents(first);
+    const selection = { ...ALL_OBJECTS, namespaces: scope === '' ? [] : [scope] };
     /**
      * For the UID of an owner, or the path of a namespace or definition, the objects directly below
      * it.
@@ -334,6 +335,6 @@ class Finder {
 }
 
 /** Returns the namespace in which the dependents of an object are, or '' if they can be anywhere. */
-export function reachOf({ directory, namespace, name }: StoredObject): string {
+export function namespaceOfDependents({ directory, namespace, name }: StoredObject): string {
   return directory === NAMESPACES ? name : namespace;
 }

@@ -302,7 +302,7 @@ export function contentOf(
  * Whether the object is a Secret or a ConfigMap. These have no status and no controller of their
  * own, so they can safely be written or deleted even if they are not decrypted.
  */
-export function isInert({ directory }: ObjectKey): boolean {
+export function isSecretOrConfigMap({ directory }: ObjectKey): boolean {
   return directory === 'secrets' || directory === 'configmaps';
 }
 
