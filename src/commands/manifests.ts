@@ -4,6 +4,7 @@ import { badArguments, CommandFailure, ExitCode } from '../cli/exit.js';
 import type { ParsedArguments } from '../cli/frame/args/flag-set.js';
 import { SourceCommand } from '../cli/frame/bases/source-command.js';
 import type { ProgramName, Section } from '../cli/frame/catalog/programs.js';
+import { withNamedObject } from '../cli/kubernetes/named-object.js';
 import {
   OBJECT_FLAGS,
   requireDecided,
@@ -45,7 +46,8 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
     flags,
     positionals,
   }: ParsedArguments<typeof FLAGS>): Promise<void> {
-    const [name, surplus] = positionals;
+    const named = withNamedObject(selectionOf(flags), positionals);
+    const [name, surplus] = named.positionals;
     const names = sourceNames(flags.from, name);
     if (surplus !== undefined) throw badArguments(`two sources are given: ${name} and ${surplus}`);
     const directory = flags.to;
@@ -58,7 +60,7 @@ export default class Manifests extends SourceCommand<typeof FLAGS> {
       flags,
       format,
     });
-    const selection = selectionOf(flags) ?? ALL_OBJECTS;
+    const selection = named.selection ?? ALL_OBJECTS;
     const decoding = await decodeOptions(flags);
     const { writeManifests } = await import('../tools/kubernetes/manifests/write-manifests.js');
     const { manifestJson, manifestText } = await import('../cli/kubernetes/manifest-report.js');
