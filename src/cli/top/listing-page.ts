@@ -153,8 +153,9 @@ export class ListingPage implements Page {
     if (this.#showsPreview())
       return [{ text: this.#context.progress() ?? 'reading...', style: 'dim' }];
     const { length, isComplete } = this.#listing;
+    if (length === 0) return [{ text: 'no keys', style: 'dim' }];
     const place = `${countText(this.#cursor.position + 1)} of ${countText(length)}`;
-    return [{ text: length === 0 ? 'no keys' : isComplete ? place : `${place}+`, style: 'dim' }];
+    return [{ text: isComplete ? place : `${place}+`, style: 'dim' }];
   }
 
   /** Moves to the end of the list and reads the remaining entries until another key is pressed. */

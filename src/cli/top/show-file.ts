@@ -32,7 +32,7 @@ export async function showFile(display: Display, withFile: WithFile): Promise<vo
     const { ListingPage } = await import('./listing-page.js');
     const context = await display.listingContext(app, source, () => progress);
     await display.run(app, [new ListingPage(context, display.prefix)]);
-    // Closing the source may print warnings, which the user should see.
+    // Let stderr through again: if the file lacks some keys, a warning about that is printed next.
     display.options.onFullScreen(false);
   }, onProgress);
 }

@@ -98,7 +98,7 @@ export interface ClientGroup {
   /** The address of the busiest connection. */
   readonly address: string;
   readonly connections: number;
-  /** The fraction of the member's time that they took. */
+  /** The fraction of the member's time that the requests of these connections took. */
   readonly timeShare: number;
   readonly requestsPerSecond: number;
   readonly bytesPerSecond: number;
@@ -154,19 +154,25 @@ export interface PortFacts {
   /** The kind of port that settings or the list of members say is at this address. */
   readonly role: 'peer' | 'client' | 'metrics';
   /**
+   * What happens when the doctor connects:
    * - `unresolved`: the host name has no address
    * - `unreachable`: packets are dropped, or there is no route
-   * - `closed`: connections are refused
-   * - `silent`: they are accepted, but nothing answers
-   * - `open`: they are accepted and then ended, as by a server that wants a client certificate
+   * - `closed`: the connection is refused
+   * - `silent`: the connection is accepted, but nothing answers
+   * - `open`: the connection is accepted and then ended, as by a server that wants a client
+   *   certificate
    * - `foreign`: another program answers
+   * - `etcd`: etcd or etcdkit answers
    */
   readonly state: 'unresolved' | 'unreachable' | 'closed' | 'silent' | 'open' | 'foreign' | 'etcd';
-  /** The TLS alert of an open port, or how another program names itself. */
+  /**
+   * For the state `open`, the TLS alert that ended the connection. For `foreign`, the name that the
+   * program gives itself.
+   */
   readonly detail?: string | undefined;
   /** The process that listens, if it is on this machine and is not known to be etcd. */
   readonly process?: { readonly name: string; readonly id: number } | undefined;
-  /** Undefined if it is not known. */
+  /** Whether the port speaks TLS; undefined if the probe did not show that. */
   readonly isTls?: boolean;
   readonly certificate?: CertificateFacts;
   /**
@@ -210,7 +216,7 @@ interface LimitsFacts {
   readonly file: string;
   /** Why the file is invalid; empty if it is valid. */
   readonly error: string;
-  /** The rules in force, including those that only count. */
+  /** The names of the rules in force, including those that only count requests and refuse none. */
   readonly ruleNames?: readonly string[];
 }
 
@@ -313,9 +319,12 @@ export interface DirectoryFacts {
    * or if this directory is proved to be the right one.
    */
   readonly differences?: readonly string[];
-  /** The last revision in a database of etcd that its log does not confirm. */
+  /**
+   * etcd's database has no checksums, so its rows can be checked only against the log. This is the
+   * last revision that the log does not confirm; 0 if it confirms all.
+   */
   readonly uncheckedRevision?: number;
-  /** Set if there is such a revision: the numbers of confirmed, unchecked and doubtful keys. */
+  /** Set if some revisions are unchecked: the numbers of confirmed, unchecked and doubtful keys. */
   readonly keyCounts?: Readonly<Record<string, number>> | undefined;
   /** The same numbers as lines for the report, with the names of the doubtful keys. */
   readonly keyLines?: readonly string[] | undefined;

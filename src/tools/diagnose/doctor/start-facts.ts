@@ -84,7 +84,7 @@ export interface SettingsFacts {
   /** Undefined if the member runs as root, or its user is unknown. */
   readonly account?: Account | undefined;
   readonly volumes?: readonly Volume[] | undefined;
-  /** Copies of the manifest beside it, which the kubelet reads too. */
+  /** Backup copies of the manifest in the same directory, which the kubelet reads too. */
   readonly copies?: readonly string[];
   /** The settings in force. */
   readonly settings: readonly Setting[];
@@ -93,7 +93,10 @@ export interface SettingsFacts {
   readonly refusals: readonly Refusal[];
   /** False for a copy of another machine's settings, whose files and ports are not examined. */
   readonly isOfThisMachine: boolean;
-  /** Includes the data directory, if its place is known. */
+  /**
+   * The files and directories that the settings name, the data directory among them. Those whose
+   * path on this machine is unknown are left out.
+   */
   readonly files: readonly NamedFile[];
   /** The `path` of this member's data directory in `Facts.directories`. */
   readonly directory?: string | undefined;

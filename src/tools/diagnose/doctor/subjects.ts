@@ -30,7 +30,7 @@ export interface Subject {
   readonly settings?: SettingsFacts | undefined;
   readonly directory: DirectoryFacts | undefined;
   readonly log?: LogFacts | undefined;
-  /** Undefined unless it answers at a client port. */
+  /** The member's server; undefined unless that has told the doctor its status. */
   readonly server: ServerFacts | undefined;
   /** The URLs in the list of members, or else those that its settings advertise. */
   readonly peerUrls: readonly string[];

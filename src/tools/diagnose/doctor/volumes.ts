@@ -18,13 +18,13 @@ export function volumeAt(volumes: readonly Volume[], path: string): Volume | und
     .sort((a, b) => b.mountPath.length - a.mountPath.length)[0];
 }
 
-/** Translates a path in a container. Undefined if no directory of the machine holds it. */
+/** Returns where a path of the container is on the machine; undefined if no `hostPath` holds it. */
 export function pathOnMachine(volumes: readonly Volume[], path: string): string | undefined {
   const { mountPath = '', hostPath } = volumeAt(volumes, path) ?? {};
   return hostPath && posix.join(hostPath, posix.relative(mountPath, posix.resolve('/', path)));
 }
 
-/** Translates a path of the machine. Undefined if the container does not see it. */
+/** Returns where a path of the machine is in the container; undefined if no volume mounts it. */
 export function pathInContainer(volumes: readonly Volume[], path: string): string | undefined {
   const volume = volumes.find(({ hostPath }) => hostPath && isWithin(path, hostPath));
   return volume && posix.join(volume.mountPath, posix.relative(volume.hostPath ?? '', path));

@@ -31,7 +31,9 @@ export interface FoundCluster {
   readonly clusterId: string | undefined;
 }
 
-/** What one running member, at its client or its peer port, takes its cluster to be. */
+/**
+ * The cluster that one running member believes it is in, as it says at its client or its peer port.
+ */
 interface View {
   /** Empty if it is not known. */
   readonly clusterId: string;
@@ -43,8 +45,8 @@ interface View {
 }
 
 /**
- * Chooses the cluster to examine, and connects to all of its members. Servers of other clusters
- * are marked as strangers.
+ * Chooses the cluster to examine, and connects to all of its members. The answers of servers that
+ * belong to another cluster are set aside, in the field `stranger` of their facts.
  */
 export async function findMembers(search: Search): Promise<FoundCluster> {
   const { endpoints, access, formerMembers, survey, omissions } = search;

@@ -170,7 +170,8 @@ function answerOfResponse(response: ProbeResponse, role: PortFacts['role']): Por
     const links = total(samples, 'etcd_network_active_peers') ?? 0;
     return { state: 'etcd', metrics: { memberId, hasLeader, links } };
   }
-  // A proxy answers like this while its server is away, or if it wants a login.
+  // These statuses may come from a proxy in front of etcd, while etcd is down or if the proxy wants
+  // a login. So they do not prove that another program has the port.
   if (status >= 500 || [400, 401, 403, 415].includes(status)) return { state: 'open' };
   const server = headers.server?.toString().slice(0, MAX_BANNER_CHARACTERS);
   return { state: 'foreign', detail: server ?? `HTTP status ${status}` };

@@ -27,8 +27,8 @@ import type { Step, Verdict } from '../verdict.js';
 const DEFAULT_LISTEN_URLS = { peer: 'http://localhost:2380', client: 'http://localhost:2379' };
 
 /**
- * Whether a member of a cluster of several runs, but has no leader or lacks a connection to another
- * running member.
+ * Whether a member of a cluster of several runs, but is not known to have a leader, or lacks a
+ * connection to another running member.
  */
 export function isCutOff(facts: Facts, subject: Subject): boolean {
   const { condition, settings } = subject;

@@ -46,7 +46,10 @@ export function donorsIn(facts: Facts, clusterId: string | undefined): Donors {
   return { state: members.length > 0 && members.every(isDamaged) ? 'none' : 'unknown', members };
 }
 
-/** A member in repair does not tell its id, so it may be known only by its address. */
+/**
+ * Whether a server is this member. A server that is repairing its files does not tell its member
+ * id, so its address is compared then.
+ */
 export function isServerOf({ memberId, endpoint }: ServerFacts, member: MemberFacts): boolean {
   if (memberId !== undefined) return memberId === member.id;
   return member.clientUrls.some((url) => addressOf(url) === addressOf(endpoint));

@@ -121,7 +121,9 @@ function fullDisk({ path, freeBytes }: DirectoryFacts): readonly Verdict[] {
   ];
 }
 
-/** Names the member whose directory it is, for a verdict. */
+/**
+ * Returns the field `members` for a verdict about a directory: the name of the member that owns it.
+ */
 function ownerIn(facts: Facts, directory: DirectoryFacts): Pick<Verdict, 'members'> {
   const owner = subjectsOf(facts).find((each) => each.directory === directory);
   return owner === undefined ? {} : { members: [owner.name] };

@@ -6,7 +6,7 @@
 import type { ClientGroup, ServerFacts } from '../facts.js';
 import type { Step } from '../verdict.js';
 
-/** A proposed rule leaves a client about this fraction of what it takes now. */
+/** The proposed limit is about this fraction of the client's present load. */
 const PROPOSED_SHARE = 1 / 4;
 
 /** The field of a rule that limits each figure, and the lowest value to propose for it. */

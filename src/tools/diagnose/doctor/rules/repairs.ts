@@ -56,7 +56,8 @@ function repair(facts: Facts, server: ServerFacts): Verdict {
   }
   const words = ['etcdkit', 'doctor', endpoint, 'OTHER_ENDPOINT', ...facts.connectionFlags];
   const { servers } = facts;
-  // Members in repair do not list the members, so the cluster may have more than those examined.
+  // A server that is repairing its files does not list the members. So the cluster may have intact
+  // members that the doctor does not know of.
   if (members.length === 0 && servers.length > 1 && servers.every((each) => each.isRepairing)) {
     return {
       ...verdict,

@@ -209,7 +209,8 @@ function foreignAddresses(subject: Subject, facts: Facts): readonly Verdict[] {
       const parts = urlParts(url);
       return parts && isForeign(url) ? urlText({ ...parts, host: own ?? '0.0.0.0' }) : url;
     });
-    // A wildcard cannot share its port with another address.
+    // A server cannot listen at 0.0.0.0 and at another address with the same port, so keep only the
+    // former.
     const kept = own ? corrected : corrected.filter((url) => url.includes('//0.0.0.0:'));
     return setSteps(subject, setting, [...new Set(kept)].join());
   });

@@ -87,7 +87,8 @@ function clusterVersionFor({ directory }: Subject, own: string, facts: Facts): s
   // newer, it exits, even if its brief run has made the other members lower their cluster version.
   const stored = directory?.clusterVersion;
   const refused = stored !== undefined && minorOf(stored) > minorOf(own) ? stored : undefined;
-  // The metric has a sample for each version that the cluster has had. The present one is 1.
+  // The metric has a sample for each version that the cluster has had, and only that of the present
+  // version has the value 1.
   const reported = answering(facts).flatMap(({ metrics }) => {
     const samples = Object.entries(metrics?.last ?? {}).filter(([, value]) => value === 1);
     return labelOf(Object.fromEntries(samples), 'etcd_cluster_version', 'cluster_version') ?? [];

@@ -20,7 +20,7 @@ export interface Variable extends Place {
   readonly value: string | undefined;
 }
 
-/** How a file says that a member's program is started. It may have secrets in it. */
+/** How a member's program is started, according to one file. The values may be secrets. */
 export interface Launch extends Pick<SettingsFacts, 'form' | 'program' | 'image' | 'volumes'> {
   /** The arguments after the name of the program. */
   readonly words: readonly Word[];
