@@ -3,7 +3,7 @@ import { manualPages, readDocument } from './markdown.js';
 
 const MAX_WORDS_OF_ONE = 3000;
 const MAX_WORDS_OF_ALL = 25_000;
-const OTHER_PAGES = ['ARCHITECTURE', 'compatibility', 'contributing', 'performance'];
+const OTHER_PAGES = ['ARCHITECTURE', 'compatibility', 'contributing', 'glossary', 'performance'];
 
 /** Any other page directly in `docs/` counts as a guide. */
 const GUIDES = manualPages().filter(
