@@ -86,55 +86,132 @@ async function copiesIn(
   const { path } = examined;
   const source = { witness: member.files.dataDirectory, origin: 'member' } as const;
   const lastIndex = log && endDoubtOf(member) === undefined ? endOf(log.outline) : NO_END;
+  // The commit that the meta pages name, which is the one that etcd would open.
   const named = examined.verdict?.isSound
     ? await wholeCopy({ fs, path }, examined, { ...source, name: path })
     : undefined;
-  // The log has all that a later commit in the file could have.
-  if (named && log && lastSoundIndex(log.outline, indexOf(named)) >= lastIndex)
-    return { copies: [named], fragments: [] };
+  if (named !== undefined && named.condition !== 'slipped' && log !== undefined) {
+    // The log has all that a later commit in the file could have.
+    if (lastSoundIndex(log.outline, indexOf(named)) >= lastIndex) return only(named);
+  }
 
   const views = await commitViews(fs, path);
-  const commits = await newestFirst([
-    ...(named ? [] : views.named),
-    ...(await views.search(lastIndex)),
-  ]);
-  const damaged: Copy[] = [];
-  let whole = named;
-  for (const { view, index } of commits) {
-    if (named !== undefined && index <= indexOf(named)) break;
-    const commit = await examine(remains, view, receivedIndexOf(basename(path)));
-    if (commit.verdict?.isSound === true) {
-      const copy = await wholeCopy(view, commit, { ...source, name: `a sound commit in ${path}` });
-      // A restore numbers the entries anew, and leaves commits with higher numbers in free pages.
-      if (named === undefined || copy.revision > named.revision) whole = copy;
-      break;
-    }
-    if (named !== undefined) continue;
-    const name = `the sound pages of ${path}`;
-    const [newest] = damaged;
-    damaged.push(
-      newest
-        ? smallBucketsOf(newest, view, commit)
-        : await damagedCopy(view, commit, { ...source, name }),
-    );
+  const found = await newestFirst(await views.search(lastIndex));
+  const isLiveCopy = (found[0]?.index ?? 0) > (positionOf(examined)?.index ?? NO_END);
+  const file = { remains, path, source, isLiveCopy };
+  if (named !== undefined && !(isLiveCopy && mayHaveForeignTree(named, examined, isLiveCopy))) {
+    return only((await laterWholeCommit(file, found, named)) ?? named);
   }
-  const [newest, ...older] = damaged;
-  const sound = whole === undefined ? [] : [whole];
-  if (newest === undefined) return { copies: sound, fragments: [] };
-  const isEndLost = newest.condition === 'end-lost';
-  const gaps = complementOf(newest.covered, isEndLost ? NO_END : newest.revision);
-  const fragments = gaps.length === 0 ? [] : [await freePagesOf(remains, newest, gaps)];
-  const revision = Math.max(newest.revision, fragments[0]?.lastPut ?? 0);
-  return { copies: [{ ...newest, revision }, ...older, ...sound], fragments };
+  const commits = [...(await newestFirst(views.named)), ...found];
+  return damagedCommits(file, commits.sort(byIndexDescending));
 }
 
-async function newestFirst(views: readonly DatabaseView[]) {
-  const commits: { view: DatabaseView; index: number }[] = [];
+function only(copy: Copy): Gathered {
+  return { copies: [copy], fragments: [] };
+}
+
+/** A database file whose commits are searched. */
+interface SearchedFile {
+  readonly remains: Remains;
+  readonly path: string;
+  readonly source: Pick<Copy, 'witness' | 'origin'>;
+  /** Whether it has later commits than its meta pages name, as a copy of a running member does. */
+  readonly isLiveCopy: boolean;
+}
+
+/** One commit in a file, and the last entry that it claims to have. */
+interface Commit {
+  readonly view: DatabaseView;
+  readonly index: number;
+}
+
+/** Examines a commit. `copy` is set if every page can be read, and `isWhole` if it can be trusted. */
+async function readCommit({ remains, path, source, isLiveCopy }: SearchedFile, view: DatabaseView) {
+  const examined = await examine(remains, view, receivedIndexOf(basename(path)));
+  const copy = examined.verdict?.isSound
+    ? await wholeCopy(view, examined, { ...source, name: `a sound commit in ${path}` })
+    : undefined;
+  const isWhole = copy !== undefined && !mayHaveForeignTree(copy, examined, isLiveCopy);
+  return { examined, copy, isWhole };
+}
+
+/**
+ * `cp` reads the pages of a running member at different times, and etcd reuses pages. So the page
+ * to which a commit points for its keys may hold some other part of the keys. That part reads as a
+ * sound tree, in which most keys are silently missing. Only the log can tell: the tree is the
+ * commit's own if the entries up to the commit lead to its last rows.
+ */
+function mayHaveForeignTree(
+  { condition, revision, compacted }: Copy,
+  { agreement }: ExaminedDatabase,
+  isLiveCopy: boolean,
+): boolean {
+  // If the meta pages are lost, only a tree that ends before its own compaction gives itself away.
+  if (condition === 'slipped') return isLiveCopy || revision <= compacted;
+  return isLiveCopy && (agreement?.uncheckedRevision ?? 0) >= revision;
+}
+
+/** Returns the newest commit that is whole, if it is later than the one that the meta pages name. */
+async function laterWholeCommit(
+  file: SearchedFile,
+  commits: readonly Commit[],
+  named: Copy,
+): Promise<Copy | undefined> {
+  for (const { view } of commits.filter(({ index }) => index > indexOf(named))) {
+    const { copy, isWhole } = await readCommit(file, view);
+    if (copy === undefined || !isWhole) continue;
+    // A restore numbers the entries anew, and leaves commits with higher numbers in free pages.
+    return copy.revision > named.revision ? copy : undefined;
+  }
+  return undefined;
+}
+
+/**
+ * Returns what is left of the newest commit, the leases and users of the older ones, and the first
+ * commit that is whole. The rows that the newest one lacks are searched on all pages of the file.
+ */
+async function damagedCommits(file: SearchedFile, commits: readonly Commit[]): Promise<Gathered> {
+  const name = `the sound pages of ${file.path}`;
+  let newest: Copy | undefined;
+  const older: Copy[] = [];
+  for (const { view } of commits) {
+    const { examined, copy, isWhole } = await readCommit(file, view);
+    if (copy !== undefined && isWhole) {
+      older.push(copy);
+      break;
+    }
+    if (newest !== undefined) older.push(smallBucketsOf(newest, view, examined));
+    else if (copy === undefined)
+      newest = await damagedCopy(view, examined, { ...file.source, name });
+    else
+      newest = {
+        ...copy,
+        name,
+        rows: () => [],
+        covered: [],
+        provedAfter: NO_END,
+        condition: 'end-lost',
+      };
+  }
+  if (newest === undefined) return { copies: older, fragments: [] };
+  const isEndLost = newest.condition === 'end-lost';
+  const gaps = complementOf(newest.covered, isEndLost ? NO_END : newest.revision);
+  const fragments = gaps.length === 0 ? [] : [await freePagesOf(file.remains, newest, gaps)];
+  const revision = Math.max(newest.revision, fragments[0]?.lastPut ?? 0);
+  return { copies: [{ ...newest, revision }, ...older], fragments };
+}
+
+function byIndexDescending(a: Commit, b: Commit): number {
+  return b.index - a.index;
+}
+
+async function newestFirst(views: readonly DatabaseView[]): Promise<Commit[]> {
+  const commits: Commit[] = [];
   for (const view of views) {
     const index = positionOf(await glanceAtDatabase(view.fs, view.path))?.index ?? 0;
     commits.push({ view, index });
   }
-  return commits.sort((a, b) => b.index - a.index);
+  return commits.sort(byIndexDescending);
 }
 
 /** An earlier commit shares most pages with the newest one, and its other rows are on free pages. */
