@@ -17,12 +17,16 @@ import {
 import { type Outcome, UNKNOWN } from '../../replay/outcomes/outcome.js';
 import { forEachWrite, keysOf, writeOf } from '../../replay/outcomes/writes.js';
 import type { Replay } from '../../replay/state/replay.js';
+import { ClaimedRevisions } from './shared/claimed-revisions.js';
 import type { Losses } from './shared/losses.js';
 
 /** No key has this revision. */
 const NO_REVISION = -1;
 const IF_FAILED = 'lacks the write of a transaction, if its condition failed';
 const AFTER_LOSS = 'depends on a request that was applied to an incomplete state';
+
+/** An outcome in which `succeeded` may be a guess. */
+type Guessed = Outcome & { readonly isGuess?: boolean };
 
 /**
  * Applies entries to a state that lacks earlier changes, and whose revisions therefore differ from
@@ -38,6 +42,8 @@ export class InexactReplay {
   readonly #losses: Losses;
   /** For each key that was changed here, the highest revision that it is known to have had. */
   readonly #superseded = new Map<KeyText, number>();
+  /** The conditions that the entries before the starting state have used up. */
+  readonly #claimed = new ClaimedRevisions();
 
   constructor(replay: Replay, losses: Losses) {
     this.#replay = replay;
@@ -74,7 +80,10 @@ export class InexactReplay {
         const isOfLease = logged.kind === 'leaseGrant' || logged.kind === 'leaseRevoke';
         const last = isOfLease ? writes.leases.get(logged.request.ID) : undefined;
         if (last?.index === entry.index) this.#replay.apply(entry, logged);
-        this.applyTo(lacking, entry.index, logged, outcomes?.of(entry));
+        const known = outcomes?.of(entry) ?? UNKNOWN;
+        const isBefore = (key: KeyText): boolean =>
+          (lacking.get(key) ?? (writes.of(key).at(-1)?.index ?? 0) + 1) <= entry.index;
+        this.applyTo(lacking, entry.index, logged, this.#withGuess(logged, known, isBefore));
         return this.#replay.backpressure();
       },
       { to },
@@ -86,12 +95,34 @@ export class InexactReplay {
     }
   }
 
+  /**
+   * Adds a guess to the outcome of a conditional write, if the files do not tell which branch it took.
+   * @param isBefore whether the state has a key as it was before this entry, and not a later row
+   */
+  #withGuess(logged: LoggedRequest, known: Outcome, isBefore: (key: KeyText) => boolean): Guessed {
+    if (known.kind === 'refused') return known;
+    if (logged.kind !== 'txn') {
+      this.#claimed.takeWrite(operationOf(logged));
+      return known;
+    }
+    const { compare } = logged.request;
+    const holds = (each: Compare): boolean => {
+      const [key, wanted] = [keyText(each.key), demandedRevision(each) ?? 0];
+      if (!isBefore(key)) return !this.#claimed.isClaimed(key, wanted);
+      return wanted === 0 ? this.#replay.modRevisionOf(key) === 0 : this.#holds(key, wanted);
+    };
+    const canGuess = compare.every((each) => demandedRevision(each) !== undefined);
+    const succeeded = known.succeeded ?? (canGuess ? compare.every(holds) : undefined);
+    if (succeeded === true) this.#claimed.takeSuccess(logged.request);
+    return { ...known, succeeded, isGuess: known.succeeded === undefined };
+  }
+
   /** @param keys the only keys to write, each with the first entry that may write it */
   applyTo(
     keys: ReadonlyMap<KeyText, number>,
     index: number,
     logged: LoggedRequest,
-    { kind, succeeded }: Outcome = UNKNOWN,
+    { kind, succeeded, isGuess }: Guessed = UNKNOWN,
   ): void {
     const isWanted = (key: KeyText) => (keys.get(key) ?? index + 1) <= index;
     const kept = ({ request }: RequestOp): RequestOp[] => {
@@ -118,11 +149,14 @@ export class InexactReplay {
       ? logged.request[succeeded ? 'success' : 'failure']
       : [{ request: operationOf(logged) }];
     const wanted = taken.flatMap(kept);
-    for (const { request } of logged.kind === 'txn' && !isDecided ? logged.request.failure : []) {
-      forEachWrite(request, (write) => {
-        const key = keysOf(write).start;
-        if (isWanted(key)) this.#losses.doubt(key, IF_FAILED);
-      });
+    if (logged.kind === 'txn' && (!isDecided || isGuess)) {
+      const isFailure = succeeded === false;
+      for (const { request } of logged.request[isFailure ? 'success' : 'failure']) {
+        forEachWrite(request, (write) => {
+          const key = keysOf(write).start;
+          if (isWanted(key)) this.#losses.doubt(key, isFailure ? AFTER_LOSS : IF_FAILED);
+        });
+      }
     }
     if (wanted.length > 0)
       this.#write(wanted, kind === 'unknown' ? logged.caller.username : 'root');
@@ -168,12 +202,17 @@ export class InexactReplay {
     const wanted = demandedRevision(compare);
     if (!wanted) return compare;
     const key = keyText(compare.key);
-    const [own, superseded] = [this.#replay.modRevisionOf(key), this.#superseded.get(key)];
-    const holds =
-      (superseded === undefined && wanted === own) ||
-      wanted > Math.max(superseded ?? own, this.#losses.exactRevision);
+    const [own, holds] = [this.#replay.modRevisionOf(key), this.#holds(key, wanted)];
     if (holds) named.set(key, wanted);
     return { ...compare, targetUnion: { $case: 'modRevision', value: holds ? own : NO_REVISION } };
+  }
+
+  /** Guesses whether a key had the mod revision that a condition names. */
+  #holds(key: KeyText, wanted: number): boolean {
+    if (this.#claimed.isClaimed(key, wanted)) return false;
+    const [own, superseded] = [this.#replay.modRevisionOf(key), this.#superseded.get(key)];
+    if (superseded === undefined && wanted === own) return true;
+    return wanted > Math.max(superseded ?? own, this.#losses.exactRevision);
   }
 }
 

@@ -12,6 +12,7 @@ import { isOpaque } from '../outcomes/outcome-pass.js';
 import { factsOf, type StoredFacts } from '../outcomes/stored-facts.js';
 import type { DatabaseView } from '../state/replayed-file.js';
 import { LastWrites, type LoggedWrite } from './last-writes.js';
+import { WriteOrder } from './write-order.js';
 
 /** Maximum number of changes that wait for the change before them to be found. */
 const MAX_AWAITED = 500_000;
@@ -93,6 +94,7 @@ export class OutcomeComparison {
   /** The revisions that unbroken parts of the log have made. `low` holds only if the outcomes fit. */
   readonly #covered: { from: number; low: number; high: number }[] = [];
   readonly #seen = new Set<KeyText>();
+  readonly #order = new WriteOrder();
   /** The first entry from which the log has all up to the database's last. */
   #unbrokenFrom = Number.POSITIVE_INFINITY;
   #lastRevision = 0;
@@ -134,6 +136,7 @@ export class OutcomeComparison {
         // No entry of etcd makes more than one revision.
         [last, span.high] = [index, this.fits ? after.low : revision - (to - index)];
         this.writes.take(index, logged, this.outcomes.of(entry), after);
+        if (!this.fits) this.#order.takeRequest(index, logged);
       },
       { to },
     );
@@ -214,11 +217,17 @@ export class OutcomeComparison {
       this.#omission ??= `it lacks what entry ${omitted.index} did to the key ${shownKey(keyBytes(key))}`;
     }
     const mayBeLost = (write: LoggedWrite): boolean => {
-      const isLater = isFinal(write) || found >= 0 || write.revision.low > revision;
+      const isLater =
+        isFinal(write) ||
+        found >= 0 ||
+        write.revision.low > revision ||
+        (!this.fits && this.#order.isNewer(write.index, revision));
       return write.isMade !== false && isLater && (!this.fits || isInLoss(write));
     };
     const first = later.find((each) => each === omitted || mayBeLost(each));
     if (first !== undefined) this.lacking.set(key, first.index);
+    const maker = stored && all[found];
+    if (maker !== undefined) this.#order.takeRow(maker.index, revision);
   }
 
   #isCovered(revision: number): boolean {
