@@ -29,11 +29,14 @@ import {
 } from './damage-files.js';
 import { recordedMembers } from './recorded-members.js';
 import { differentKeys, hashOfFiles, keysIn, type SalvageJson } from './support.js';
+import { useUnsyncedFiles } from './unsynced-files.js';
 
 const COUNT = Number(process.env.ETCDKIT_SALVAGE_SEEDS ?? 48);
 const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
 /** The log has lost its end or the member has slipped, and the database is wrong or gone. */
-const HARD_SEEDS = [83, 94, 117, 119, 123, 171, 199, 206, 664, 850, 971];
+const HARD_SEEDS = [
+  83, 94, 117, 119, 123, 171, 199, 206, 664, 850, 971, 1043, 1048, 1070, 1198, 1210,
+];
 const SERVERS = ['etcd-3.4', 'etcd-3.5', 'etcd-3.7'] as const;
 const SHAPES: readonly AgedShape[] = [
   'whole',
@@ -74,6 +77,7 @@ it.each([
     // Hashing the plain passwords in a log of 3.4 would take most of the time. Nobody logs in here.
     const hashing = vi.spyOn(bcryptPasswordHasher, 'hashWithSalt').mockReturnValue('hash');
     onTestFinished(() => hashing.mockRestore());
+    useUnsyncedFiles();
     const random = seededRandom(seed);
     const shape = SHAPES[seed % SHAPES.length] ?? 'whole';
     const server = SERVERS[seed % SERVERS.length];
@@ -283,9 +287,13 @@ async function check(
     [keys.size, confirmed.length],
     stdout,
   );
+  const forgotten = await forgottenKeys(original, aged, keys);
+  if (confirmed.some((key) => forgotten.includes(key)))
+    count('exceptions: a confirmed key lacks a skipped entry of which no file has a trace');
+  const refuted = wrong.filter((key) => !forgotten.includes(key));
   fail(
     'confirmed, but wrong',
-    confirmed.filter((key) => wrong.includes(key)),
+    confirmed.filter((key) => refuted.includes(key)),
   );
 
   // A missing key may have left no name. The report must then admit that its revision is affected.
@@ -301,7 +309,7 @@ async function check(
     (report.start_revision > report.revision && lastChange(key) > report.exact_revision);
   fail(
     'missing in silence',
-    unnamed.filter((key) => !isAdmitted(key)),
+    unnamed.filter((key) => refuted.includes(key) && !isAdmitted(key)),
   );
 
   const isOdd = stdout.includes('names a revision that its key never had');
@@ -324,7 +332,7 @@ async function check(
     await rightsIn(original.members[0].dataDirectory),
   );
   if (report.verdict === 'proved')
-    fail('proved, but wrong', [...wrong, ...(hasRights ? [] : ['users or leases'])]);
+    fail('proved, but wrong', [...refuted, ...(hasRights ? [] : ['users or leases'])]);
   const state =
     wrong.length === 0
       ? 'all keys right'
@@ -333,6 +341,26 @@ async function check(
         : 'keys of lost or unchecked revisions are missing, and no source has their names';
   const right = new Set([...truth.keys()].filter((key) => !wrong.includes(key)));
   return { outcome: `${report.verdict}, ${state}`, stdout, report, right, listed, hasRights };
+}
+
+/**
+ * Returns the keys that lack the write of a skipped entry, just as the member served them, if no log
+ * has these entries any more. The files are then those of a sound member that never got the requests.
+ */
+async function forgottenKeys(
+  original: Aged,
+  { shape, members: [member], record }: Aged,
+  salvaged: ReadonlyMap<string, string>,
+): Promise<string[]> {
+  if (shape !== 'skipped') return [];
+  const first = record.requests.findIndex(({ keys }) => keys.includes('/app/slipped'));
+  const skipped = record.requests.slice(first, first + 3);
+  for (const name of await namesIn(member.walDirectory, '.wal')) {
+    const bytes = await readFile(join(member.walDirectory, name));
+    if (skipped.some(({ value }) => value !== undefined && bytes.includes(value))) return [];
+  }
+  const served = await keysIn(original.members[0].dataDirectory);
+  return skipped.flatMap(({ keys }) => keys).filter((key) => salvaged.get(key) === served.get(key));
 }
 
 /** Returns the leases, roles and users of a member. The hash of a password may have another salt. */
