@@ -119,7 +119,11 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
   return undoneBySignals((signal) => salvageMember({ ...options, signal }));
 }
 
-/** Of a backup with stored changes, only the full backup has a known place in a log. */
+/**
+ * Opens the backup as database files, and runs the salvage. If changes were stored after the full
+ * backup, the salvage needs both states, because only the full backup tells which entries of the
+ * log it has.
+ */
 function salvageWithBackup(
   options: SalvageOptions,
   request: SourceRequest,

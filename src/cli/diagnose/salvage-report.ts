@@ -8,9 +8,15 @@ import {
 } from '../../tools/replay/examination/key-grades.js';
 import { printable } from './member-findings.js';
 
+/*
+ * What `etcdkit salvage` checksums: the report for people, with the counts of keys, the damage, the
+ * losses and the next steps, and the same as JSON.
+ */
+
 /** The text names at most this many faults, and as many losses. */
 const MAX_LISTED = 10;
 
+/** What the report needs to know about the command line, besides the result of the salvage. */
 export interface SalvageRun {
   readonly from: string;
   readonly to: string;
@@ -42,7 +48,7 @@ export function salvageText(report: SalvageReport, run: SalvageRun): string {
       : [
           `The revision is raised to ${startRevision} and all history is compacted, so that clients list again. Restart those that cache keys, such as kube-apiserver.`,
         ]),
-    ...oddEntryOf(report),
+    ...mismatchLines(report),
     ...report.notes,
     ...(run.format === 'etcdkit' && program === 'etcd'
       ? ["The result is converted to etcdkit's format, which etcd cannot open."]
@@ -72,7 +78,10 @@ function conclusionOf(report: SalvageReport): string {
   return `${doubtful + lost === 1 ? 'One key' : `${doubtful + lost} keys`} may be wrong.`;
 }
 
-/** Says how sure the users, roles and leases are. A loss of them speaks for itself. */
+/**
+ * Says whether the users, roles and leases are confirmed. If they are lost, the list of losses says
+ * so instead. Lost writes may have changed them too, so after such a loss they count as unchecked.
+ */
 function rightsOf({ confirmers, losses }: SalvageReport): string[] {
   const isSuspect = losses.some(({ id }) => id !== 'keys' && id !== 'v2-store');
   const stateOf = (id: keyof typeof confirmers): string | undefined => {
@@ -99,11 +108,12 @@ function stepLines({ home }: SalvageReport, { format, command, install }: Salvag
   ];
 }
 
-function oddEntryOf({ oddEntry }: SalvageReport): string[] {
-  const text = `Entry ${oddEntry} names a revision that its key never had. Unless its client made that up, the member had skipped or repeated entries, and later conditions had other results.`;
-  return oddEntry === undefined ? [] : [text];
+function mismatchLines({ mismatchEntry }: SalvageReport): string[] {
+  const text = `Entry ${mismatchEntry} names a revision that its key never had. Unless its client made that up, the member had skipped or repeated entries, and later conditions had other results.`;
+  return mismatchEntry === undefined ? [] : [text];
 }
 
+/** Returns a sentence for each part of the result that nothing confirms. */
 function uncheckedOf(report: SalvageReport): string[] {
   const { uncheckedRevision, confirmers } = report;
   const values = `etcd's database has no checksums, so changed bytes in values up to revision ${uncheckedRevision} that no other copy has would not be noticed, nor would entries that it skipped before the log begins.`;
@@ -111,7 +121,7 @@ function uncheckedOf(report: SalvageReport): string[] {
     ...(uncheckedRevision > 0 ? [values] : []),
     ...(confirmers.authentication ? [] : ['Nothing confirms the users and roles.']),
     ...(confirmers.leases ? [] : ['Nothing confirms the leases.']),
-    ...oddEntryOf(report),
+    ...mismatchLines(report),
   ];
 }
 
@@ -120,13 +130,17 @@ function provedOf({ grades: { confirmed, confirmers } }: SalvageReport): string[
   return confirmed > 0 ? [keys] : [];
 }
 
+/**
+ * Warns a user whose member has peers: replacing the member is safer than a salvage, if they are
+ * healthy.
+ */
 function peerLines({ peers, losses }: SalvageReport, { from }: SalvageRun): string[] {
   if (peers.length === 0) return [];
   const endpoints = peers.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const flag = endpoints.length === 0 ? '' : ` --endpoints=${shellWord(endpoints.join())}`;
   const names = peers.map(({ name, id }) => name || id.toString(16)).join(', ');
   const lines = [
-    `This member is in a cluster with ${names}. If other members are healthy, do not use the result: replace this member, and it gets all data from these peers. This prints the commands:`,
+    `This member is in a cluster with ${names}. If other members are healthy, do not use the result: replace this member, and it gets all data from these peers. This checksums the commands:`,
     `  etcdkit doctor ${shellWord(from)}${flag}`,
     'The result is a new cluster of one. Stop all old members before you start it, and let them join it on empty directories.',
     '',
@@ -165,7 +179,7 @@ export function salvageJson(
     faults: report.faults,
     proved: provedOf(report),
     unchecked: uncheckedOf(report),
-    unchecked_keys: sorted([...unchecked.flatMap(({ keys }) => keys), ...report.oddKeys]),
+    unchecked_keys: sorted([...unchecked.flatMap(({ keys }) => keys), ...report.mismatchKeys]),
     doubtful_keys: doubtful.map(withReason),
     lost_keys: lost.map(withReason),
     losses: report.losses,

@@ -8,7 +8,7 @@ import { encodeTombstone, valueBytesOf } from '../../protocol/proto/hot/key-valu
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
 import { SortedRows } from '../../storage/backend/sorted-rows.js';
 import { encodeRevisionKey } from '../../storage/mvcc/revision-key.js';
-import type { Write } from '../replay/outcomes/courses.js';
+import type { Write } from '../replay/outcomes/executions.js';
 import type { LogOutcomes } from '../replay/outcomes/log-outcomes.js';
 import type { Bounds } from '../replay/outcomes/outcome.js';
 import { keysOf, type Put } from '../replay/outcomes/writes.js';

@@ -37,7 +37,7 @@ describe.each([
     [['put /b b', 'put /e e', 'if 0 /a default', 'del /a', 'put /c c', 'compact 7']],
     [['put /b b', 'put /d/2 x', 'if 0 /d/2 y', 'del /d/', 'if 0 /d/2 z', 'compact 8']],
   ])('a sound database agrees: %j', async (requests) => {
-    const sound = { fault: undefined, hasSlipped: false, uncheckedRevision, isUnrelated: false };
+    const sound = { fault: undefined, hasDiverged: false, uncheckedRevision, isUnrelated: false };
     expect(await judge([...OLD, ...requests], { logFrom })).toEqual(sound);
   });
 
@@ -55,15 +55,15 @@ describe.each([
       logFrom,
       skipped: [16],
     });
-    const hasSlipped = logFrom > 1 || !request.startsWith('grant');
-    expect(found).toMatchObject({ fault: expect.any(String), hasSlipped });
+    const hasDiverged = logFrom > 1 || !request.startsWith('grant');
+    expect(found).toMatchObject({ fault: expect.any(String), hasDiverged });
   });
 
   it('a skipped write is found behind a compaction', async () => {
     const requests = [...OLD, 'put /z 1', 'put /c c', 'put /z 2', 'put /z 3', 'compact 7'];
     expect(await judge(requests, { logFrom, skipped: [16] })).toMatchObject({
       fault: expect.any(String),
-      hasSlipped: true,
+      hasDiverged: true,
     });
   });
 
@@ -78,7 +78,7 @@ describe.each([
     await flip(member.database, value);
     expect(await examine(member)).toMatchObject({
       fault: expect.stringContaining(`revision ${revision}`),
-      hasSlipped: false,
+      hasDiverged: false,
     });
   });
 

@@ -147,7 +147,7 @@ it.each<Case>([
   expect(await judge(log, rows, setting)).toMatchObject({
     fault: undefined,
     faults: [],
-    hasSlipped: false,
+    hasDiverged: false,
     lacking: '',
     ...expected,
   });
@@ -232,11 +232,11 @@ it.each<Case>([
     { lacking: 'a1' },
   ],
 ])(
-  'a database with %s is damaged, but has not slipped',
+  'a database with %s is damaged, but has not diverged',
   async (_, log, rows, setting, expected) => {
     expect(await judge(log, rows, setting)).toMatchObject({
       fault: expect.any(String),
-      hasSlipped: false,
+      hasDiverged: false,
       ...expected,
     });
   },
@@ -288,10 +288,10 @@ it.each<Case>([
   ['a creation whose condition held', '3- if 0 a y', '3b=x', { compacted: 2 }, { lacking: 'a1' }],
   ['grants', '2 grant 26, 2 grant 5', '2a=x', {}, { fault: text('entry 1 did to the lease 1a') }],
   ['a revocation', '2 revoke 5', '2a=x', { leases: new Set([5n]) }, {}],
-])('a database that lacks %s has slipped', async (_, log, rows, setting, expected) => {
+])('a database that lacks %s has diverged', async (_, log, rows, setting, expected) => {
   expect(await judge(log, rows, setting)).toMatchObject({
     fault: text('it lacks'),
-    hasSlipped: true,
+    hasDiverged: true,
     ...expected,
   });
 });
@@ -309,7 +309,12 @@ it.each([
   ['1? put a y, _, _', '4a=x 5b=x', ''],
 ])('if the revisions of "%s" do not fit "%s", only values count', async (log, rows, lacking) => {
   const found = await judge(log, rows, { fits: false });
-  expect(found).toMatchObject({ fault: expect.any(String), faults: [], hasSlipped: true, lacking });
+  expect(found).toMatchObject({
+    fault: expect.any(String),
+    faults: [],
+    hasDiverged: true,
+    lacking,
+  });
   expect(found.uncheckedRevision).toBeGreaterThan(1);
 });
 
@@ -333,7 +338,7 @@ it('what is damaged in a database does not decide outcomes', async () => {
     return [kind, revision];
   };
   expect(await outcome({})).toEqual(['applied', 3]);
-  expect(await outcome({ hasSlipped: true })).toEqual(['applied', undefined]);
-  expect(await outcome({ lacksGuards: true })).toEqual(['unknown', undefined]);
+  expect(await outcome({ hasDiverged: true })).toEqual(['applied', undefined]);
+  expect(await outcome({ lacksUsersOrLeases: true })).toEqual(['unknown', undefined]);
   await reader.close();
 });

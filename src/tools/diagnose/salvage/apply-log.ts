@@ -1,7 +1,8 @@
 import { type KeyText, keyBytes } from '../../../base/bytes.js';
 import { shownKey } from '../../../base/shown-key.js';
 import type { Row } from '../../../storage/backend/backend.js';
-import { loggedRequestOf } from '../../replay/outcomes/logged-request.js';
+import type { LogEntry } from '../../logs/log-reader.js';
+import { type LoggedRequest, loggedRequestOf } from '../../replay/outcomes/logged-request.js';
 import { LogContents } from '../../replay/state/log-contents.js';
 import type { Replay } from '../../replay/state/replay.js';
 import {
@@ -17,33 +18,52 @@ import { NamedRevisions } from './shared/named-revisions.js';
 import type { Remains } from './shared/remains.js';
 import type { StartingState } from './starting-state.js';
 
-/** Compacted rows are left to the first start if the entries add less than this share of rows. */
+/*
+ * The fourth step of a salvage (see `salvaged-state.ts`). The merged rows end at some entry of the
+ * log, and this step applies the entries after it. As long as nothing is lost, the server's own
+ * code applies them exactly. From the first loss on, `InexactReplay` applies them as well as it
+ * can.
+ */
+
+/**
+ * A replay records compactions, but removes no rows. Removing them costs another pass over the
+ * database, so that is left to the server's first start unless the entries have made the database
+ * grow by more than this share.
+ */
 const MAX_GROWTH = 0.1;
 
-/** A starting state with all entries that follow it. */
+/** The starting state after all later entries of the log have been applied to it. */
 export interface FinalState {
   readonly view: DatabaseView;
-  /** Has the index of the keys. */
+  /**
+   * The replay that wrote the database. Its store tells which keys exist, and at which revisions.
+   */
   readonly replay: Replay;
   /** The revision of the starting state. */
   readonly startRevision: number;
-  /** The last entry that it has. */
+  /** The index of the last entry that was applied. */
   readonly index: number;
   readonly losses: Losses;
-  /** The first entry that names a revision that its key never had. */
-  readonly oddEntry: number | undefined;
-  /** The keys that depend on such conditions. */
-  readonly oddKeys: ReadonlySet<KeyText>;
+  /**
+   * The first entry whose condition names a revision that its key never had (see `NamedRevisions`).
+   */
+  readonly mismatchEntry: number | undefined;
+  /** The keys whose values depend on conditions with such revisions. */
+  readonly mismatchKeys: ReadonlySet<KeyText>;
 }
 
 interface Attempt {
   readonly start: StartingState;
+  /** Entries that only a `.broken` copy of a log file still has. */
   readonly cut: CutEntries | undefined;
-  /** The first entry whose client had seen other revisions than the log leads to. */
-  readonly slippedAt?: number;
+  /**
+   * Set for a second attempt, if the first one found that the member had skipped or repeated
+   * entries: the first entry whose client had seen other revisions than the log leads to.
+   */
+  readonly divergedAt?: number;
 }
 
-/** Writes a database with a starting state and the rest of the log. */
+/** Writes a new database that has the starting state and the effects of the rest of the log. */
 export async function applyLog(remains: Remains, attempt: Attempt): Promise<FinalState> {
   const { fs, log, onProgress } = remains;
   const { start, cut } = attempt;
@@ -63,7 +83,7 @@ export async function applyLog(remains: Remains, attempt: Attempt): Promise<Fina
       const before = { baseBytes: bytes, compacted, startRevision };
       const inexact = new InexactReplay(replay, losses);
       if (log && comparison && losses.all.length > 0)
-        await inexact.mend(log, comparison, start.index);
+        await inexact.reapplyLacking(log, comparison, start.index);
       const named = new NamedRevisions(replay.store);
       const index = await applyEntries(remains, attempt, { replay, inexact, named, losses });
       if (log && cut) await applyCutEntries(cut, log, inexact, losses);
@@ -71,38 +91,58 @@ export async function applyLog(remains: Remains, attempt: Attempt): Promise<Fina
     },
   );
 
-  const odd = areRevisionsConfirmed(remains, index) ? undefined : named;
-  const oddEntry = odd?.firstOdd?.index;
-  if (oddEntry !== undefined && named.hasSlipped) {
+  const mismatches = areRevisionsConfirmed(remains, index) ? undefined : named;
+  const mismatchEntry = mismatches?.firstMismatch?.index;
+  if (mismatchEntry !== undefined && named.hasDiverged) {
+    // The exact replay has decided conditions otherwise than the member did. Begin again, and guess
+    // the conditions from the first mismatch on.
     await fs.remove(written.path);
-    return applyLog(remains, { ...attempt, slippedAt: oddEntry });
+    return applyLog(remains, { ...attempt, divergedAt: mismatchEntry });
   }
   if (comparison !== undefined) noteOrphans(replay, losses);
 
   const hasGrown = replay.store.compactRevision > compacted && bytes > baseBytes * (1 + MAX_GROWTH);
   const needsCompaction = hasGrown || start.findings.hasCompactedRows;
   const view = needsCompaction ? await compact(remains, written, replay) : written;
-  return { view, replay, startRevision, index, losses, oddEntry, oddKeys: odd?.keys ?? new Set() };
+  return {
+    view,
+    replay,
+    startRevision,
+    index,
+    losses,
+    mismatchEntry,
+    mismatchKeys: mismatches?.keys ?? new Set(),
+  };
 }
 
-/** A database that has only wrong bytes confirms the revisions, and so do other members. */
+/**
+ * Whether something proves that the replay has the revisions that clients saw, so that a condition
+ * with an impossible revision must have been made up by its client. In a cluster of several
+ * members, the log is the truth. A single member's database is proof if it has all entries up to
+ * `index` and has not diverged from them, even if some of its bytes are wrong.
+ */
 function areRevisionsConfirmed({ cluster, members }: Remains, index: number): boolean {
   const { agreement, position } = members[0]?.database ?? {};
   return (
     cluster.length > 1 ||
-    (agreement?.hasSlipped === false && (position?.appliedIndex ?? 0) >= index)
+    (agreement?.hasDiverged === false && (position?.appliedIndex ?? 0) >= index)
   );
 }
 
+/** Reports the keys whose lease is lost, unless a later entry has written them again. */
 function noteOrphans(replay: Replay, losses: Losses): void {
   const reason = 'has lost its lease, and never expires';
   for (const [key, { revision }] of replay.orphans) {
     if (replay.modRevisionOf(key) !== revision) continue;
     losses.add('leases', `the key ${shownKey(keyBytes(key))} ${reason}`);
-    losses.doubt(key, reason);
+    losses.markDoubtful(key, reason);
   }
 }
 
+/**
+ * Copies a database without the rows that its compactions have made obsolete, and removes the old
+ * file.
+ */
 async function compact(
   remains: Remains,
   base: DatabaseView,
@@ -125,13 +165,25 @@ interface Appliers {
   readonly losses: Losses;
 }
 
-/** Applies the entries after a start, goes on behind missing ones, and returns the last index. */
+/**
+ * Applies the entries that follow the starting state, and continues behind missing ones.
+ * @returns the index of the last entry that was applied
+ */
 async function applyEntries(
   { log, members, cluster, signal }: Remains,
-  { start, slippedAt }: Attempt,
+  { start, divergedAt }: Attempt,
   { replay, inexact, named, losses }: Appliers,
 ): Promise<number> {
   const lose = (text: string) => losses.addChanges('entries', text, replay.store.currentRevision);
+  // Only some patch releases of etcd permit the request, and the log does not name its release.
+  const applyAsMostReleases = (entry: LogEntry, logged: LoggedRequest): void => {
+    // Nearly all releases of 3.4 accept such a request.
+    const isAccepted = replay.version.startsWith('3.4.');
+    lose(
+      `entry ${entry.index} is a request that only some patch releases of etcd permit; it is ${isAccepted ? 'applied' : 'left out'}`,
+    );
+    inexact.apply(entry, logged, isAccepted ? 'root' : undefined);
+  };
   const commitsAll = meetsEveryMajority(
     members.length > 1 ? members.filter(hasItsEnd) : members,
     cluster,
@@ -140,36 +192,22 @@ async function applyEntries(
   await log?.entries(
     (entry) => {
       signal?.throwIfAborted();
-      const { index, status } = entry;
+      const { index } = entry;
       // A later leader has replaced an entry whose term is below that of the database.
       if (entry.term < start.term) return undefined;
       const logged = loggedRequestOf(entry);
       if (index > last + 1) lose(gapText(last + 1, index - 1));
       last = index;
-      if (
-        !losses.hasLostChanges &&
-        (status === 'doubtful' || (status === 'pending' && !commitsAll))
-      ) {
-        lose(`entries from ${index} on were applied, although they may not have been committed`);
-      }
-      if (!losses.hasLostChanges && (losses.has('leases') || losses.has('authentication'))) {
-        lose(`entries from ${index} on were applied without the right users or leases`);
-      }
-      if (index === slippedAt) {
+      const uncertainty = losses.hasLostChanges ? undefined : whyInexact(entry, commitsAll, losses);
+      if (uncertainty !== undefined) lose(uncertainty);
+      if (index === divergedAt) {
         const text = `from entry ${index} on, clients name revisions that the log does not lead to, so the member had skipped or repeated entries`;
         losses.addChanges('entries', text, 0);
       }
       if (!losses.hasLostChanges) named.take(index, logged);
       if (logged.kind === 'unreadable') lose(gapText(index, index));
       else if (losses.hasLostChanges) inexact.apply(entry, logged);
-      else if (!replay.apply(entry, logged)) {
-        // Nearly all releases of 3.4 accept it.
-        const isAccepted = replay.version.startsWith('3.4.');
-        lose(
-          `entry ${index} is a request that only some patch releases of etcd permit; it is ${isAccepted ? 'applied' : 'left out'}`,
-        );
-        inexact.apply(entry, logged, isAccepted ? 'root' : undefined);
-      }
+      else if (!replay.apply(entry, logged)) applyAsMostReleases(entry, logged);
       return replay.backpressure();
     },
     { from: start.index + 1 },
@@ -177,6 +215,22 @@ async function applyEntries(
   const end = log?.outline.lastIndex ?? 0;
   if (end > last) lose(gapText(last + 1, end));
   return last;
+}
+
+/**
+ * Says why the result is no longer exact once an entry is applied; undefined if it still is.
+ * @param commitsAll whether the given members are enough to commit every entry that they have
+ */
+function whyInexact(
+  { index, status }: LogEntry,
+  commitsAll: boolean,
+  losses: Losses,
+): string | undefined {
+  if (status === 'doubtful' || (status === 'pending' && !commitsAll))
+    return `entries from ${index} on were applied, although they may not have been committed`;
+  if (losses.has('leases') || losses.has('authentication'))
+    return `entries from ${index} on were applied without the right users or leases`;
+  return undefined;
 }
 
 function gapText(from: number, to: number): string {

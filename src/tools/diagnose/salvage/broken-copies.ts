@@ -15,14 +15,28 @@ import { forEachWrite, keysOf } from '../../replay/outcomes/writes.js';
 import type { InexactReplay } from './inexact-replay.js';
 import type { Losses } from './shared/losses.js';
 
-/** Entries that a start has cut off a log at some damage, although they had been committed. */
+/*
+ * If etcd finds damage in the last file of its log, its start cuts the file off there, and keeps
+ * the old file as `NAME.wal.broken`. That is harmless after a torn write. But if the damage was in
+ * the middle of the file, committed entries were cut off too, and the member ran on without them. A
+ * salvage finds such entries here, and writes again what they had written.
+ */
+
+/**
+ * Committed entries that a server's start has cut off its log, and that only `.broken` files have.
+ */
 export interface CutEntries {
   readonly log: EntryLog;
+  /** The index of the first entry that was cut off. */
   readonly from: number;
   readonly paths: readonly string[];
 }
 
-/** Reads the `.broken` copies that starts have kept. Those that add nothing go into `faults`. */
+/**
+ * Reads the `.broken` files of all members. Returns undefined if none has lost entries.
+ * @param live the log that the members have now
+ * @param faults gets a sentence for each `.broken` file that has nothing to add
+ */
 export async function findCutEntries(
   fs: Fs,
   members: readonly OpenMember[],
@@ -56,7 +70,10 @@ export async function findCutEntries(
   );
 }
 
-/** Whether the server would find lost entries in the log as it was when the copy was made. */
+/**
+ * Whether the damage in a `.broken` file is more than a torn write. The server's own rules decide
+ * that, on a view of the log's directory in which the `.broken` file is the last file again.
+ */
 async function isRefused(fs: Fs, directory: string, copy: string): Promise<boolean> {
   const name = basename(copy, '.broken');
   const names = (await fs.readDirectory(directory)).filter((each) => each < name);
@@ -69,7 +86,11 @@ async function isRefused(fs: Fs, directory: string, copy: string): Promise<boole
   return (await startOfLog(view, directory)) instanceof Error;
 }
 
-/** Applies cut entries to the keys that the log has not written since. */
+/**
+ * Applies the entries that were cut off, but only to single keys that the live log has not written
+ * since, because its writes are newer. If the live log has a gap, nothing tells which keys these
+ * are, and the entries are only reported.
+ */
 export async function applyCutEntries(
   { log, from, paths }: CutEntries,
   live: EntryLog,

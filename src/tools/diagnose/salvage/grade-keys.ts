@@ -10,23 +10,33 @@ import {
 import type { FinalState } from './apply-log.js';
 import type { StartingState } from './starting-state.js';
 
+/*
+ * The last step of a salvage: decides for each key of the result whether it is confirmed, unchecked
+ * or doubtful, and which keys are lost. `key-grades.ts` defines these grades.
+ */
+
 const KEYS_PER_CHUNK = 10_000;
 const MAY_BE_STALE = 'a write that is lost may have changed them';
-const ODD_CONDITION = 'they depend on a condition that names a revision that its key never had';
+const IMPOSSIBLE_CONDITION =
+  'they depend on a condition that names a revision that its key never had';
+/** What can confirm a key, in the order in which the report names them. */
 const CONFIRMERS = ['checksums', 'the log', 'the backup', 'another member'];
 
 /** Grades each key of the result by its last row, and by the losses that may have followed it. */
 export function gradeKeys(start: StartingState, final: FinalState): KeyGrades {
   const { findings, uncheckedRevision } = start;
-  const { replay, losses, oddKeys } = final;
-  const doubts = new Map(losses.doubts);
-  for (const [key, { revision, reason }] of findings.doubts) {
+  const { replay, losses, mismatchKeys } = final;
+  const doubtfulKeys = new Map(losses.doubtfulKeys);
+  // A row that the merge found doubtful no longer matters if a later entry has written its key, or
+  // if the log has confirmed the row after all.
+  for (const [key, { revision, reason }] of findings.doubtfulKeys) {
     const atStart = replay.store.reader.lookUp(key, final.startRevision)?.main ?? 0;
     const isUnchanged = replay.modRevisionOf(key) === atStart;
-    if (isUnchanged && !isInLog(start, revision)) doubts.set(key, reason);
+    if (isUnchanged && !isInLog(start, revision)) doubtfulKeys.set(key, reason);
   }
+  // Returns why a key that is not doubtful is unchecked, or undefined if it is confirmed.
   const reasonOf = ({ key, main }: IndexEntry): string | undefined => {
-    if (oddKeys.has(key)) return ODD_CONDITION;
+    if (mismatchKeys.has(key)) return IMPOSSIBLE_CONDITION;
     if (main <= uncheckedRevision && findings.unchecked.has(key)) return NO_SECOND_COPY;
     return main <= losses.staleRevision ? MAY_BE_STALE : undefined;
   };
@@ -34,7 +44,7 @@ export function gradeKeys(start: StartingState, final: FinalState): KeyGrades {
   let confirmed = 0;
   let hasLoggedKeys = false;
   for (const entry of keysOf(replay.store)) {
-    if (doubts.has(entry.key)) continue;
+    if (doubtfulKeys.has(entry.key)) continue;
     const reason = reasonOf(entry);
     if (reason === undefined) {
       confirmed += 1;
@@ -42,7 +52,7 @@ export function gradeKeys(start: StartingState, final: FinalState): KeyGrades {
     } else if (unchecked.has(reason)) unchecked.get(reason)?.push(entry.key);
     else unchecked.set(reason, [entry.key]);
   }
-  const named = [...doubts].map(([key, reason]) => ({ key, reason })).sort(byKey);
+  const named = [...doubtfulKeys].map(([key, reason]) => ({ key, reason })).sort(byKey);
   const exists = ({ key }: NamedKey): boolean => replay.modRevisionOf(key) > 0;
   return {
     confirmed,
@@ -61,7 +71,7 @@ function isInLog({ comparison }: StartingState, revision: number): boolean {
 }
 
 function* keysOf({ reader, currentRevision }: MvccStore): Generator<IndexEntry> {
-  // A restore that bumps the revision leaves a row without a key.
+  // Begin behind the empty key. A restore with `--bump-revision` leaves a row with that key.
   let next: KeyText | undefined = '\0';
   while (next !== undefined) {
     const chunk = reader.selectChunk(next, FROM_KEY, currentRevision, 0, KEYS_PER_CHUNK);

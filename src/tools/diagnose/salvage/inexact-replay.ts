@@ -20,7 +20,7 @@ import type { Replay } from '../../replay/state/replay.js';
 import { ClaimedRevisions } from './shared/claimed-revisions.js';
 import type { Losses } from './shared/losses.js';
 
-/** No key has this revision. */
+/** A mod revision that no key has. A condition that demands it fails. */
 const NO_REVISION = -1;
 const IF_FAILED = 'lacks the write of a transaction, if its condition failed';
 const AFTER_LOSS = 'depends on a request that was applied to an incomplete state';
@@ -29,13 +29,15 @@ const AFTER_LOSS = 'depends on a request that was applied to an incomplete state
 type Guessed = Outcome & { readonly isGuess?: boolean };
 
 /**
- * Applies entries to a state that lacks earlier changes, and whose revisions therefore differ from
- * those that clients saw. Every key that it may write becomes doubtful.
+ * Applies entries to a state that lacks earlier changes. Its revisions therefore differ from those
+ * that clients saw, and every key that an entry may write is reported as doubtful.
  *
- * Kubernetes makes every update depend on the key's revision, so plain replay would refuse all that
- * follow the loss. But the successful updates of a key name ever higher revisions, and one that
- * failed names a revision that an earlier update has named. So an update is taken to have succeeded
- * if it names a higher revision than any before it.
+ * Kubernetes writes "if the key still has revision 52, then update it". After a loss no key has the
+ * revision that its client names, so a plain replay would refuse all later updates. Instead, this
+ * class uses a rule of thumb. The successful updates of a key name ever higher revisions, while an
+ * update that failed names a revision that an earlier update has named too. So an update is taken
+ * to have succeeded if it names a higher revision than any before it: of three updates that name
+ * 52, 52 and 60, the first and the third are applied.
  */
 export class InexactReplay {
   readonly #replay: Replay;
@@ -49,15 +51,19 @@ export class InexactReplay {
     this.#replay = replay;
     this.#losses = losses;
     replay.store.setChangeListener(({ events }) => {
-      if (losses.hasLostChanges) for (const { key } of events) losses.doubt(key, AFTER_LOSS);
+      if (losses.hasLostChanges) for (const { key } of events) losses.markDoubtful(key, AFTER_LOSS);
     });
   }
 
-  /** @param user in place of the one who sent the request */
+  /**
+   * Applies an entry that follows the starting state.
+   * @param user whose permissions count, in place of those of the request's sender
+   */
   apply(entry: EntryFields, logged: LoggedRequest, user?: string): void {
     const request = operationOf(logged);
     if (request && 'caller' in logged) this.#write([{ request }], user ?? logged.caller.username);
-    // The revision of a compaction means nothing here, and all history is dropped in the end.
+    // A compaction is skipped: its revision is one of the old numbering, and the result of a
+    // salvage with losses has all its history compacted anyway.
     else if (logged.kind !== 'compaction') this.#replay.apply(entry, this.#sentBy(user, logged));
   }
 
@@ -66,8 +72,12 @@ export class InexactReplay {
     return { ...logged, caller: { username, authRevision: this.#replay.auth.revision } };
   }
 
-  /** Applies entries up to `to` again, but only to the leases and keys that may lack them. */
-  async mend(
+  /**
+   * Repairs a database that claims to have the entries up to `to`, but has lost rows or skipped
+   * entries. These entries are applied again, but only to the keys that may lack their writes, and
+   * of each lease only the last grant or revocation.
+   */
+  async reapplyLacking(
     log: EntryLog,
     { lacking, outcomes, writes }: OutcomeComparison,
     to: number,
@@ -88,6 +98,7 @@ export class InexactReplay {
       },
       { to },
     );
+    // A key whose lease the log has revoked was deleted with that lease.
     for (const [key, { lease, revision }] of orphans) {
       const isRevoked = writes.leases.has(lease) && !store.hasLease(lease);
       if (isRevoked && this.#replay.modRevisionOf(key) === revision)
@@ -117,7 +128,10 @@ export class InexactReplay {
     return { ...known, succeeded, isGuess: known.succeeded === undefined };
   }
 
-  /** @param keys the only keys to write, each with the first entry that may write it */
+  /**
+   * Applies only those writes of a request that concern some keys.
+   * @param keys the keys to write, each with the index of the first entry that may write it
+   */
   applyTo(
     keys: ReadonlyMap<KeyText, number>,
     index: number,
@@ -127,7 +141,8 @@ export class InexactReplay {
     const isWanted = (key: KeyText) => (keys.get(key) ?? index + 1) <= index;
     const kept = ({ request }: RequestOp): RequestOp[] => {
       if (request?.$case === 'requestTxn') {
-        // Conditions fail now that held then, so their failure must write nothing.
+        // Nothing tells which branch this transaction took. Its condition may fail on the present
+        // state although it held at the time, so a failure must write nothing.
         const value = {
           ...request.value,
           success: request.value.success.flatMap(kept),
@@ -154,7 +169,7 @@ export class InexactReplay {
       for (const { request } of logged.request[isFailure ? 'success' : 'failure']) {
         forEachWrite(request, (write) => {
           const key = keysOf(write).start;
-          if (isWanted(key)) this.#losses.doubt(key, isFailure ? AFTER_LOSS : IF_FAILED);
+          if (isWanted(key)) this.#losses.markDoubtful(key, isFailure ? AFTER_LOSS : IF_FAILED);
         });
       }
     }
@@ -162,6 +177,7 @@ export class InexactReplay {
       this.#write(wanted, kind === 'unknown' ? logged.caller.username : 'root');
   }
 
+  /** Applies operations as one transaction, and marks the keys that they name as doubtful. */
   #write(operations: RequestOp[], user: string): void {
     const before = new Map<KeyText, number>();
     for (const { request } of operations) {
@@ -176,7 +192,7 @@ export class InexactReplay {
       user,
     );
     for (const [key, revision] of before) {
-      this.#losses.doubt(key, AFTER_LOSS);
+      this.#losses.markDoubtful(key, AFTER_LOSS);
       if (this.#replay.modRevisionOf(key) === revision) continue;
       this.#superseded.set(
         key,
@@ -185,7 +201,11 @@ export class InexactReplay {
     }
   }
 
-  /** @param named gets the revision of each condition that is taken to have held */
+  /**
+   * Returns a transaction whose conditions on mod revisions are replaced by ones that hold or fail
+   * on this state as the rule of thumb says.
+   * @param named gets the revision of each condition that is taken to have held
+   */
   #translated({ compare, success, failure }: TxnRequest, named: Map<KeyText, number>): TxnRequest {
     const inner = (op: RequestOp): RequestOp =>
       op.request?.$case === 'requestTxn'

@@ -34,7 +34,16 @@ import type { GivenBackup } from './copies/backup-copies.js';
 import { type SalvagedState, salvageState } from './salvaged-state.js';
 import type { Loss } from './shared/losses.js';
 
-/** A restore takes a directory for empty although it has one with this ending. */
+/*
+ * The operation behind `etcdkit salvage`. It checks the paths, opens the members' files, lets
+ * `salvaged-state.ts` build the best database that they support in a scratch directory, and
+ * restores that database as a new cluster of one member, or as a snapshot.
+ */
+
+/**
+ * The ending of the scratch directory. That directory may be inside the target, which must be empty
+ * for a restore, and a restore overlooks names that end with `.restore.tmp`.
+ */
 const SCRATCH_SUFFIX = '.salvage.restore.tmp';
 /** The member of a result, if the files do not tell who wrote them. These are etcd's defaults. */
 const DEFAULT_MEMBER = { name: 'default', peerUrls: ['http://localhost:2380'], clientUrls: [] };
@@ -69,7 +78,10 @@ export interface SalvageReport
   readonly member: Pick<Member, 'name' | 'peerUrls' | 'clientUrls'>;
   /** What the user must check about the member and the revision. */
   readonly notes: readonly string[];
-  /** The directory of that member, and its surroundings; undefined if it is not among the sources. */
+  /**
+   * The old data directory of `member`, and what is needed to put the result in its place.
+   * Undefined if that directory was not among the given ones.
+   */
   readonly home: (MemberPlace & DirectoryPlace) | undefined;
   /** The other members of the old cluster; all of them if the files do not tell which one this is. */
   readonly peers: readonly Member[];
@@ -124,7 +136,10 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
           onProgress,
         };
         const state = await salvageState(remains, backup, options.to);
-        // No entry makes more than one revision, but a restore may have raised it by any number.
+        // If writes are lost, the result must start above every revision that a client has seen. An
+        // entry makes at most one revision, so the number of entries bounds the lost ones. But an
+        // earlier restore may have raised the revision by any number, which only the revisions that
+        // clients name in the log can show.
         const named = Math.max((await LogContents.of(log)).namedRevision - state.revision, 0);
         const missed = named + Math.max(...members.map(lastIndexOf));
         const mayBeRaised = !log?.outline.beginsEmpty && named === 0 && !state.isRevisionKnown;
@@ -157,7 +172,10 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
   }
 }
 
-/** A `.snap` file that no start needs has brought nobody here. */
+/**
+ * Returns the damage that the examination of the members has found. A damaged `.snap` file that no
+ * start needs is left out, because it is not why the user runs a salvage.
+ */
 function faultsOf(members: readonly OpenMember[]): string[] {
   return members.flatMap(({ findings, files }) =>
     findings
@@ -177,6 +195,7 @@ function estimateNotes([first, ...others]: readonly KeyText[]): string[] {
   ];
 }
 
+/** Refuses directories of different clusters, and two directories of the same member. */
 async function requireOneHistory(members: readonly OpenMember[]): Promise<void> {
   const mismatch = await mismatchOf(members);
   if (mismatch !== undefined) throw new ToolError('invalid-argument', mismatch);
@@ -220,7 +239,10 @@ async function requireUsablePaths(
   else if ((await fs.stat(to)) !== undefined) throw new ToolError('failed', `${to} exists`);
 }
 
-/** Makes a directory on the disk of the result. An empty target may be a mounted volume. */
+/**
+ * Makes a scratch directory on the same disk as the result, and locks it against a second salvage.
+ * If the target exists, it may be a mounted volume, so the scratch directory goes inside it.
+ */
 async function scratchDirectory({ fs, to }: SalvageOptions, cleanups: CleanupStack) {
   const exists = (await fs.stat(to)) !== undefined;
   const root = exists ? join(to, SCRATCH_SUFFIX) : `${join(to, '.')}${SCRATCH_SUFFIX}`;
@@ -238,8 +260,12 @@ async function scratchDirectory({ fs, to }: SalvageOptions, cleanups: CleanupSta
 }
 
 /**
- * Chooses the only member of the result. One that was alone keeps its ids. Any other gets new ones,
- * so that members of the old cluster do not take it for their peer.
+ * Chooses the name, peer URLs and ids of the only member of the result. A member that was alone in
+ * its cluster keeps its ids. Any other gets new ones, so that members of the old cluster do not
+ * take it for their peer.
+ * @param sources the members whose directories were given
+ * @param members all members of the old cluster
+ * @param wanted the name that the user has asked for
  */
 function identityOf(
   sources: readonly OpenMember[],
@@ -276,6 +302,7 @@ function identityOf(
   return { member, own, program, cluster, peers, notes: self === undefined ? [note] : [] };
 }
 
+/** Restores the salvaged database at `path` to the target, with its revision raised by `bump`. */
 async function writeResult(
   options: SalvageOptions,
   path: string,

@@ -18,31 +18,40 @@ import { type Losses, rangeText } from './shared/losses.js';
 import type { Remains } from './shared/remains.js';
 import { emptyState, type StartingState, startingState } from './starting-state.js';
 
-/** A database with the newest state that the remains support, and what is known about it. */
+/** A database with the newest state that the members' files support, and what is known about it. */
 export interface SalvagedState {
   readonly view: DatabaseView;
   readonly revision: number;
   readonly grades: KeyGrades;
   readonly confirmers: Confirmers;
   readonly losses: Losses;
-  /** What it was made from. */
+  /** The sources that the database was made from, as phrases for the report. */
   readonly used: readonly string[];
   /** The last revision from a file without checksums that nothing confirms; 0 if there is none. */
   readonly uncheckedRevision: number;
-  /** The first entry that names a revision that its key never had, and the keys that depend on such. */
-  readonly oddEntry: number | undefined;
-  readonly oddKeys: readonly KeyText[];
+  /**
+   * The first entry whose condition names a revision that its key never had, and the keys that
+   * depend on such conditions (see `NamedRevisions`).
+   */
+  readonly mismatchEntry: number | undefined;
+  readonly mismatchKeys: readonly KeyText[];
   /** What the user should know, although it is no loss. */
   readonly notes: readonly string[];
-  /** Keys from the log whose version and creation revision nothing tells. */
+  /**
+   * Keys whose value was taken from the log, and whose version and creation revision are guesses.
+   */
   readonly estimatedKeys: readonly KeyText[];
   /** Whether a database shows which revisions the members had reached. */
   readonly isRevisionKnown: boolean;
 }
 
 /**
- * Gathers every copy of every row, reconciles them, applies the rest of the log, and grades the keys.
- * `../../replay/DESIGN.md` explains the method.
+ * Builds the database of a salvage, in five steps that `../../replay/DESIGN.md` explains:
+ * 1. Gather every copy of the rows, from the members' databases and the backup (`copies/`).
+ * 2. Merge the copies row by row (`reconcile/`).
+ * 3. Compare the merged rows with the log, and note what is lost (`starting-state.ts`).
+ * 4. Apply the rest of the log (`apply-log.ts`).
+ * 5. Grade each key as confirmed, unchecked or doubtful (`grade-keys.ts`).
  * @param target where the result will be, for messages
  * @throws ToolError if nothing is left, or the backup cannot be used
  */
@@ -70,8 +79,8 @@ export async function salvageState(
     losses,
   );
   const notes = noteNewerBackup(copies, reconciled, revision, losses);
-  if (final.oddEntry !== undefined && losses.hasLostChanges) {
-    const text = `entry ${final.oddEntry} leaves it open which revisions the loss affects`;
+  if (final.mismatchEntry !== undefined && losses.hasLostChanges) {
+    const text = `entry ${final.mismatchEntry} leaves it open which revisions the loss affects`;
     losses.addChanges('revisions', text, 0);
   }
   const grades = gradeKeys(start, final);
@@ -87,15 +96,15 @@ export async function salvageState(
     losses,
     used: [...start.used, ...logSources(remains, start.firstLogged, index)],
     uncheckedRevision: start.uncheckedRevision,
-    oddEntry: final.oddEntry,
-    oddKeys: [...final.oddKeys],
+    mismatchEntry: final.mismatchEntry,
+    mismatchKeys: [...final.mismatchKeys],
     notes,
     estimatedKeys: reconciled?.estimatedKeys ?? [],
-    isRevisionKnown: newest !== undefined && !(isBackup(newest) && newest.doubt),
+    isRevisionKnown: newest !== undefined && !(isBackup(newest) && newest.unproven),
   };
 }
 
-/** Refuses a disk that cannot even hold the rows. */
+/** Fails early if the target's disk has no room even for the rows of the largest copy. */
 async function requireSpace(
   remains: Remains,
   copies: readonly Copy[],
@@ -108,6 +117,7 @@ async function requireSpace(
   throw new ToolError('failed', `the disk of ${target} is too full: ${sizes}`);
 }
 
+/** Notes the losses that concern no key: authentication that may have been on, and the v2 store. */
 async function noteOtherLosses(
   { members, log }: Remains,
   start: StartingState,
@@ -123,8 +133,9 @@ async function noteOtherLosses(
 }
 
 /**
- * A backup goes further than the result only if it is of another history, or may be. That is no loss
- * if a restore has abandoned that history. Returns a note in that case.
+ * Handles a backup that has higher revisions than the result. Such a backup was not merged, because
+ * it is from another history of the cluster, or may be. If a restore has abandoned that history,
+ * its later revisions are no loss, and this returns a note for the user. Otherwise it adds a loss.
  */
 function noteNewerBackup(
   copies: readonly Copy[],
@@ -136,7 +147,7 @@ function noteNewerBackup(
   if (newer === undefined) return [];
   const { newest, disagreements } = reconciled?.merged ?? {};
   const sharesLoggedRows = disagreements?.isRelated(newer, newest?.provedAfter) === true;
-  if (newer.doubt !== undefined && !sharesLoggedRows) {
+  if (newer.unproven !== undefined && !sharesLoggedRows) {
     return [
       `Revisions ${revision + 1} to ${newer.revision} of ${newer.name} are not used: they seem to be from before a restore of this cluster.`,
     ];
@@ -146,7 +157,10 @@ function noteNewerBackup(
   return [];
 }
 
-/** Says from which logs some entries come. */
+/**
+ * Says from which members' logs the entries `from` to `to` come, such as `entries 7 to 9 of the
+ * log`.
+ */
 function logSources({ log, members }: Remains, from: number, to: number): string[] {
   const parts =
     log?.parts.filter((part) => Math.max(from, part.firstIndex) <= Math.min(to, part.lastIndex)) ??

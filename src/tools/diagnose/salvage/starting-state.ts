@@ -14,14 +14,24 @@ import { Losses, rangeText } from './shared/losses.js';
 import type { Remains } from './shared/remains.js';
 import { includes } from './shared/revision-ranges.js';
 
-/** The state from which the log goes on, and what is known to be wrong with it. */
+/*
+ * The third step of a salvage (see `salvaged-state.ts`). It turns the findings of the merge into
+ * what the user is told: which sources were used, which were wrong, and which revisions are lost.
+ */
+
+/**
+ * The state to which the rest of the log is applied, and what is known to be wrong with that state.
+ */
 export interface StartingState {
-  /** Undefined for a state without keys. */
+  /** The merged database; undefined if no database is left, so that the state has no keys. */
   readonly base: DatabaseView | undefined;
-  /** The last entry that it has, and the term of that entry if it is known. */
+  /**
+   * The index of the last entry whose effects the state has, and that entry's term, or 0 if
+   * unknown.
+   */
   readonly index: number;
   readonly term: number;
-  /** The first entry that no stored copy has. */
+  /** The first entry whose effects come from the log, and not from a database or a backup. */
   readonly firstLogged: number;
   readonly used: readonly string[];
   readonly losses: Losses;
@@ -29,14 +39,15 @@ export interface StartingState {
   readonly confirmers: Confirmers;
   /** The log confirms the rows after this revision. 0 if something confirms all rows. */
   readonly uncheckedRevision: number;
-  /** Tells what `base` lacks of its entries. */
+  /** Tells which writes of the entries up to `index` are missing in `base`. */
   readonly comparison: OutcomeComparison | undefined;
   /** Rows of `base` that are wrong, and in whose place the log has a write. */
   readonly wrongRows: readonly KeyText[];
 }
 
 /**
- * The start if no database is left.
+ * Returns the starting state if no database and no backup is left: an empty store before the first
+ * entry of the log.
  * @throws ToolError if no log is left either
  */
 export function emptyState({ log, members, faults }: Remains): StartingState {
@@ -77,13 +88,14 @@ export async function startingState(
   remains.faults.push(...merged.faults, ...outvotedTexts(reconciled));
   const losses = merged.losses.copy();
   noteDisputes(reconciled, losses);
-  noteDoubtfulBackup(reconciled, losses);
+  noteUnprovenBackup(reconciled, losses);
   noteStoredChanges(remains, reconciled, losses);
   await noteGaps(reconciled, losses);
   if (comparison !== undefined && !isUnplacedBackup(newest))
     noteContradictions(reconciled, comparison, losses);
   findings.hasCompactedRows ||= isReplayed(newest) && newest.hasCompactedRows;
-  // Unless the log has a write to put in its place, a wrong row may just be older than it seems.
+  // Rows that contradict the log are dropped only if the log has writes to put in their place.
+  // Otherwise such a row may just be from before the log, under a damaged revision.
   const faults = comparison?.lacking.size ? comparison.faults : [];
   const stored = isReplayed(newest) ? newest.start : newest;
   return {
@@ -101,6 +113,9 @@ export async function startingState(
   };
 }
 
+/**
+ * Describes each source that has contributed a row, such as `m0/member/snap/db, up to entry 90`.
+ */
 function usedTexts({ merged: { newest, findings, sources }, index }: Reconciled): string[] {
   const textOf = (source: RowSource | Copy): string[] => {
     if (!('origin' in source)) return [source.name];
@@ -133,22 +148,32 @@ function outvotedTexts({ merged, copies }: Reconciled): string[] {
   });
 }
 
+/**
+ * Two copies have forked and nothing tells which is right, so all from the fork on is uncertain.
+ */
 function noteDisputes({ disputes }: Reconciled, losses: Losses): void {
-  for (const { text, revision, doubts } of disputes) {
+  for (const { text, revision, doubtfulKeys } of disputes) {
     losses.addChanges('revisions', text, revision - 1);
-    for (const [key, { reason }] of doubts) losses.doubt(key, reason);
+    for (const [key, { reason }] of doubtfulKeys) losses.markDoubtful(key, reason);
   }
 }
 
-function noteDoubtfulBackup({ merged, copies }: Reconciled, losses: Losses): void {
+/**
+ * Notes that rows come from a backup which nothing proves to be of this cluster's present history.
+ */
+function noteUnprovenBackup({ merged, copies }: Reconciled, losses: Losses): void {
   const { newest, findings, disagreements } = merged;
   const unrelated = copies.filter(isBackup).find((copy) => {
     const isUsed = copy === newest || findings.used.has(copy);
-    return isUsed && copy.doubt && (copy === newest || !disagreements.isRelated(copy));
+    return isUsed && copy.unproven && (copy === newest || !disagreements.isRelated(copy));
   });
-  if (unrelated?.doubt) losses.addChanges('unconfirmed-backup', unrelated.doubt.reason, 0);
+  if (unrelated?.unproven) losses.addChanges('unconfirmed-backup', unrelated.unproven.reason, 0);
 }
 
+/**
+ * Notes what is uncertain if the newest state is a backup with the changes that the backup follower
+ * has stored. These changes have keys, but no log indexes and no users.
+ */
 function noteStoredChanges(
   { log }: Remains,
   { merged: { newest }, index, comparison }: Reconciled,
@@ -165,6 +190,10 @@ function noteStoredChanges(
   losses.addChanges('unconfirmed-backup', text, newest.revision, 0);
 }
 
+/**
+ * Notes the revisions that no source has completely, and the keys that may have been lost with
+ * them.
+ */
 async function noteGaps({ merged }: Reconciled, losses: Losses): Promise<void> {
   const { gaps, newest, findings } = merged;
   if (gaps.length === 0) return;
@@ -173,7 +202,8 @@ async function noteGaps({ merged }: Reconciled, losses: Losses): Promise<void> {
     const range = Number.isFinite(high)
       ? rangeText('revision', 'revisions', low, high)
       : `the revisions from ${low} on`;
-    // A compaction keeps one row of each key, so no row that it has kept was replaced before it.
+    // A compaction keeps only the newest row of each key. So if the lost revisions are compacted,
+    // none of them had changed a key whose row is still there: keys can be missing, but not stale.
     const isCompacted = high <= finished;
     const effect = isCompacted
       ? 'changed then are missing'
@@ -183,7 +213,7 @@ async function noteGaps({ merged }: Reconciled, losses: Losses): Promise<void> {
   }
   const lastLost = gaps.at(-1)?.high ?? 0;
   for (const [key, revision] of findings.vanished) {
-    if (revision <= lastLost) losses.doubt(key, 'was deleted, or has lost its last value');
+    if (revision <= lastLost) losses.markDoubtful(key, 'was deleted, or has lost its last value');
   }
 }
 
@@ -194,9 +224,9 @@ function noteContradictions(
   losses: Losses,
 ): void {
   const { newest, gaps } = merged;
-  const lacksGuards = merged.losses.all.length > 0;
+  const lacksUsersOrLeases = merged.losses.all.length > 0;
   for (const { revision, high, row, reason } of comparison.faults) {
-    if (row !== undefined) losses.doubt(row.key, 'is not what the log says');
+    if (row !== undefined) losses.markDoubtful(row.key, 'is not what the log says');
     if (!includes(gaps, revision))
       losses.addChanges('revisions', `in the database, ${reason}`, revision - 1, high);
   }
@@ -204,8 +234,10 @@ function noteContradictions(
     const text = 'the database does not tell which entries it has, so some may be applied twice';
     losses.addChanges('entries', text, newest.revision);
   }
-  const isExplained = lacksGuards || gaps.length > 0 || newest.position === undefined;
-  if (newest.condition === 'slipped' || (comparison.hasSlipped && !isExplained)) {
+  // Revisions that do not fit the log prove skipped or repeated entries only if no other damage
+  // explains the misfit.
+  const isExplained = lacksUsersOrLeases || gaps.length > 0 || newest.position === undefined;
+  if (newest.condition === 'diverged' || (comparison.hasDiverged && !isExplained)) {
     const text =
       'the database has skipped or repeated entries, so clients have seen states that do not follow from each other. Keys that lack a write of the log are written again; check users and roles too';
     losses.addChanges('entries', text, 0);
@@ -217,12 +249,15 @@ function noteContradictions(
     0,
   );
   for (const key of comparison.brokenKeys.keys())
-    losses.doubt(key, 'does not follow from its earlier changes');
+    losses.markDoubtful(key, 'does not follow from its earlier changes');
 }
 
 /**
- * The changes before the log are confirmed if each of their rows is, and a second witness reaches
- * the log. Without one, nothing would show a row that is missing.
+ * Returns the last revision that nothing confirms, or 0 if all are confirmed.
+ *
+ * The log confirms the revisions that its entries made. The earlier ones count as confirmed if each
+ * of their rows is confirmed, and if a second witness, a checksum or a hash covers them all.
+ * Without that, nothing would show that a row is missing.
  */
 function uncheckedRevisionOf({ merged, comparison, copies }: Reconciled): number {
   const { newest, findings } = merged;

@@ -11,29 +11,42 @@ import { compareWithOutcomes } from './compare-with-outcomes.js';
 
 /** What a log proves about a database of etcd, which has no checksums. */
 export interface Agreement {
-  /** How the database contradicts the log or itself; undefined if it does not. */
+  /**
+   * A phrase that says how the database contradicts the log or itself; undefined if it does not.
+   */
   readonly fault: string | undefined;
-  /** Whether it has skipped or repeated entries, and not just got wrong bytes. */
-  readonly hasSlipped: boolean;
+  /**
+   * Whether the database has skipped or repeated entries of the log, and does not just have wrong
+   * bytes.
+   */
+  readonly hasDiverged: boolean;
   /** The last revision whose changes the log does not confirm; 0 if it confirms all. */
   readonly uncheckedRevision: number;
-  /** Whether the log has puts before the database's last entry, and no row comes from one. */
+  /**
+   * Whether the log has puts that the database should have, and none of them is among its rows.
+   * That suggests a database of another history.
+   */
   readonly isUnrelated: boolean;
 }
 
 /**
- * Compares a database whose rows can all be decoded with the log that it was made from. If that log
- * begins with its cluster, the server's code makes each row again. Otherwise the state before it is
- * known only in part, and so are the outcomes of its requests.
+ * Checks a database of etcd against the log that it was made from, which has checksums. All rows of
+ * the database must be readable.
+ *
+ * If the log begins with the first entry of its cluster, the server's code makes every row again,
+ * and the rows are compared byte by byte. If the log is purged, the state before it is unknown, so
+ * `compareWithOutcomes` checks what can be proved without that state.
  */
 export async function agreementOf(
   view: DatabaseView,
   { appliedIndex, term }: { readonly appliedIndex: number; readonly term: number },
   given: EntryLog | undefined,
 ): Promise<Agreement> {
-  // A log that has lost its end may have entries that were replaced later.
+  // If the database has a later term than the log at the same index, the log has lost its end, and
+  // its last entries were replaced. It proves nothing then. Nor does the log of a standby, whose
+  // rows were copied and not made by requests.
   const isOutdated = given !== undefined && (termAt(given.outline, appliedIndex) ?? term) < term;
-  const log = isOutdated || (await LogContents.of(given)).isOfFollower ? undefined : given;
+  const log = isOutdated || (await LogContents.of(given)).isOfStandby ? undefined : given;
   const isWhole = log?.outline.beginsEmpty && lastSoundIndex(log.outline, 0) >= appliedIndex;
   const replayed = isWhole
     ? await readDatabase(view.fs, view.path, (base) =>
@@ -44,8 +57,10 @@ export async function agreementOf(
 }
 
 /**
- * Returns undefined if the effect of an entry cannot be known.
- * @param isIndexExact false for etcd 3.4, which may have later entries if they changed no key
+ * Replays the log up to the entry `to`, and compares the result with the database. Returns
+ * undefined if the effect of some entry cannot be known.
+ * @param isIndexExact false for etcd 3.4, whose database may have later entries than its index
+ *   says, if these changed no key
  */
 async function replayUpTo(
   database: Database,
@@ -70,9 +85,9 @@ async function replayUpTo(
   const difference = await comparison.finish();
   if (!isKnown) return undefined;
   const [stored, logged] = [keyspace.currentRevision, replay.store.currentRevision];
-  const hasSlipped = stored !== logged;
+  const hasDiverged = stored !== logged;
   const faults = [
-    ...(hasSlipped ? [`it has revision ${stored}, but its entries lead to ${logged}`] : []),
+    ...(hasDiverged ? [`it has revision ${stored}, but its entries lead to ${logged}`] : []),
     ...(difference.revision ? [`it is not what the log says ${differenceText(difference)}`] : []),
   ];
   const part = await differentPart(
@@ -86,7 +101,7 @@ async function replayUpTo(
   }
   return {
     fault: faults.join('; ') || undefined,
-    hasSlipped,
+    hasDiverged,
     uncheckedRevision: 0,
     isUnrelated: false,
   };

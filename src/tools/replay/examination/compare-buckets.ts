@@ -3,7 +3,16 @@ import { Role, User } from '../../../protocol/proto/gen/authpb/auth.js';
 import { Lease } from '../../../protocol/proto/gen/leasepb/lease.js';
 import type { Bucket, Row } from '../../../storage/backend/backend.js';
 
-/** A member raises a lease's TTL to one and a half election timeouts, which are at most 50 s. */
+/*
+ * Compares the leases, users and roles of two states: of two members, or of a database and a replay
+ * of its log. Equal states need not have equal bytes, so each kind of row is compared by its
+ * meaning.
+ */
+
+/**
+ * A member raises a short TTL to one and a half election timeouts, which are at most 50 s. Members
+ * may have different timeouts, so all TTLs up to this many seconds count as equal.
+ */
 const MAX_MINIMUM_TTL = 75;
 /** The part of a bcrypt hash that holds its version, cost and salt. */
 const SALTED_LENGTH = 29;
@@ -13,7 +22,9 @@ type Source = 'replay' | 'member';
 
 type BucketReader = (bucket: Bucket) => readonly Row[] | Promise<readonly Row[]>;
 
-/** Whether two rows with one key mean the same. Other bytes depend on the release and its flags. */
+/**
+ * Whether two rows with the same key mean the same, although releases and flags affect their bytes.
+ */
 type Equivalence = (one: Buffer, other: Buffer, source: Source) => boolean;
 
 function by(meaning: (row: Buffer) => unknown): Equivalence {
@@ -57,7 +68,10 @@ export function differenceInRow(
   )?.[1];
 }
 
-/** Of the bucket `auth`, only a switch that is on counts. */
+/**
+ * Of the bucket `auth`, only the row that says "authentication is on" is returned. Its other row
+ * only counts changes.
+ */
 async function rowsByKey(read: BucketReader, bucket: Bucket): Promise<Map<KeyText, Buffer>> {
   const rows = (await read(bucket)).filter(([, value]) => bucket !== 'auth' || value[0] === 1);
   return new Map(rows.map(([key, value]) => [keyText(key), value]));

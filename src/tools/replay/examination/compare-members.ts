@@ -12,6 +12,12 @@ import { differentPart } from './compare-buckets.js';
 import type { ExaminedDatabase } from './examine-database.js';
 import type { OpenMember } from './examine-member.js';
 
+/*
+ * Compares the files of several stopped members with each other, for `doctor`, `pick-survivor` and
+ * `salvage`: whether they belong to one history of one cluster, where their databases differ, and
+ * which side of a difference is right.
+ */
+
 /** Number of common entries that are compared byte by byte. */
 const COMPARED_ENTRIES = 20;
 
@@ -22,11 +28,15 @@ export interface NamedDatabase {
   readonly examined: ExaminedDatabase;
 }
 
+/** How the databases of two members differ. */
 export interface DatabasePair extends Difference {
   readonly sides: readonly [NamedDatabase, NamedDatabase];
   /** Such as `users`, if they differ in another part than their keys. */
   readonly part?: string | undefined;
-  /** Whether no entry can explain that. */
+  /**
+   * Whether that difference is a fault, because none of the entries that only one side has can
+   * explain it.
+   */
   readonly isPartWrong?: boolean;
 }
 
@@ -38,7 +48,7 @@ export function revisionOf({ verdict }: ExaminedDatabase): number {
   return verdict?.isSound === true ? verdict.checked.revision : 0;
 }
 
-/** Compares the content of each two databases whose rows can all be read. */
+/** Compares each pair of databases, apart from those that have unreadable rows. */
 async function comparePairs(
   databases: readonly NamedDatabase[],
   log: EntryLog | undefined,
@@ -89,7 +99,10 @@ async function compareParts(
   return { part, isPartWrong: part !== undefined && harmless > to - from };
 }
 
-/** Returns the revision from which two members differ for certain. Users and leases have none. */
+/**
+ * Returns the revision from which two members differ for certain, or undefined. A difference in
+ * users or leases has no revision, and counts as one from the beginning.
+ */
 function forkOf({ revision, isPartWrong }: DatabasePair): number | undefined {
   return revision ?? (isPartWrong ? 1 : undefined);
 }
@@ -99,7 +112,11 @@ export function pairText(pair: DatabasePair): string {
   return `${pair.sides[0].name} and ${pair.sides[1].name} differ ${where}`;
 }
 
-/** Returns the differences in which neither its log nor a third member proves a database right. */
+/**
+ * Returns the differences in which the database `own` may be the wrong side. It is in the right if
+ * the other side is known to be damaged, if only its own log confirms the revision, or if a third
+ * member agrees with it.
+ */
 export function disputesOf(own: NamedDatabase, pairs: readonly DatabasePair[]): DatabasePair[] {
   const mine = pairs.filter(({ sides }) => sides.includes(own));
   return mine.filter((pair) => {
@@ -136,7 +153,10 @@ export async function mismatchOf(members: readonly OpenMember[]): Promise<string
   return undefined;
 }
 
-/** Without a log, only the members in a database tell its cluster. */
+/**
+ * Whether a member whose log names no cluster belongs to another cluster than `other`. Only its
+ * list of members can tell.
+ */
 function isStranger({ reader, members }: OpenMember, other: OpenMember): boolean {
   const known = [...other.loggedIds, ...other.members.map(({ id }) => id)];
   if (reader?.outline.identity.clusterId || members.length === 0 || known.length === 0)
@@ -144,7 +164,10 @@ function isStranger({ reader, members }: OpenMember, other: OpenMember): boolean
   return !members.some(({ id }) => known.includes(id));
 }
 
-/** A restore with the same flags keeps all ids, and numbers the entries anew. */
+/**
+ * Whether the cluster of `a` was restored after `b` had last run. A restore with the same flags
+ * keeps all ids, but numbers the entries anew, so `a` has a higher revision at a lower index.
+ */
 function isRestoredSince(a: OpenMember, b: OpenMember): boolean {
   if (a.reader === undefined || restoreOf(a.reader.outline) === undefined) return false;
   if (b.reader?.outline.beginsEmpty && b.reader.outline.lastTerm > 1) return true;
@@ -161,16 +184,16 @@ function isRestoredSince(a: OpenMember, b: OpenMember): boolean {
 async function haveForked(a: EntryLog, b: EntryLog): Promise<boolean> {
   const ends = [a, b].flatMap(({ outline }) => [outline.hardState.commit, outline.lastIndex]);
   const to = Math.min(...ends);
-  const prints = new Map<number, number>();
+  const checksums = new Map<number, number>();
   let hasForked = false;
   for (const log of [a, b]) {
     await log.entries(
       ({ index, term, data, isVerified, status }) => {
-        // Each member writes the entries of term 1 by itself.
+        // Entries of term 1 are not replicated: each member of a new cluster writes its own.
         if (!isVerified || status !== 'committed' || term === 1) return;
-        const print = crc32c(data, term);
-        hasForked ||= (prints.get(index) ?? print) !== print;
-        prints.set(index, print);
+        const checksum = crc32c(data, term);
+        hasForked ||= (checksums.get(index) ?? checksum) !== checksum;
+        checksums.set(index, checksum);
       },
       { from: to - COMPARED_ENTRIES, to },
     );

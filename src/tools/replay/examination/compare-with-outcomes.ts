@@ -11,38 +11,47 @@ import type { Bounds } from '../outcomes/outcome.js';
 import { isOpaque } from '../outcomes/outcome-pass.js';
 import { factsOf, type StoredFacts } from '../outcomes/stored-facts.js';
 import type { DatabaseView } from '../state/replayed-file.js';
+import { HistoryCheck } from './history-check.js';
 import { LastWrites, type LoggedWrite } from './last-writes.js';
 import { WriteOrder } from './write-order.js';
 
-/** Maximum number of changes that wait for the change before them to be found. */
-const MAX_AWAITED = 500_000;
+/** With more wrong rows than this, the database is taken to have diverged from its log. */
 const MAX_FAULTS = 10_000;
 
-/** What is known to be wrong with a database. */
+/**
+ * What the caller already knows to be wrong with the database. The comparison does not rely on it.
+ */
 export interface KnownDamage {
   /** Revisions of which rows may be missing. */
   readonly lost?: readonly Bounds[];
-  /** Whether its revision may not be the one after its last entry. */
-  readonly hasSlipped?: boolean;
-  /** Whether its users and leases may not be those after its last entry. */
-  readonly lacksGuards?: boolean;
+  /**
+   * Whether the database may lack effects of the entries that it claims to have, or have them
+   * twice.
+   */
+  readonly hasDiverged?: boolean;
+  /** Whether its users or leases are lost, or are from another time than its last entry. */
+  readonly lacksUsersOrLeases?: boolean;
   /** Whether it is a backup with stored changes: its rows are right, but it may lack leases. */
   readonly isBackup?: boolean;
 }
 
 interface RowFault {
   readonly revision: number;
-  /** The last revision that it affects. */
+  /** The last revision that the fault affects. */
   readonly high: number;
   readonly reason: string;
-  /** Set if the fault is in a row, and not that one is missing. */
+  /** The row that is wrong; undefined if the fault is that rows are missing. */
   readonly row?: { readonly rowKey: Buffer; readonly key: KeyText };
 }
 
 /**
- * Compares a database with what became of the requests in a log that lacks older ones. A fault needs
- * proof: no course of the requests leads to the database, no request can have made a row that one
- * of them must have made, or a key lacks a write that was made for certain.
+ * Checks a database against a purged log, which cannot be replayed because the state before it is
+ * unknown. It works out what it can about each request (`LogOutcomes`), and reports a fault only
+ * with one of these proofs:
+ * - However the requests were executed, they do not lead to the database's revision and rows.
+ * - A revision must come from an entry of the log, and no entry puts the value of its row.
+ * - A key or a lease lacks a write that was made for certain.
+ * - A key's version does not follow from its earlier row.
  * @param index the last entry that the database has
  */
 export function compareWithOutcomes(
@@ -55,12 +64,18 @@ export function compareWithOutcomes(
     const facts = { ...(await factsOf(database)), appliedIndex: index };
     if (damage.isBackup) facts.hasAllLeases = false;
     const solve = (trusted: StoredFacts['trusted']) =>
-      log && !damage.lacksGuards ? LogOutcomes.given(fs, log, { ...facts, trusted }) : undefined;
-    const fitting = damage.hasSlipped
+      log && !damage.lacksUsersOrLeases
+        ? LogOutcomes.given(fs, log, { ...facts, trusted })
+        : undefined;
+    // First assume that the database is right. If that contradicts the log, trust only its users,
+    // leases and alarms, and at last nothing of it.
+    const fitting = damage.hasDiverged
       ? undefined
       : await solve(damage.isBackup ? 'all-rows' : 'logged-rows');
     const outcomes =
-      fitting ?? (await solve('guards')) ?? (log && (await LogOutcomes.find(fs, log, undefined)));
+      fitting ??
+      (await solve('users-and-leases')) ??
+      (log && (await LogOutcomes.find(fs, log, undefined)));
     const comparison = new OutcomeComparison(facts, outcomes, outcomes === fitting, damage.lost);
     await comparison.readLog(log);
     const { bucket } = await openKeyspace(database);
@@ -73,7 +88,11 @@ export function compareWithOutcomes(
   });
 }
 
-/** Takes the rows from the newest to the oldest. See `Agreement` for the common fields. */
+/**
+ * The comparison of {@link compareWithOutcomes}, and its result. It first reads the log, then takes
+ * the database's rows from the newest to the oldest. `Agreement` describes the fields `fault`,
+ * `hasDiverged`, `uncheckedRevision` and `isUnrelated`.
+ */
 export class OutcomeComparison {
   readonly faults: RowFault[] = [];
   /** Keys whose last change the database may lack, each with the first entry that it may lack. */
@@ -83,7 +102,7 @@ export class OutcomeComparison {
   /** Whether the outcomes lead to the database's revision. */
   readonly fits: boolean;
   fault: string | undefined;
-  hasSlipped: boolean;
+  hasDiverged: boolean;
   uncheckedRevision: number;
   isUnrelated = false;
   /** The last entry that is found to have made a row. */
@@ -91,13 +110,18 @@ export class OutcomeComparison {
   readonly #facts: StoredFacts;
   readonly #lost: Bounds[];
   readonly #history: HistoryCheck;
-  /** The revisions that unbroken parts of the log have made. `low` holds only if the outcomes fit. */
+  /**
+   * For each run of entries without a gap, its first index, and the revisions that it has made for
+   * certain. `low` is valid only if the outcomes fit the database.
+   */
   readonly #covered: { from: number; low: number; high: number }[] = [];
+  /** The keys whose newest row has been compared with the log. */
   readonly #seen = new Set<KeyText>();
   readonly #order = new WriteOrder();
-  /** The first entry from which the log has all up to the database's last. */
+  /** The first entry of the run without a gap that reaches the database's last entry. */
   #unbrokenFrom = Number.POSITIVE_INFINITY;
   #lastRevision = 0;
+  /** Describes the first write that was made for certain, and that the database lacks. */
   #omission: string | undefined;
 
   constructor(
@@ -111,7 +135,7 @@ export class OutcomeComparison {
     this.#lost = [...lost];
     this.#history = new HistoryCheck(facts.compacted);
     this.outcomes = outcomes;
-    this.hasSlipped = !fits;
+    this.hasDiverged = !fits;
     this.uncheckedRevision = facts.revision;
   }
 
@@ -176,7 +200,7 @@ export class OutcomeComparison {
     for (const [id, { index, isMade, seconds }] of isIndexExact && hasAllLeases ? leases : []) {
       if (!isMade || index < this.#unbrokenFrom || stored.has(id) === (seconds !== undefined))
         continue;
-      this.hasSlipped = true;
+      this.hasDiverged = true;
       this.#omission ??= `it lacks what entry ${index} did to the lease ${id.toString(16)}`;
     }
     const misfit = `its revisions do not follow from the entries up to ${appliedIndex}, which it claims to have`;
@@ -186,7 +210,12 @@ export class OutcomeComparison {
     if (this.uncheckedRevision <= 1) this.uncheckedRevision = 0;
   }
 
-  /** Compares the newest row of a key, which has `revision`, with the last writes of that key. */
+  /**
+   * Compares the newest row of a key with the last writes of that key in the log, and notes the
+   * first write that the database lacks or may lack.
+   * @param stored undefined if the key is deleted, or has no row
+   * @param revision that of the row; 0 if there is none
+   */
   #judge(key: KeyText, stored: KeyValue | undefined, revision: number): void {
     if (this.#seen.has(key)) return;
     const all = this.writes.of(key);
@@ -197,11 +226,13 @@ export class OutcomeComparison {
         (write.isMade !== false || (!this.fits && stored)) && this.writes.explains(write, stored),
     );
     if (stored !== undefined) this.lastIndex = Math.max(this.lastIndex, all[found]?.index ?? 0);
-    // A request cannot have failed for a mod revision that the key had then, and still has.
+    // A request seems to have failed for its condition, but the key had the very revision that the
+    // condition names, and still has it. So the database has skipped that request.
     const isUnchanged = ({ demanded, revision: { low } }: LoggedWrite): boolean =>
       demanded === revision &&
       (stored ? revision <= low : revision === 0 && low > this.#facts.compacted);
-    // Entries that the log lacks would have left a later row, unless a compaction has removed it.
+    // Whether a write is newer than the key's row for certain. It is not if the row may come from
+    // entries that the log has lost, or if a compaction may have removed such a row.
     const latest = stored ? revision : Math.max(revision, this.#facts.compacted);
     const isFinal = ({ index }: LoggedWrite): boolean =>
       index >= this.#unbrokenFrom ||
@@ -213,7 +244,7 @@ export class OutcomeComparison {
       each.isMade ? isFinal(each) : this.fits && isUnchanged(each),
     );
     if (omitted !== undefined) {
-      this.hasSlipped ||= !later.some(isInLoss);
+      this.hasDiverged ||= !later.some(isInLoss);
       this.#omission ??= `it lacks what entry ${omitted.index} did to the key ${shownKey(keyBytes(key))}`;
     }
     const mayBeLost = (write: LoggedWrite): boolean => {
@@ -235,60 +266,10 @@ export class OutcomeComparison {
   }
 
   #fail(fault: RowFault): void {
-    if (this.faults.length === MAX_FAULTS) this.hasSlipped = true;
+    if (this.faults.length === MAX_FAULTS) this.hasDiverged = true;
     else {
       this.faults.push(fault);
       this.#lost.push({ low: fault.revision, high: fault.high });
     }
-  }
-}
-
-interface AwaitedChange {
-  readonly revision: number;
-  /** Undefined for a deletion, which may follow any put. */
-  readonly next: Pick<KeyValue, 'version' | 'createRevision'> | undefined;
-}
-
-/**
- * Checks that each change since the last compaction follows from the key's change before it, which
- * a compaction keeps. Takes rows from the newest to the oldest.
- */
-class HistoryCheck {
-  readonly brokenKeys = new Map<KeyText, number>();
-  readonly #compactRevision: number;
-  readonly #awaited = new Map<string, AwaitedChange>();
-  #broken: string | undefined;
-
-  constructor(compactRevision: number) {
-    this.#compactRevision = compactRevision;
-  }
-
-  take(rowKey: Buffer, { key, version, createRevision }: KeyValue): void {
-    const text = key.toString('latin1');
-    const revision = mainRevisionOf(rowKey);
-    const isDeletion = isTombstoneKey(rowKey);
-    const later = this.#awaited.get(text);
-    if (later !== undefined) {
-      this.#awaited.delete(text);
-      const { next } = later;
-      const follows = next?.version === version + 1 && next.createRevision === createRevision;
-      if (next !== undefined && !follows) this.#report(text, later);
-    }
-    if (revision <= this.#compactRevision || this.#awaited.size >= MAX_AWAITED) return;
-    if (isDeletion) this.#awaited.set(text, { revision, next: undefined });
-    else if (version !== 1 || createRevision !== revision) {
-      this.#awaited.set(text, { revision, next: { version, createRevision } });
-    }
-  }
-
-  finish(): string | undefined {
-    for (const [key, change] of this.#awaited) this.#report(key, change);
-    return this.#broken;
-  }
-
-  #report(key: string, { revision, next }: AwaitedChange): void {
-    if (next !== undefined && !this.brokenKeys.has(key)) this.brokenKeys.set(key, revision);
-    const shown = () => shownKey(Buffer.from(key, 'latin1'));
-    this.#broken ??= `the change of the key ${shown()} at revision ${revision} does not follow from its earlier changes`;
   }
 }

@@ -3,11 +3,17 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { type Ownership, ownershipOf } from '../../../base/platform/files/ownership.js';
 import type { MemberFiles } from './member-files.js';
 
-/** What advice must know about the surroundings of a member's files. */
+/**
+ * What `doctor` and `salvage` must know about a data directory to print commands that replace its
+ * files: who owns them, whether the directory itself can be moved, and where the old files can go.
+ */
 export interface DirectoryPlace extends Ownership {
-  /** Whether the directory cannot be moved: it is a mount point, has other files, or another owner. */
+  /**
+   * Whether the directory must stay where it is, because it is a mount point, has other files than
+   * the member's, or belongs to another user.
+   */
   readonly isFixed: boolean;
-  /** A free path in the directory for the old files. */
+  /** A path inside the directory that does not exist yet, to which the old files can be moved. */
   readonly keptIn: string;
 }
 

@@ -6,12 +6,18 @@ import type { ExaminedDatabase } from './examine-database.js';
 import type { MemberFiles } from './member-files.js';
 import type { StartedLog } from './start-of-log.js';
 
-/** What the files of a member say. */
+/**
+ * Everything that `examine-member.ts` has read from the files of a member. `judge-evidence.ts`
+ * draws the conclusions from it, without touching a file.
+ */
 export interface MemberEvidence {
   readonly files: MemberFiles;
   /** An error if no log can be read. */
   readonly log: { readonly verdict: LogVerdict; readonly outline: LogOutline } | Error;
-  /** What a start makes of a log that is damaged or torn; undefined for any other log. */
+  /**
+   * For a log that is damaged or torn: the part that a start of the server would use, or the error
+   * with which it would refuse the log. Undefined for any other log.
+   */
   readonly start: StartedLog | Error | undefined;
   /** Set while the member recovers its log from the other members. */
   readonly recovery: RecoveryRecord | undefined;

@@ -20,10 +20,16 @@ import { termAt } from '../../logs/log-coverage.js';
 import type { EntryLog } from '../../logs/merged-log.js';
 import { type Agreement, agreementOf } from './agreement.js';
 
+/*
+ * Examines one database file of a member, for `doctor`, `verify` and `salvage`: whether its pages
+ * and rows can be read, which entries of the log it has, and whether it agrees with that log.
+ * Damage is part of the result here, and is not thrown.
+ */
+
 /** Which entries a database has. */
 interface DatabasePosition {
   readonly kind: Database['kind'];
-  /** Index of the last entry that it has. */
+  /** Index of the last entry whose effects the database has. */
   readonly appliedIndex: number;
   /** 0 if unknown: etcd 3.4 does not store it. */
   readonly term: number;
@@ -50,7 +56,7 @@ export interface ExaminedDatabase {
   /** These are undefined if their part of the file is damaged. */
   readonly position: DatabasePosition | undefined;
   readonly cluster: StoredCluster | undefined;
-  /** Only made for a file without checksums. */
+  /** The comparison with the log. It is only made for etcd's files, which have no checksums. */
   readonly agreement: Agreement | undefined;
 }
 
@@ -69,7 +75,8 @@ export async function examineDatabase(
   const glanced = await glanceAtDatabase(fs, path);
   if (verdict instanceof Error) return { ...glanced, fault: `cannot be read: ${verdict.message}` };
   if (!verdict.isSound) return { ...glanced, verdict, fault: damageText(verdict) };
-  // Damage to a name hides what it names.
+  // All pages are readable, but a changed byte in a name makes a row or a bucket seem absent. That
+  // shows as keys without an applied index, or as an unknown bucket in place of a known one.
   const { buckets, revision } = verdict.checked;
   if (revision > 1 && glanced.position?.appliedIndex === 0) {
     const fault = 'is damaged: it has keys, but does not tell from which entries';
@@ -106,9 +113,9 @@ export async function withAgreement(
   const { path, fault, position } = examined;
   if (fault !== undefined || position?.kind !== 'bbolt' || position.versionFault) return examined;
   const found = await agreementOf({ fs, path }, position, log);
-  // The comparison itself holds every key of the log.
-  const { fault: reason, hasSlipped, uncheckedRevision, isUnrelated } = found;
-  const agreement = { fault: reason, hasSlipped, uncheckedRevision, isUnrelated };
+  // Copy only the conclusions, because the comparison object keeps every key of the log in memory.
+  const { fault: reason, hasDiverged, uncheckedRevision, isUnrelated } = found;
+  const agreement = { fault: reason, hasDiverged, uncheckedRevision, isUnrelated };
   return { ...examined, agreement, fault: reason && `is damaged: ${reason}` };
 }
 
@@ -123,7 +130,8 @@ export function isOfOtherCluster(
 ): boolean {
   if (position === undefined || cluster === undefined) return false;
   const { members, removed } = cluster;
-  // Up to 3.5, a restore leaves the old members in the database. Its entries have the term 1.
+  // Up to etcd 3.5, a restore leaves the old cluster's members in the database, so the list proves
+  // nothing just after a restore. The entries that a restore writes have the term 1.
   const isRestored = termAt(outline, position.appliedIndex) === 1;
   if (isRestored || members.length === 0 || memberIds.length === 0) return false;
   const isKnown = (id: bigint) =>

@@ -34,7 +34,13 @@ import {
 } from './member-files.js';
 import { startOfLog } from './start-of-log.js';
 
-/** The one judgement of a member's log, snapshot files and database together. */
+/*
+ * The examination of a stopped member, which `doctor`, `verify`, `salvage` and `pick-survivor`
+ * share, so that they all judge the same files alike. This file reads the log, the `.snap` files
+ * and the database. `judge-evidence.ts` turns what it has read into findings.
+ */
+
+/** What a member's log, snapshot files and database say, and the faults that were found in them. */
 export interface Examination extends MemberEvidence {
   readonly findings: readonly Finding[];
 }
@@ -113,8 +119,9 @@ function openLog(fs: Fs, files: MemberFiles, onProgress?: Progress): Promise<Che
 }
 
 /**
- * Examines the database that a start would use. If the member's own is older than the newest
- * snapshot, that is etcd's database beside etcdkit's, or the one that came with the snapshot.
+ * Examines the database that a start would use. That is the member's own, unless it is older than
+ * the newest snapshot in the log. A start then takes etcd's database, if one lies beside etcdkit's,
+ * or the database that a leader has sent with that snapshot.
  */
 async function usedDatabase(
   fs: Fs,
@@ -140,7 +147,10 @@ async function usedDatabase(
   return first;
 }
 
-/** A database from a leader may store a lower index than that of its snapshot. */
+/**
+ * Raises a database's applied index to `index`. A database that a leader has sent may store a lower
+ * index than that of the snapshot with which it came.
+ */
 export function atLeastAt(database: ExaminedDatabase, index: number): ExaminedDatabase {
   const { position } = database;
   if (position === undefined || position.appliedIndex >= index) return database;

@@ -12,13 +12,14 @@ export interface Finding {
     | 'database-foreign'
     | 'database-behind';
   /**
-   * What it means for the directory's own server. `fatal`: it does not start, or lacks data if it
-   * does. `passed`: it starts with all its data, but history is damaged. `none`: the file is spare,
-   * or is made again.
+   * What the fault means for a server that starts on the directory:
+   * - `fatal`: the server does not start, or lacks data if it does.
+   * - `passed`: the server starts with all its data, but older parts of the log are damaged.
+   * - `none`: the server does not need the file, or makes it again.
    */
   readonly effect: 'fatal' | 'passed' | 'none';
   readonly text: string;
-  /** The same in the words of etcd's own verification, if that has the check. */
+  /** The same fault in the words of etcd's own verification, if etcd checks for it. */
   readonly etcdText?: string | undefined;
 }
 
@@ -37,7 +38,7 @@ const WHY_HARMLESS: Partial<Record<Finding['kind'], string>> = {
   'database-missing': 'a start rebuilds it from the log',
 };
 
-/** Describes a finding without effect. */
+/** Describes a finding whose effect is `none`, and says why it is harmless. */
 export function noteOf({ kind, text }: Finding): string {
   return `${text}; ${WHY_HARMLESS[kind]}`;
 }

@@ -10,6 +10,13 @@ import type { MemberEvidence } from './evidence.js';
 import type { Finding } from './finding.js';
 import { receivedIndexOf } from './member-files.js';
 
+/*
+ * The rules that turn what `examine-member.ts` has read from a member's files into findings, such
+ * as "the log has lost its end". Each finding says whether a server would still start. Nothing here
+ * reads a file, so the rules can be tested on plain objects.
+ */
+
+/** Whether the member's own database says that it was removed from its cluster. */
 export function isRemoved({ log, database, isDatabaseForeign }: MemberEvidence): boolean {
   if (log instanceof Error || isDatabaseForeign) return false;
   return database?.cluster?.removed.includes(formatId(log.outline.identity.memberId)) === true;
@@ -57,6 +64,7 @@ function fatal(kind: Finding['kind'], text: string, etcdText?: string): Finding 
   return { kind, effect: 'fatal', text, etcdText };
 }
 
+/** Returns the index of the newest snapshot that a start may use; 0 if there is none. */
 function startIndex(outline: LogOutline): number {
   return committedSnapshots(outline).at(-1)?.index ?? 0;
 }
@@ -66,7 +74,11 @@ function firstIndexOf(segment: string): number {
   return Number.parseInt(segment.slice(17, 33), 16);
 }
 
-/** The server's own rules tell a torn write, which a start cuts off, from lost entries. */
+/**
+ * Judges damage in the log. Damage within the last write is a torn write, which a start cuts off
+ * without harm. Whether it is that or a loss of entries was decided by the server's own code
+ * (`start`).
+ */
 function logDamage(
   { files, start }: MemberEvidence,
   { damage, torn }: LogVerdict,
@@ -120,7 +132,7 @@ function lostEnd(evidence: MemberEvidence, outline: LogOutline): Finding[] {
   const { files, database, isDatabaseForeign, start, members } = evidence;
   const { snapNames = [] } = files;
   const { term: loggedTerm } = outline.hardState;
-  // A start cuts the hard state of a torn write off with its entries.
+  // If a start would cut off a torn write, the commit index in that write goes with its entries.
   const { commit } = start === undefined || start instanceof Error ? outline.hardState : start;
   const end = start === undefined || start instanceof Error ? endOf(outline) : start.lastIndex;
   const { appliedIndex = 0, term = 0 } = (isDatabaseForeign ? undefined : database?.position) ?? {};
@@ -146,7 +158,8 @@ function lostEnd(evidence: MemberEvidence, outline: LogOutline): Finding[] {
       ),
     );
   }
-  // The lost part may have replaced entries of an earlier leader.
+  // The log is long enough, but ends with entries of an earlier leader. The part in which a later
+  // leader replaced them is lost.
   const entryTerm = termAt(outline, appliedIndex) ?? term;
   if (found.length === 0 && entryTerm < term && members.length > 1) {
     found.push(
@@ -155,7 +168,8 @@ function lostEnd(evidence: MemberEvidence, outline: LogOutline): Finding[] {
       ),
     );
   }
-  // A snapshot from the leader is stored before the log records it.
+  // A `.snap` file beyond the log's end shows a loss, unless it came from the leader: such a
+  // snapshot is stored before the log records it.
   const received = snapNames.map(receivedIndexOf);
   const later = snapNames.findLast((name) => {
     const index = snapshotIndexOf(name);

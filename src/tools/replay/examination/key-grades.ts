@@ -1,6 +1,11 @@
 import { type KeyText, keyBytes } from '../../../base/bytes.js';
 import { shownKey } from '../../../base/shown-key.js';
 
+/*
+ * The four grades in which `salvage`, `doctor` and `verify` report how sure each key is (confirmed,
+ * unchecked, doubtful and lost), and the table in which they print them.
+ */
+
 /** The text names at most this many doubtful keys, and as many lost ones. */
 const MAX_NAMED = 10;
 
@@ -16,11 +21,14 @@ export interface KeyGrades {
   readonly confirmed: number;
   /** What confirms them, such as `the log`. */
   readonly confirmers: readonly string[];
-  /** Keys against which nothing speaks, and for which nothing vouches. */
+  /** Keys that show no sign of damage, but that nothing confirms either, grouped by the reason. */
   readonly unchecked: readonly { readonly reason: string; readonly keys: readonly KeyText[] }[];
-  /** Keys against whose value something speaks. */
+  /** Keys that exist, and whose value may be wrong for a specific reason. */
   readonly doubtful: readonly NamedKey[];
-  /** Keys that are absent, and perhaps should not be. The other three add up to all keys. */
+  /**
+   * Keys that are absent, and perhaps should exist. The other three grades add up to all existing
+   * keys.
+   */
   readonly lost: readonly NamedKey[];
 }
 

@@ -8,6 +8,11 @@ import { lastSoundIndex } from '../../logs/log-coverage.js';
 import type { LogReader } from '../../logs/log-reader.js';
 import { loggedRequestOf } from '../outcomes/logged-request.js';
 
+/*
+ * Works out which members a cluster had when one of them stopped. It starts from the list in a
+ * `.snap` file or in the database, and applies the changes of membership that the log has after it.
+ */
+
 /** The members after the entry `index`, as a `.snap` file or a database lists them. */
 export interface MemberList {
   readonly index: number;
@@ -22,8 +27,9 @@ export interface KnownMembers {
 }
 
 /**
- * Chooses the list from which to continue with the log. A database that etcd 3.4 or 3.5 has restored
- * still lists the members of the old cluster, so the database is the last choice.
+ * Chooses the list of members to which the log's changes are applied. A database that etcd 3.4 or
+ * 3.5 has restored still lists the members of the old cluster. So the database's list is used only
+ * if the log does not lead from the `.snap` file to the database's last entry.
  */
 export function startingList(
   log: LogReader | undefined,
@@ -36,6 +42,10 @@ export function startingList(
   return reached >= database.index && reached > 0 ? snapshot : database;
 }
 
+/**
+ * Applies the changes of membership in `entries` to a list. Entries from before the list only
+ * supply the details of members that have been removed since.
+ */
 export function knownMembers(
   start: MemberList | undefined,
   entries: readonly EntryFields[],
@@ -47,7 +57,8 @@ export function knownMembers(
       if (entry.type === EntryType.Normal) learnAttributes(known, entry);
       else learnChange(known, removed, decodeConfChange(entry));
     } catch (error) {
-      // The record is sound, but describes no member: Raft itself needs no description.
+      // The entry has no readable description of its member. That is no damage, because Raft needs
+      // none.
       if (!(error instanceof SyntaxError || error instanceof DecodeError)) throw error;
     }
   };

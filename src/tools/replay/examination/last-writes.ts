@@ -2,6 +2,7 @@ import { type KeyText, keyText } from '../../../base/bytes.js';
 import { crc32c } from '../../../base/crc32c.js';
 import type { RangeBounds } from '../../../base/range-bounds.js';
 import { isOneKey, isWithin } from '../../../base/range-bounds.js';
+import type { TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { SortedRows } from '../../../storage/backend/sorted-rows.js';
 import { demandedRevision, MAX_KEYS } from '../outcomes/known-keys.js';
@@ -10,30 +11,42 @@ import type { Bounds, Maybe, Outcome } from '../outcomes/outcome.js';
 import { Fingerprints } from '../outcomes/revision-traces.js';
 import { writeOf } from '../outcomes/writes.js';
 
-/** Maximum number of writes that are kept of one key, and of deleted ranges: the latest ones. */
+/** Only the latest writes of each key are kept, and only the latest deletions of ranges. */
 const MAX_WRITES = 16;
 const MAX_RANGES = 100;
 
+/** A put or a deletion that a request in the log has made, or may have made. */
 export interface LoggedWrite {
   readonly index: number;
   readonly isMade: Maybe;
   /** The revision after the request. */
   readonly revision: Bounds;
-  /** Undefined for a deletion. */
-  readonly print?: number;
+  /**
+   * For a put, a checksum of its key, value and lease, or of the key alone if the put keeps the old
+   * value or lease. Undefined for a deletion.
+   */
+  readonly checksum?: number;
   /** Undefined if the key keeps its lease. */
   readonly lease?: bigint | undefined;
   /** The mod revision that the key would have needed, if the request failed only for that. */
   readonly demanded?: number | undefined;
 }
 
-/** For each key, the last write of a log that was made for certain, and those that follow it. */
+/**
+ * Collects from a log what each key should look like in the end, so that `compare-with-outcomes.ts`
+ * can compare a database with it. For each key it keeps the last write that was made for certain,
+ * and the later ones that failed or whose outcome is unknown.
+ */
 export class LastWrites {
   readonly keys = new SortedRows<LoggedWrite[]>();
   /** The last grant or revocation of each lease. `seconds` is undefined for a revocation. */
   readonly leases = new Map<bigint, LoggedWrite & { readonly seconds: number | undefined }>();
+  /** The checksums of all puts in the log, whatever became of them. */
   readonly puts = new Fingerprints();
   readonly #ranges: (readonly [RangeBounds, LoggedWrite])[] = [];
+  /**
+   * The entry that last revoked each lease. Under `undefined` is the last revocation of any lease.
+   */
   readonly #revoked = new Map<bigint | undefined, number>();
 
   take(index: number, logged: LoggedRequest, outcome: Outcome, revision: Bounds): void {
@@ -49,11 +62,15 @@ export class LastWrites {
     this.#add(operationOf(logged), write, succeeded);
   }
 
-  /** Whether some request puts this value and lease. */
+  /** Whether some request in the log puts this key with this value and lease. */
   isLogged(stored: KeyValue): boolean {
-    return this.puts.has(printOf(stored)) || this.puts.has(crc32c(stored.key));
+    return this.puts.has(checksumOf(stored)) || this.puts.has(crc32c(stored.key));
   }
 
+  /**
+   * Returns the last writes of a key, oldest first. They may be deletions of ranges that include
+   * it.
+   */
   of(key: KeyText): readonly LoggedWrite[] {
     const own = this.keys.get(key);
     if (own !== undefined || this.keys.size === MAX_KEYS) return own ?? [];
@@ -61,43 +78,54 @@ export class LastWrites {
   }
 
   /** Whether a write can have left a key as it is stored, or absent. */
-  explains({ index, print, lease }: LoggedWrite, stored: KeyValue | undefined): boolean {
-    if (stored !== undefined) return print === printOf(stored) || print === crc32c(stored.key);
-    return print === undefined || (this.#revoked.get(lease) ?? 0) > index;
+  explains({ index, checksum, lease }: LoggedWrite, stored: KeyValue | undefined): boolean {
+    if (stored !== undefined)
+      return checksum === checksumOf(stored) || checksum === crc32c(stored.key);
+    return checksum === undefined || (this.#revoked.get(lease) ?? 0) > index;
   }
 
   #add(operation: Operation | undefined, write: LoggedWrite, succeeded?: boolean): void {
-    // Spreading the write would take most of the time.
+    // The fields are copied one by one, because `...write` took most of the time of a comparison.
     const { index, isMade, revision, demanded } = write;
     const made = writeOf(operation);
     if (made?.kind === 'put') {
       const { key, value, lease } = made;
-      const print =
-        value === undefined || lease === undefined ? crc32c(key) : printOf({ key, value, lease });
-      this.puts.add(print);
+      const checksum =
+        value === undefined || lease === undefined
+          ? crc32c(key)
+          : checksumOf({ key, value, lease });
+      this.puts.add(checksum);
       this.#push(keyText(key), {
         index,
         isMade,
         revision,
         demanded,
-        print,
+        checksum,
         lease,
       });
     } else if (made !== undefined) {
       const { range } = made;
       if (isOneKey(range)) this.#push(range.start, write);
       else if (isMade !== false) this.#delete(range, { index, isMade, revision });
-    } else if (operation?.$case === 'requestTxn') {
-      const { compare, success, failure } = operation.value;
-      const only = compare.length === 1 && succeeded === false ? compare[0] : undefined;
-      for (const branch of [success, failure]) {
-        const isTaken = succeeded === undefined ? undefined : succeeded === (branch === success);
-        for (const { request } of branch) {
-          const isOwn =
-            request?.$case !== 'requestTxn' && request && only?.key.equals(request.value.key);
-          const demanded = only && isOwn ? demandedRevision(only) : undefined;
-          this.#add(request, { index, isMade: isMade !== false && isTaken, revision, demanded });
-        }
+    } else if (operation?.$case === 'requestTxn')
+      this.#addBranches(operation.value, write, succeeded);
+  }
+
+  /** Adds the writes of both branches. Those of the branch that was not taken count as not made. */
+  #addBranches(
+    { compare, success, failure }: TxnRequest,
+    { index, isMade, revision }: LoggedWrite,
+    succeeded: boolean | undefined,
+  ): void {
+    // If a transaction failed for its only condition, that condition is kept with its key's write.
+    const only = compare.length === 1 && succeeded === false ? compare[0] : undefined;
+    for (const branch of [success, failure]) {
+      const isTaken = succeeded === undefined ? undefined : succeeded === (branch === success);
+      for (const { request } of branch) {
+        const isOwn =
+          request?.$case !== 'requestTxn' && request && only?.key.equals(request.value.key);
+        const demanded = only && isOwn ? demandedRevision(only) : undefined;
+        this.#add(request, { index, isMade: isMade !== false && isTaken, revision, demanded });
       }
     }
   }
@@ -109,7 +137,8 @@ export class LastWrites {
     for (; cursor.key !== undefined && isWithin(cursor.key, range); cursor.advance()) {
       found.push(cursor.key);
     }
-    // The range stands for its keys, so that the next one need not pass them again.
+    // After a certain deletion, the entry in `#ranges` replaces those of the keys. A later deletion
+    // of the same range then need not visit them again.
     const drops = write.isMade && this.keys.size < MAX_KEYS;
     for (const key of found) {
       if (drops) this.keys.delete(key);
@@ -123,7 +152,7 @@ export class LastWrites {
   }
 }
 
-function printOf({ key, value, lease }: Pick<KeyValue, 'key' | 'value' | 'lease'>): number {
+function checksumOf({ key, value, lease }: Pick<KeyValue, 'key' | 'value' | 'lease'>): number {
   const seed = lease === 0n ? 1 : Number(BigInt.asUintN(32, lease ^ (lease >> 32n)));
   return crc32c(value, crc32c(key, seed));
 }

@@ -15,7 +15,17 @@ import { MemberLog } from '../outcomes/member-log.js';
 import { attempt, resultOf } from './examine-database.js';
 import { memberFiles } from './member-files.js';
 
-/** Requests that a restore loses nothing by leaving out. */
+/*
+ * A server writes each change to its log at once, but to its database only later. So the database
+ * of a member that has crashed lacks the last changes. Commands that read such a database use this
+ * file to notice that, and then to warn the user or to apply the missing entries to a temporary
+ * copy.
+ */
+
+/**
+ * Kinds of entries that change no key, lease or user, so that a database may lack them without
+ * harm.
+ */
 const PASSING: ReadonlySet<string> = new Set([
   'idle',
   'conf',

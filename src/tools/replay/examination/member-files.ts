@@ -7,6 +7,11 @@ import { REPAIRS } from '../../../member/repair/damaged-file.js';
 import { RECOVERY_RECORD } from '../../../member/repair/recovery-record.js';
 import { snapDirectoryOf, walDirectoryOf } from '../../logs/log-directory.js';
 
+/*
+ * Finds the directories and files of a member without reading their contents: where its log is,
+ * which program last used it, and whether a server is running on it.
+ */
+
 /** Where a member keeps its files. */
 export interface MemberPlace {
   readonly dataDirectory: string;
@@ -40,7 +45,8 @@ export async function memberFiles(fs: Fs, place: MemberPlace): Promise<MemberFil
     ? await fs.readDirectory(snapDirectory)
     : undefined;
   const has = (name: string) => snapNames?.includes(name) === true;
-  // A repair that was interrupted leaves no database.
+  // If etcdkit was interrupted while it repaired its database, only these files show that it ran
+  // here.
   const hasOwnTraces =
     [REPAIRS, `${OWN_DATABASE}-lock`].some(has) ||
     ((await isDirectory(member)) && (await fs.stat(join(member, RECOVERY_RECORD))) !== undefined);

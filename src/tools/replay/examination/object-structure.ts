@@ -3,10 +3,19 @@ import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { BinaryReader } from '../../../protocol/proto/wire/reader.js';
 import { fieldsOf, typeOfKind } from '../../decoding/schema.js';
 
+/*
+ * A quick check of Kubernetes objects for `suspect-values.ts`, which looks at every value of a
+ * database. Damage to a protobuf message nearly always breaks the lengths of its nested messages,
+ * and these can be checked without decoding anything.
+ */
+
 const PROTOBUF_MAGIC = Buffer.from('k8s\0');
 const LENGTH_DELIMITED = 2;
 
-/** The fields of a message that are messages too. */
+/**
+ * For one type of message: the numbers of the fields that are messages too, with their own
+ * structures.
+ */
 type Structure = Map<number, Structure>;
 
 const structures = new Map<string, Structure>();

@@ -9,8 +9,9 @@ import { type Finding, isOfDatabase, problemsIn } from './finding.js';
 import { memberFiles } from './member-files.js';
 
 /*
- * The log or the database alone. In the data directory of a stopped member, each is judged by the
- * examination of the whole member, which also knows whether they fit together.
+ * The examinations behind `wal verify` and `db verify`, which ask about only one part of a member:
+ * its log, or its database. If the part is in the data directory of a stopped member, the whole
+ * member is examined, because only that shows whether log and database fit together.
  */
 
 export interface PartVerdict<PartsVerdict> {

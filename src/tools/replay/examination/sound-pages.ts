@@ -28,14 +28,24 @@ import { scanLeaves } from '../../files/database/scan-keys.js';
 import { type DatabaseView, openScratchBackend } from '../state/replayed-file.js';
 import { attempt, resultOf } from './examine-database.js';
 
-/** A deletion that is further than this from the last readable put has a damaged revision. */
+/*
+ * Reads what is left of a database whose pages are partly damaged. The ordinary readers stop at the
+ * first damage. These functions skip it, say where rows are missing, and search the file's other
+ * pages for them. `salvage` uses them, and so do commands that are asked to read a damaged file.
+ */
+
+/**
+ * A put repeats its revision in its value, so damage to that revision shows. A deletion does not.
+ * So a deletion that is more than this many revisions behind the last readable put is taken to be
+ * damaged.
+ */
 export const MAX_FINAL_DELETIONS = 1_000_000;
-/** Further gaps count as a part of the last one. */
+/** At most this many gaps are kept apart. The last one is widened to include all further ones. */
 const MAX_GAPS = 100;
 
 type Report = (damage: { file: string; offset: number | undefined; reason: string }) => void;
 
-/** The rows between two others. */
+/** Missing rows, given by the keys of the readable rows before and after them. */
 type Gap = readonly [after: Buffer, before: Buffer];
 
 /** These are before and after the key of any row. */
@@ -48,7 +58,10 @@ export type TreePart =
   | { readonly kind: 'rows'; readonly rows: readonly Row[] }
   /** A page or a row that cannot be read. */
   | { readonly kind: 'gap'; readonly damage?: DatabaseDamage | undefined }
-  /** Damage that ends the walk. After its last row, a tree of LMDB compares its totals. */
+  /**
+   * Damage that ends the walk. It may come after the last row, when LMDB's counts of rows do not
+   * match.
+   */
   | { readonly kind: 'failure'; readonly damage: DatabaseDamage };
 
 /** Yields the sound rows of a tree and the gaps between them, in their order. */

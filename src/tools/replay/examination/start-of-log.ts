@@ -4,6 +4,12 @@ import { newestSnapshot, readWal, WAL_BEGINNING } from '../../../storage/wal/rea
 import { WalError } from '../../../storage/wal/wal-error.js';
 import { attempt } from './examine-database.js';
 
+/*
+ * Asks the server's own code what it would do with a damaged log at its start: cut off a torn write
+ * and run, or refuse because entries are lost. So the tools and the server never disagree about
+ * that.
+ */
+
 /** The part of a log that a start of etcdkit reads. It cuts off what follows, as a torn write. */
 export interface StartedLog {
   readonly firstFile: string;

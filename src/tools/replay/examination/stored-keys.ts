@@ -8,8 +8,10 @@ import { type KeyGrades, NO_SECOND_COPY } from './key-grades.js';
 import { suspicionOf } from './suspect-values.js';
 
 /**
- * Grades the keys in a sound database of etcd by what its log has confirmed.
- * @returns undefined if that is all of them, or if the database is not such a one
+ * Grades the keys in a member's database for `doctor` and `verify`. A key is confirmed if the log
+ * has confirmed its last row. An older key is unchecked, or doubtful if its value looks damaged.
+ * @returns undefined if there is nothing to report: the log confirms all keys, or the database has
+ *   checksums, is damaged, or is missing
  */
 export async function gradeStoredKeys(
   fs: Fs,

@@ -9,13 +9,19 @@ import { type OpenMember, withMembers } from './examine-member.js';
 import { isRemoved, lastIndexOf } from './judge-evidence.js';
 import type { MemberPlace } from './member-files.js';
 
+/*
+ * The work behind `etcdkit pick-survivor`. After a cluster has lost its majority, one member must
+ * be restarted as a new cluster with `--force-new-cluster`. This examines the stopped members, and
+ * finds the one that would keep the most data.
+ */
+
 /** A stopped member, and how much data it would keep as the only member of a new cluster. */
 export interface Survivor {
   readonly path: string;
   /** The program that last used the directory, and whether it still does. */
   readonly program: 'etcd' | 'etcdkit';
   readonly running: boolean;
-  /** That of the last change in its database; 0 if unknown. */
+  /** The revision of the last change in its database; 0 if unknown. */
   readonly revision: number;
   /** Ids in hexadecimal; empty if the log cannot be read. */
   readonly memberId: string;
@@ -39,9 +45,9 @@ export interface Survivors {
   readonly members: readonly Survivor[];
   /** The member that keeps the most; undefined if none can start. */
   readonly best: Survivor | undefined;
-  /** Its user and group, unless that is the current user. */
+  /** The user and group that own the files of `best`; undefined if that is the current user. */
   readonly owner: string | undefined;
-  /** Between each two members. The keys are in base64. */
+  /** How the databases of each two members differ. The keys are in base64. */
   readonly differences: readonly {
     paths: string[];
     revision: number | undefined;
@@ -70,13 +76,14 @@ export function examineSurvivors(
       return { paths, revision: pair.revision, keys: pair.keys.map(btoa), text: pairText(pair) };
     });
     const members = examined.map(survivorOf);
-    const doubt = ({ path }: Survivor) => Number(disputed.includes(path));
-    // Ties go to the most up-to-date log, as in a Raft election.
+    const dispute = ({ path }: Survivor) => Number(disputed.includes(path));
+    // A member whose database others contradict comes last. Otherwise the most committed entries
+    // win, and ties go to the most up-to-date log, as in a Raft election.
     const [best] = members
       .filter(({ problem }) => problem === undefined)
       .sort(
         (a, b) =>
-          doubt(a) - doubt(b) ||
+          dispute(a) - dispute(b) ||
           b.committedIndex - a.committedIndex ||
           b.lastTerm - a.lastTerm ||
           b.lastIndex - a.lastIndex ||

@@ -2,6 +2,12 @@ import { keyOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import { decodeValue } from '../../decoding/decode-value.js';
 import { isWellFormedObject } from './object-structure.js';
 
+/*
+ * etcd's database has no checksums, so a damaged value reads like any other. These checks find
+ * values that look damaged. Such a value makes its key doubtful, and loses against any other copy
+ * of its row.
+ */
+
 /** A disk loses whole sectors. */
 const ZEROED_SECTOR = Buffer.alloc(512);
 const OPENING_BRACE = 0x7b;
@@ -19,7 +25,10 @@ export function suspicionOf(row: Buffer): string | undefined {
     : undefined;
 }
 
-/** A value of nothing but zeros was written like that, since damage would not respect its edges. */
+/**
+ * Whether a value has a sector of zeros among other bytes. A value of nothing but zeros was written
+ * like that, because damage would not begin and end exactly at its edges.
+ */
 export function hasZeroedSector(value: Buffer): boolean {
   return value.includes(ZEROED_SECTOR) && value.some((byte) => byte !== 0);
 }

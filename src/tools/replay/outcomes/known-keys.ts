@@ -15,7 +15,9 @@ import type { Put } from './writes.js';
 export const MAX_KEYS = 250_000;
 /** Of a longer value, only this many bytes and a hash are kept. */
 const MAX_VALUE_BYTES = 32;
-/** Number of mod revisions that are kept of those that an unknown key cannot have. */
+/**
+ * For a key whose state is unknown, this many of the mod revisions that it cannot have are kept.
+ */
 const MAX_EXCLUDED = 4;
 
 const ONE: Bounds = { low: 1, high: 1 };
@@ -53,19 +55,27 @@ interface LeaseState {
 export interface KnownKeysOptions {
   /** Whether there are no keys and leases at first. */
   readonly beginsEmpty: boolean;
-  /** The keys to follow, apart from those with leases; undefined for all keys. */
+  /** The keys to track, besides those with leases; undefined for all keys. */
   readonly askedKeys: ReadonlySet<KeyText> | undefined;
   readonly comparesValues: boolean;
   /** Whether a lease exists that the log has not mentioned since its last gap. */
   readonly hasOldLease: (id: bigint) => Maybe;
 }
 
-/** What is known about keys and leases at one entry of a log. It has no values to return. */
+/**
+ * What is known about keys and leases at one entry of a log, while a pass applies its requests. A
+ * key is present, absent or unknown, and of its revisions only bounds may be known. That suffices
+ * to answer "did this condition hold?" with yes, no or unknown. Values are kept only to compare
+ * them.
+ */
 export class KnownKeys {
   readonly #options: KnownKeysOptions;
   #keys = new SortedRows<KeyState>();
   readonly #leases = new Map<bigint, LeaseState>();
-  /** Whether a followed key or a lease that is not in memory does not exist. */
+  /**
+   * Whether the log is known from its beginning, so that a tracked key or lease that is not in
+   * memory does not exist.
+   */
   #isComplete: boolean;
   #hasForgotten: boolean;
 
@@ -83,7 +93,9 @@ export class KnownKeys {
     this.#hasForgotten = true;
   }
 
-  /** Whether all was unknown at some time since the last call. */
+  /**
+   * Whether all keys were forgotten since the last call, at a gap or because there were too many.
+   */
   takeForgotten(): boolean {
     const hasForgotten = this.#hasForgotten;
     this.#hasForgotten = false;
@@ -138,7 +150,11 @@ export class KnownKeys {
     return { keys, isComplete };
   }
 
-  /** @param revision undefined if the put may not have been made */
+  /**
+   * Applies a put.
+   * @param revision the revision that it made; undefined if the put may not have been made
+   * @param writer the position of its request in the log
+   */
   put(request: Put, revision: Bounds | undefined, writer: number): void {
     const { askedKeys, comparesValues } = this.#options;
     const { value, lease = 0n } = request;
@@ -179,7 +195,9 @@ export class KnownKeys {
         continue;
       }
       if (state.exists) this.#leases.get(state.lease)?.keys.delete(key);
-      // Ranges drop the marks of absent keys, so that no mark is passed over and over.
+      // An absent key needs no entry if all keys are known. Otherwise the deletion of a range drops
+      // the entries of keys that were already absent, so that later deletions do not visit them
+      // again.
       if (this.#isComplete || (!isSingle && state.exists === false)) this.#keys.delete(key);
       else this.#set(key, ABSENT);
     }
@@ -192,7 +210,10 @@ export class KnownKeys {
     this.#set(key, { exists: undefined, excluded: [...kept, modRevision].slice(-MAX_EXCLUDED) });
   }
 
-  /** @param isNew whether the lease did not exist before; @param exists whether it does now */
+  /**
+   * @param isNew whether the lease is known not to have existed before
+   * @param exists whether it exists now
+   */
   grant(id: bigint, isNew: boolean, exists: Maybe): void {
     const lease = this.#lease(id);
     lease.exists = exists;
@@ -228,7 +249,10 @@ export class KnownKeys {
     else this.#keys.set(key, state);
   }
 
-  /** Yields the keys of a range. A state without a key stands for those that are not in memory. */
+  /**
+   * Yields the keys of a range with their states. A last state without a key stands for any keys
+   * that are not in memory.
+   */
   *#statesIn(range: RangeBounds): Generator<readonly [KeyText | undefined, KeyState]> {
     const { start, end } = range;
     if (isOneKey(range)) {
@@ -248,7 +272,10 @@ function valueText(value: Buffer): string {
   return keyText(value.subarray(0, MAX_VALUE_BYTES)) + hashOf(value);
 }
 
-/** Returns the mod revision that a comparison demands of one key, if it is of that kind. */
+/**
+ * For a comparison "the mod revision of this key equals N", returns N, and undefined for any other.
+ * Kubernetes sends one with each write. N is 0 if the key must not exist.
+ */
 export function demandedRevision(compare: Compare): number | undefined {
   const { target, result, rangeEnd, targetUnion } = compare;
   const isOfKind = target === CompareTarget.MOD && result === CompareResult.EQUAL;

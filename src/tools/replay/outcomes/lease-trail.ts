@@ -8,8 +8,8 @@ import type { Outcome } from './outcome.js';
 import { forEachWrite, type KeyWrite, type Put, writeOf } from './writes.js';
 
 /**
- * Follows the leases of the keys that a search asks for. The end of a lease deletes its keys,
- * although its entry names none of them.
+ * Lets `wal grep KEY` show the end of the lease that deleted a key. The entry that revokes a lease
+ * names no key, so this class tracks which leases the log's puts have given to the wanted keys.
  */
 export class LeaseTrail {
   /** Whether the search asks for keys, whatever their values. */
@@ -28,14 +28,16 @@ export class LeaseTrail {
     };
   }
 
-  /** Whether {@link take} must get an entry. Cheaper than the outcome of that entry. */
+  /**
+   * Whether {@link take} must get an entry. This is cheaper than working out the entry's outcome.
+   */
   isAffectedBy(entry: EntryFields): boolean {
     if (!this.isActive) return false;
     const logged = loggedRequestOf(entry);
     let isAffected = logged.kind === 'leaseRevoke' && this.#keys.has(logged.request.ID);
     forEachWrite(operationOf(logged), (write) => {
       const attaches = write.kind === 'put' && Boolean(write.lease) && this.#isWanted(write);
-      isAffected ||= attaches || this.#followedIn(write).length > 0;
+      isAffected ||= attaches || this.#trackedIn(write).length > 0;
     });
     return isAffected;
   }
@@ -51,7 +53,7 @@ export class LeaseTrail {
     }
     for (const [write, isCertain] of writesOf(logged, outcome)) {
       if (write.kind === 'put' && write.lease === undefined) continue;
-      for (const key of isCertain ? this.#followedIn(write) : []) {
+      for (const key of isCertain ? this.#trackedIn(write) : []) {
         for (const lease of this.#leases.get(key) ?? []) this.#detach(key, lease);
       }
       if (write.kind === 'put' && write.lease && this.#isWanted(write))
@@ -60,7 +62,7 @@ export class LeaseTrail {
     return false;
   }
 
-  #followedIn(write: KeyWrite): KeyText[] {
+  #trackedIn(write: KeyWrite): KeyText[] {
     if (write.kind === 'delete' && !isOneKey(write.range))
       return [...this.#leases.keys()].filter((key) => isWithin(key, write.range));
     const key = write.kind === 'put' ? keyText(write.key) : write.range.start;

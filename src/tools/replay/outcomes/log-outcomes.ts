@@ -2,8 +2,8 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { ConfChangeType } from '../../../protocol/proto/gen/raftpb/raft.js';
 import type { LogEntry } from '../../logs/log-reader.js';
 import type { EntryLog } from '../../logs/merged-log.js';
-import type { Write } from './courses.js';
-import type { GuardProofs } from './guards.js';
+import type { AdmissionProofs } from './admission.js';
+import type { Write } from './executions.js';
 import { LogPositions } from './log-positions.js';
 import { LogSurvey } from './log-survey.js';
 import { loggedRequestOf } from './logged-request.js';
@@ -13,7 +13,7 @@ import { RevisionBounds } from './revision-bounds.js';
 import { RevisionTraces } from './revision-traces.js';
 import type { StoredFacts } from './stored-facts.js';
 
-/** Each pass over the log can use what the one before has found. */
+/** The log is read at most this often. Each pass can use what the one before has found. */
 const MAX_PASSES = 6;
 /** Rows are compared for at most this many revisions, the latest ones. */
 const MAX_REVISIONS = 4_000_000;
@@ -37,17 +37,26 @@ export interface WriteVisitor {
 }
 
 /**
- * What became of each request in a log. A log has requests, but no results. They follow from
- * applying the requests again, as far as the state before them is known: from the first entry of
- * the cluster, and from the revision, rows, users and alarms in the member's database.
+ * What became of each request in a log: whether it was applied or refused, which branch it took,
+ * and which revision it made. `wal grep`, `history` and the checks of a database need this, because
+ * a log has only the requests.
+ *
+ * The outcomes are found by applying the requests again to a state that may be only partly known
+ * (`outcome-pass.ts`). Knowledge comes from both ends: a log that begins with its cluster starts
+ * from an empty store, and the member's database has the revision, rows, users and alarms after
+ * some entry. What one pass learns can decide earlier requests, so passes are repeated until
+ * nothing new is found. Whatever the files do not prove stays unknown.
  */
 export class LogOutcomes {
   readonly #log: EntryLog;
   readonly #positions: LogPositions;
   readonly #committed: number;
   readonly #bounds: RevisionBounds;
-  readonly #proofs: GuardProofs = new Set();
-  /** For each position, the place of its outcome in `#distinct`. */
+  readonly #proofs: AdmissionProofs = new Set();
+  /**
+   * There are only a few different outcomes. For each position, this has the index of its own in
+   * `#distinct`.
+   */
   readonly #codes: Uint8Array;
   readonly #distinct: Outcome[] = [UNKNOWN];
   #survey: LogSurvey | undefined;
@@ -72,12 +81,14 @@ export class LogOutcomes {
   }
 
   /**
-   * Reads the log again, several times if it has lost its beginning.
-   * @param facts of the member's database, read before the log was opened
+   * Works out the outcomes. This reads the log again, several times if it has lost its beginning.
+   * @param facts those of the member's database, read before the log was opened
    * @throws WalError, ErrnoException
    */
   static async find(fs: Fs, log: EntryLog, facts: StoredFacts | undefined): Promise<LogOutcomes> {
-    // A member may have begun a new log on an old database, or have the database of another.
+    // If the assumptions contradict each other, drop them one by one. A member may have begun a new
+    // log on an old database, so that the store was not empty, or may have the database of another
+    // member.
     return (
       (await LogOutcomes.given(fs, log, facts)) ??
       (log.outline.beginsEmpty ? await LogOutcomes.given(fs, log, facts, false) : undefined) ??
@@ -91,7 +102,7 @@ export class LogOutcomes {
     fs: Fs,
     log: EntryLog,
     facts: StoredFacts | undefined,
-    beginsEmpty = log.outline.beginsEmpty && facts?.trusted !== 'guards',
+    beginsEmpty = log.outline.beginsEmpty && facts?.trusted !== 'users-and-leases',
   ): Promise<LogOutcomes | undefined> {
     const outcomes = new LogOutcomes(log, await committedIndex(log, facts), beginsEmpty, facts);
     try {
@@ -114,7 +125,10 @@ export class LogOutcomes {
     return { first: this.#bounds.after(0), last: this.#bounds.after(this.#positions.count) };
   }
 
-  /** The revision after which the log tells what happened. Its very first requests seldom do. */
+  /**
+   * The first revision that is known exactly, from which on the log tells the history. The outcomes
+   * of the first requests in a purged log often depend on the unknown state before it.
+   */
   get firstClearRevision(): number {
     for (let position = 0; position <= Math.min(MAX_UNCLEAR, this.#positions.count); position++) {
       const { low, high } = this.#bounds.after(position);
@@ -160,7 +174,7 @@ export class LogOutcomes {
   /** @throws Contradiction */
   async #solve(fs: Fs): Promise<void> {
     const bounds = this.#bounds;
-    const facts = this.facts?.trusted === 'guards' ? undefined : this.facts;
+    const facts = this.facts?.trusted === 'users-and-leases' ? undefined : this.facts;
     if (this.beginsEmpty) bounds.limit(0, 1, 1);
     for (const { position, index } of facts ? this.#positions.around(facts.appliedIndex) : []) {
       const { appliedIndex, revision } = facts as StoredFacts;
@@ -173,7 +187,8 @@ export class LogOutcomes {
     for (let pass = 1; pass <= MAX_PASSES; pass++) {
       const open = await this.#pass();
       bounds.narrow();
-      // Rows decide open outcomes, and can refute a database that is in doubt.
+      // Reading the database's rows costs a pass, so it is done only if outcomes are still open, or
+      // if the caller wants to know whether these rows contradict the log.
       const needsRows = open > 0 ? pass === (this.beginsEmpty ? 2 : 1) : facts?.trusted;
       if (facts !== undefined && needsRows && !bounds.traces) await this.#trace(fs, facts);
       if (open === 0) return;
@@ -182,7 +197,9 @@ export class LogOutcomes {
     }
   }
 
-  /** Returns the number of outcomes that another pass might find. */
+  /**
+   * Applies all requests once. Returns the number of outcomes that another pass might still find.
+   */
   async #pass(visitor?: WriteVisitor): Promise<number> {
     const { beginsEmpty, facts } = this;
     const bounds = this.#bounds;
@@ -223,6 +240,10 @@ export class LogOutcomes {
     return open;
   }
 
+  /**
+   * Matches the database's rows with the requests that can have made them, which narrows the
+   * bounds.
+   */
   async #trace(fs: Fs, facts: StoredFacts): Promise<void> {
     const bounds = this.#bounds;
     const first = Math.max(bounds.after(0).low, facts.revision - MAX_REVISIONS) + 1;

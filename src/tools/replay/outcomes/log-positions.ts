@@ -5,8 +5,8 @@ import type { EntryLog } from '../../logs/merged-log.js';
 /** Outcomes are worked out for at most this many entries, the latest ones. Each takes 20 bytes. */
 const MAX_ENTRIES = 3_000_000;
 
-/** Entries that follow each other, and the position of the first. */
-interface Stretch {
+/** A run of consecutive entries, and the position of its first. */
+interface Run {
   readonly from: number;
   to: number;
   readonly position: number;
@@ -19,12 +19,13 @@ export interface PositionVisitor {
 }
 
 /**
- * Numbers the entries of a log that are verified and committed from 1 on, and gives each gap
- * between them one number too.
+ * Gives the usable entries of a log, those that are verified and committed, dense numbers from 1
+ * on, so that facts about them fit into arrays. A whole gap gets one number too. If a log has the
+ * entries 90 to 92 and 97 to 98, they have the positions 1 to 3 and 5 to 6, and the gap has 4.
  */
 export class LogPositions {
   readonly count: number;
-  readonly #stretches: Stretch[] = [];
+  readonly #runs: Run[] = [];
 
   /** @param committed index of the last entry that is known to be committed */
   constructor({ runs }: LogOutline, committed: number) {
@@ -39,9 +40,9 @@ export class LogPositions {
     }
     let count = 0;
     for (const [from, to] of ranges.reverse()) {
-      const last = this.#stretches.at(-1);
+      const last = this.#runs.at(-1);
       if (last?.to === from - 1) last.to = to;
-      else this.#stretches.push({ from, to, position: last === undefined ? 1 : ++count + 1 });
+      else this.#runs.push({ from, to, position: last === undefined ? 1 : ++count + 1 });
       count += to - from + 1;
     }
     this.count = count;
@@ -49,25 +50,28 @@ export class LogPositions {
 
   /** Index of the first entry that has a position, or 0. */
   get firstIndex(): number {
-    return this.#stretches[0]?.from ?? 0;
+    return this.#runs[0]?.from ?? 0;
   }
 
   get lastIndex(): number {
-    return this.#stretches.at(-1)?.to ?? 0;
+    return this.#runs.at(-1)?.to ?? 0;
   }
 
   /** Returns undefined for an entry that has no position of its own. */
   of(index: number): number | undefined {
-    const stretch = this.#stretches[this.#lastUpTo(index)];
-    return stretch && index <= stretch.to ? stretch.position + index - stretch.from : undefined;
+    const run = this.#runs[this.#lastUpTo(index)];
+    return run && index <= run.to ? run.position + index - run.from : undefined;
   }
 
-  /** Returns the nearest places at or before an entry and at or after it, with their indexes. */
+  /**
+   * Returns the position of an entry, or, for an entry in a gap, the positions whose states are
+   * just before and just after that gap. Each comes with the last index that it includes.
+   */
   around(index: number): { readonly position: number; readonly index: number }[] {
     const position = this.of(index);
     if (position !== undefined) return [{ position, index }];
     const at = this.#lastUpTo(index);
-    const [before, after] = [this.#stretches[at], this.#stretches[at + 1]];
+    const [before, after] = [this.#runs[at], this.#runs[at + 1]];
     return [
       ...(before
         ? [{ position: before.position + before.to - before.from, index: before.to }]
@@ -78,7 +82,7 @@ export class LogPositions {
 
   async visit(log: EntryLog, visitor: PositionVisitor): Promise<void> {
     let last: number | undefined;
-    for (const { from, to, position } of this.#stretches) {
+    for (const { from, to, position } of this.#runs) {
       if (last !== undefined) visitor.gap(position - 1, last + 1, from - 1);
       await log.entries((entry) => visitor.entry(position + entry.index - from, entry), {
         from,
@@ -88,11 +92,12 @@ export class LogPositions {
     }
   }
 
+  /** Returns which run is the last that begins at or before an entry; -1 if there is none. */
   #lastUpTo(index: number): number {
-    let [low, high] = [0, this.#stretches.length];
+    let [low, high] = [0, this.#runs.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#stretches[middle] as Stretch).from <= index) low = middle + 1;
+      if ((this.#runs[middle] as Run).from <= index) low = middle + 1;
       else high = middle;
     }
     return low - 1;

@@ -18,9 +18,6 @@ import { writeOf } from './writes.js';
 /** More changes of users and roles than this count as gaps. */
 const MAX_AUTH_CHANGES = 100_000;
 
-/** The parts of the state that decide whether a request is refused. */
-export type Guard = 'auth' | 'alarm';
-
 /** What a request changes of users and roles. */
 type AuthChange = { readonly user: string } | { readonly role: string } | 'everything';
 
@@ -55,15 +52,20 @@ export function changesAlarms(logged: AppliedRequest): boolean {
 }
 
 /**
- * What one pass over a log finds out for the later ones: which keys requests ask about, and from
- * which entry on the database's users, alarms and leases are those of the log.
+ * What the first pass over a log finds out for the later ones. One is which keys the requests ask
+ * about, so that only these need to be tracked. The other is where the log last changes users,
+ * alarms and each lease: from there on, they are those in the member's database.
  */
 export class LogSurvey {
   /** The keys that are compared or deleted; undefined if any key may be. */
   askedKeys: Set<KeyText> | undefined = new Set();
   comparesValues = false;
-  /** Index of the last entry in the database that may have changed a guard, or of the last gap. */
-  readonly lastChange: Record<Guard | 'everything' | 'gap' | 'version', number> = {
+  /**
+   * For each part of the state, the index of the last entry that the database has and that may have
+   * changed it. A gap may have changed anything. `auth` is any change of users or roles,
+   * `everything` one that may affect all users, and `version` one of the cluster's version.
+   */
+  readonly lastChange: Record<'auth' | 'alarm' | 'everything' | 'gap' | 'version', number> = {
     version: 0,
     auth: 0,
     alarm: 0,
@@ -107,7 +109,9 @@ export class LogSurvey {
       this.#lastLogin = index;
     }
     if (index > this.#lastStored) return;
-    // Enabling authentication does not raise its revision, but a login shows that it is enabled.
+    // A request that carries the database's auth revision shows that users and roles have not
+    // changed since. Enabling authentication does not raise that revision, so a login must show
+    // that it is on.
     this.#isAuthFinal ||=
       logged.caller.authRevision === this.#storedAuthRevision &&
       this.#lastLogin > this.lastChange.everything &&

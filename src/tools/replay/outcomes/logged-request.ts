@@ -11,6 +11,11 @@ import type { RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js'
 import { ConfChange, EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 
+/*
+ * Decodes a log entry into the typed request that the server's code applies. All tools that
+ * interpret requests, as opposed to printing them, begin here.
+ */
+
 /** A request that the state machine applies. */
 export type AppliedRequest = {
   [Kind in AppliedKind]: {
@@ -21,7 +26,10 @@ export type AppliedRequest = {
   };
 }[AppliedKind];
 
-/** The content of an entry. `idle` changes nothing; `other` changes no key, user or alarm. */
+/**
+ * The content of an entry. `conf` is a change of membership. `idle` changes nothing, like the empty
+ * entry of a new leader. `other` changes no key, user or alarm, like a write to the v2 store.
+ */
 export type LoggedRequest =
   | AppliedRequest
   | { readonly kind: 'conf'; readonly request: ConfChange }

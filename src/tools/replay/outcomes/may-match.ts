@@ -7,7 +7,15 @@ import type { EntrySearch } from '../../logs/entry-search.js';
 import { loggedRequestOf, operationOf } from './logged-request.js';
 import { forEachWrite } from './writes.js';
 
-/** Rules out most entries that `searchFilter` would, at a small part of its cost. */
+/*
+ * Speeds up `wal grep`. Most entries of a log do not match a search, and these checks rule them out
+ * before they are decoded for printing or their outcome is worked out.
+ */
+
+/**
+ * Returns false for most entries that `searchFilter` would reject, and true for all that it
+ * accepts.
+ */
 export function mayMatch({ keys, value }: EntrySearch, entry: EntryFields): boolean {
   if (value !== undefined) return entry.data.includes(value);
   const operation = keys && operationOf(loggedRequestOf(entry));

@@ -37,7 +37,8 @@ export class MemberLog {
     options: MemberLogOptions = {},
   ): Promise<MemberLog> {
     const directory = options.dataDirectory ?? (await findLog(fs, location)).dataDirectory;
-    // The database comes first, so that the log of a running member has all of its entries.
+    // Read the database first. If the member is running, the log then has every entry that the
+    // database has.
     const stored = directory === undefined ? undefined : await readStoredFacts(fs, directory);
     const reader = await LogReader.open(fs, location, options);
     const { memberId } = reader.outline.identity;
@@ -51,7 +52,10 @@ export class MemberLog {
     return new MemberLog(fs, reader, isForeign ? 'it belongs to another cluster' : stored);
   }
 
-  /** Describes what is wrong with a range of entries. The database may show a lost end. */
+  /**
+   * Describes which entries of a range are missing or damaged. If the database has later entries
+   * than the log, the log has lost its end, and these count as missing too.
+   */
   limits(range?: EntryRange): LogLimits {
     const { outline, files } = this.reader;
     const { gaps, lastIndex, hardState } = outline;

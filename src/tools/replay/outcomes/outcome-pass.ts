@@ -3,15 +3,15 @@ import { MAX_LEASE_TTL_SECONDS } from '../../../member/lease/lease.js';
 import { EtcdError, type EtcdErrorName, etcdError } from '../../../protocol/proto/errors.js';
 import type { TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type ConfChange, ConfChangeType } from '../../../protocol/proto/gen/raftpb/raft.js';
+import { Admission, type AdmissionProofs, MAYBE, type Refusal } from './admission.js';
 import {
-  type Course,
-  coursesOf,
+  type Execution,
+  executionsOf,
   isAtLeast,
-  refusedCourse,
-  revocationCourses,
+  refusedExecution,
+  revocationExecutions,
   type Write,
-} from './courses.js';
-import { type GuardProofs, Guards, MAYBE, type Refusal } from './guards.js';
+} from './executions.js';
 import { demandedRevision, KnownKeys } from './known-keys.js';
 import { authChangeOf, changesAlarms, type LogSurvey } from './log-survey.js';
 import { type AppliedRequest, type LoggedRequest, operationOf } from './logged-request.js';
@@ -19,7 +19,11 @@ import { type Bounds, Contradiction, type Maybe, type Outcome, UNKNOWN } from '.
 import type { RevisionBounds } from './revision-bounds.js';
 import type { StoredFacts } from './stored-facts.js';
 
-/** How far the counter of a member's requests may advance while it grants a lease. */
+/**
+ * A member takes the id of a new lease from the counter that also numbers its requests. So a lease
+ * id that is at most this far below the id of its request was generated, and cannot have existed
+ * before.
+ */
 const MAX_LEASE_AGE = 16_384n;
 
 const APPLIED: Outcome = { kind: 'applied', changesKeys: false };
@@ -30,19 +34,20 @@ export interface PassOptions {
   readonly bounds: RevisionBounds;
   readonly beginsEmpty: boolean;
   readonly facts: StoredFacts | undefined;
-  /** Undefined in the first pass, which follows no key. */
+  /** Undefined in the first pass, which makes the survey, and tracks no keys. */
   readonly survey: LogSurvey | undefined;
-  readonly proofs: GuardProofs;
+  readonly proofs: AdmissionProofs;
 }
 
 /**
- * Applies the requests of a log to a state that is only partly known. For each request it lists
- * the courses that the state allows, and drops those that the bounds of the revision rule out.
+ * One pass of `LogOutcomes` over a log. It applies the requests to a state that is only partly
+ * known. For each request it lists the executions that this state allows (`executions.ts`), and
+ * drops those that do not fit the bounds of the revision. If one is left, the outcome is known.
  */
 export class OutcomePass {
   readonly #options: PassOptions;
   readonly #keys: KnownKeys;
-  readonly #guards: Guards;
+  readonly #admission: Admission;
   readonly #memberChanges = new Set<string>();
   #compacted: Bounds;
   #index = 0;
@@ -60,16 +65,19 @@ export class OutcomePass {
       comparesValues: survey?.comparesValues === true,
       hasOldLease: (id) => this.#hasOldLease(id),
     });
-    this.#guards = new Guards(this.#keys, beginsEmpty, facts, survey, proofs);
+    this.#admission = new Admission(this.#keys, beginsEmpty, facts, survey, proofs);
     this.#compacted = { low: -1, high: beginsEmpty ? -1 : options.bounds.after(0).high };
   }
 
-  /** Passes a position at which anything may have happened. */
+  /**
+   * Passes a gap, in which anything may have happened, and which made at most `revisions`
+   * revisions.
+   */
   gap(position: number, revisions: number): void {
     const { bounds } = this.#options;
     bounds.jump(position, revisions);
     this.#keys.forget();
-    this.#guards.forget();
+    this.#admission.forget();
     this.#compacted = { low: this.#compacted.low, high: bounds.after(position).high };
   }
 
@@ -91,14 +99,14 @@ export class OutcomePass {
     this.#options.bounds.step(position, false);
     if (logged.kind === 'conf') return this.#changeMembers(logged.request);
     if (!('caller' in logged)) return logged.kind === 'idle' ? NO_EFFECT : UNKNOWN_WITHOUT_KEYS;
-    const checked = this.#guards.check(index, logged);
+    const checked = this.#admission.check(index, logged);
     if (checked instanceof EtcdError) return outcomeOf(checked);
     if (logged.kind === 'leaseGrant') return outcomeOf(this.#grant(logged, checked));
     if (logged.kind === 'compaction') {
       return outcomeOf(this.#compact(position, logged.request.revision, checked));
     }
     if (authChangeOf(logged) !== undefined || changesAlarms(logged)) {
-      return outcomeOf(this.#guards.apply(logged, checked));
+      return outcomeOf(this.#admission.apply(logged, checked));
     }
     return /^(auth|alarm)/.test(logged.kind) ? NO_EFFECT : APPLIED;
   }
@@ -106,23 +114,23 @@ export class OutcomePass {
   #takeWrite(position: number, logged: AppliedRequest): Outcome {
     const { bounds } = this.#options;
     bounds.step(position, undefined);
-    const checked = this.#guards.check(this.#index, logged);
-    const courses = this.#possible(position, this.#courses(position, logged, checked));
-    const [first] = courses;
-    if (first === undefined) throw new Contradiction(`no course fits entry ${this.#index}`);
-    const isShared = courses.every(({ changesKeys }) => changesKeys === first.changesKeys);
+    const checked = this.#admission.check(this.#index, logged);
+    const executions = this.#possible(position, this.#executions(position, logged, checked));
+    const [first] = executions;
+    if (first === undefined) throw new Contradiction(`no execution fits entry ${this.#index}`);
+    const isShared = executions.every(({ changesKeys }) => changesKeys === first.changesKeys);
     const changesKeys = bounds.changesKeys(position) ?? (isShared ? first.changesKeys : undefined);
     bounds.step(position, changesKeys);
-    if (changesKeys === true) this.#guards.prove(logged);
-    const isOnly = courses.length === 1;
+    if (changesKeys === true) this.#admission.prove(logged);
+    const isOnly = executions.length === 1;
     const txn = logged.kind === 'txn' ? logged.request : undefined;
-    const afterwards = txn && this.#learn(position, txn, courses);
+    const afterwards = txn && this.#learn(position, txn, executions);
     this.writes = isOnly
       ? first.writes
-      : courses.flatMap(({ writes }) => writes.map((write) => ({ ...write, isCertain: false })));
+      : executions.flatMap(({ writes }) => writes.map((write) => ({ ...write, isCertain: false })));
     this.#apply(position, changesKeys);
     afterwards?.();
-    if (courses.every(({ isRefused }) => isRefused)) {
+    if (executions.every(({ isRefused }) => isRefused)) {
       return { kind: 'refused', changesKeys: false, reason: isOnly ? first.reason : undefined };
     }
     const succeeded = isOnly ? first.succeeded : undefined;
@@ -137,30 +145,37 @@ export class OutcomePass {
     };
   }
 
-  #courses(position: number, logged: AppliedRequest, checked: Refusal): Course[] {
-    if (checked instanceof EtcdError) return [refusedCourse(checked.message)];
+  #executions(position: number, logged: AppliedRequest, checked: Refusal): Execution[] {
+    if (checked instanceof EtcdError) return [refusedExecution(checked.message)];
     const { bounds } = this.#options;
     const revision = bounds.after(position - 1);
     const isExact = revision.low === revision.high;
-    const doomedKey = isExact ? bounds.traces?.deletedAt(revision.low + 1) : undefined;
-    const situation = { keys: this.#keys, revision, compacted: this.#compactedNow(), doomedKey };
+    const nextDeletedKey = isExact ? bounds.traces?.deletedAt(revision.low + 1) : undefined;
+    const situation = {
+      keys: this.#keys,
+      revision,
+      compacted: this.#compactedNow(),
+      nextDeletedKey,
+    };
     const operation = operationOf(logged);
-    const courses =
+    const executions =
       operation === undefined
-        ? revocationCourses((logged.request as { ID: bigint }).ID, situation)
-        : coursesOf(operation, situation);
-    return checked === MAYBE ? [refusedCourse(), ...courses] : courses;
+        ? revocationExecutions((logged.request as { ID: bigint }).ID, situation)
+        : executionsOf(operation, situation);
+    return checked === MAYBE ? [refusedExecution(), ...executions] : executions;
   }
 
-  #possible(position: number, courses: Course[]): Course[] {
+  /** Drops the executions that contradict what is known about the revision after the request. */
+  #possible(position: number, executions: Execution[]): Execution[] {
     const { bounds } = this.#options;
     const changesKeys = bounds.changesKeys(position);
-    if (changesKeys === undefined) return courses;
+    if (changesKeys === undefined) return executions;
     const { low, high } = bounds.after(position);
-    const traces = changesKeys && low === high && courses.length > 1 ? bounds.traces : undefined;
-    return courses.filter(
-      (course) =>
-        course.changesKeys !== !changesKeys && traces?.canWritesMake(course.writes, low) !== false,
+    const traces = changesKeys && low === high && executions.length > 1 ? bounds.traces : undefined;
+    return executions.filter(
+      (execution) =>
+        execution.changesKeys !== !changesKeys &&
+        traces?.canWritesMake(execution.writes, low) !== false,
     );
   }
 
@@ -176,22 +191,29 @@ export class OutcomePass {
   }
 
   /**
-   * Uses a transaction that writes a key if it has a certain mod revision, as all of Kubernetes'
-   * do. If it succeeded, the request before made that revision. Whether or not it did, the key
-   * does not have that revision afterwards, so a second such transaction fails.
-   * @returns what to do once the writes are applied
+   * Draws two conclusions from a transaction "if /a has mod revision 52, then write /a", as
+   * Kubernetes sends for every update:
+   * - If it succeeded, the last request that wrote /a made revision 52.
+   * - Whether it succeeded or not, /a does not have revision 52 afterwards. So a second transaction
+   *   with the same condition fails.
+   * @returns a function that records the second conclusion, to call once the writes are applied
    */
-  #learn(position: number, txn: TxnRequest, courses: readonly Course[]): (() => void) | undefined {
+  #learn(
+    position: number,
+    txn: TxnRequest,
+    executions: readonly Execution[],
+  ): (() => void) | undefined {
     const { bounds } = this.#options;
     const [compare, other] = txn.compare;
     const demanded = compare && demandedRevision(compare);
     if (compare === undefined || demanded === undefined || other !== undefined) return undefined;
     const key = keyText(compare.key);
     const before = this.#keys.stateOf(key);
-    if (before.exists && courses.every(({ succeeded }) => succeeded === true)) {
+    if (before.exists && executions.every(({ succeeded }) => succeeded === true)) {
       bounds.limit(before.writer, demanded, demanded);
     }
-    const isLeft = ({ isRefused, succeeded, writes }: Course): boolean => {
+    // Whether the key cannot have the demanded revision after an execution.
+    const isLeft = ({ isRefused, succeeded, writes }: Execution): boolean => {
       if (isRefused) return false;
       if (succeeded === false) return writes.length === 0;
       const [write, second] = writes;
@@ -199,17 +221,17 @@ export class OutcomePass {
       if (write.kind === 'put') return write.put.key.equals(compare.key);
       return write.kind === 'delete' && write.range.start === key && demanded > 0;
     };
-    if (demanded > bounds.after(position - 1).low || !courses.every(isLeft)) return undefined;
+    if (demanded > bounds.after(position - 1).low || !executions.every(isLeft)) return undefined;
     return () => this.#keys.exclude(key, demanded, before);
   }
 
   #grant(logged: AppliedRequest & { kind: 'leaseGrant' }, checked: Refusal): Refusal {
     const { ID, TTL } = logged.request;
     if (TTL > MAX_LEASE_TTL_SECONDS) return etcdError('LeaseTTLTooLarge');
-    // A member takes the id of a new lease from the counter of its requests.
+    // See MAX_LEASE_AGE. If the database has a generated lease, this very request was admitted.
     const age = BigInt.asUintN(63, logged.id) - ID;
     const isGenerated = age > 0n && age <= MAX_LEASE_AGE;
-    if (isGenerated && this.#options.facts?.leases.has(ID)) this.#guards.prove(logged);
+    if (isGenerated && this.#options.facts?.leases.has(ID)) this.#admission.prove(logged);
     const existed = this.#keys.hasLease(ID) ?? (isGenerated ? false : undefined);
     this.#keys.grant(ID, existed === false, existed === true || checked === undefined || undefined);
     return refusalIf(existed, 'LeaseExist') ?? checked;
@@ -238,7 +260,11 @@ export class OutcomePass {
     return isStored ? { low, high: Math.min(high, facts.compacted) } : this.#compacted;
   }
 
-  /** A member's id is new each time that it is added, so the database shows which changes held. */
+  /**
+   * Returns the outcome of a change of membership. A member gets a new id each time that it is
+   * added, so the database's lists of members and of removed members show which changes took
+   * effect.
+   */
   #changeMembers({ type, nodeId = 0n }: ConfChange): Outcome {
     const { facts } = this.#options;
     const name = `${type} ${nodeId}`;
@@ -251,6 +277,10 @@ export class OutcomePass {
     return isFirst && isShown && !isUpdate ? APPLIED : UNKNOWN_WITHOUT_KEYS;
   }
 
+  /**
+   * Whether a lease exists that the log has not mentioned. The database tells, unless a gap lies
+   * between.
+   */
   #hasOldLease(id: bigint): Maybe {
     const { facts, survey } = this.#options;
     if (facts === undefined || survey === undefined) return undefined;
@@ -260,13 +290,17 @@ export class OutcomePass {
   }
 }
 
-/** Whether an entry may have changed anything, and made any number of revisions. */
+/**
+ * Whether the effect of an entry is hidden, so that it may have changed anything and made any
+ * number of revisions. That holds for an unreadable entry, and for rows that a standby has copied.
+ */
 export function isOpaque({ kind }: LoggedRequest): boolean {
   return kind === 'follow' || kind === 'unreadable';
 }
 
 function refusalIf(isRefused: Maybe, name: EtcdErrorName): Refusal {
-  return isRefused === undefined ? MAYBE : isRefused ? etcdError(name) : undefined;
+  if (isRefused === undefined) return MAYBE;
+  return isRefused ? etcdError(name) : undefined;
 }
 
 function outcomeOf(refusal: Refusal): Outcome {

@@ -14,7 +14,10 @@ export interface Outcome {
   readonly kind: OutcomeKind;
   /** The revision that the request made, if it changed keys and the revision is known. */
   readonly revision?: number | undefined;
-  /** Undefined if it is not known. It can be known although `kind` is not. */
+  /**
+   * Whether the request changed keys; undefined if unknown. This can be known although `kind` is
+   * not.
+   */
   readonly changesKeys: boolean | undefined;
   /** Why the request was refused, or why its outcome is unknown. */
   readonly reason?: string | undefined;

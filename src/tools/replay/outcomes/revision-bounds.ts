@@ -4,21 +4,27 @@ import type { RevisionTraces } from './revision-traces.js';
 /** Up to this many revisions are tried one by one to see that a request made none of them. */
 const MAX_TRIED = 64;
 /** See {@link RevisionBounds.pinByUpdates}. */
-const WITNESSES = 8;
+const MIN_MATCHES = 8;
 
 const MAYBE = 0;
 const YES = 1;
 const NO = 2;
 
 /**
- * The lowest and highest revision that the store can have had after each position of a log. A log
- * has no revisions, but each request that changes keys makes the next one, so what is known at one
- * position bounds its neighbours. Position 0 is the state before the first entry. A jump is a
- * position that stands for entries which cannot be read.
+ * The lowest and highest revision that the store can have had after each position of a log (see
+ * `LogPositions`).
+ *
+ * A log has no revisions. But each request that changes keys makes the next one, so what is known
+ * at one position bounds its neighbours. If the database has revision 50 after position 9, and
+ * position 9 may or may not have changed keys, the revision after position 8 was 49 or 50.
+ *
+ * Position 0 is the state before the first entry. A jump is a position that stands for entries
+ * which cannot be read, and may have made many revisions.
  */
 export class RevisionBounds {
   readonly #low: Float64Array;
   readonly #high: Float64Array;
+  /** For each position, whether its request changed keys: MAYBE, YES or NO. */
   readonly #writes: Uint8Array;
   /** The most revisions that each jump can have made. */
   readonly #jumps = new Map<number, number>();
@@ -36,7 +42,10 @@ export class RevisionBounds {
     return { low: this.#low[position] as number, high: this.#high[position] as number };
   }
 
-  /** @throws Contradiction, as do the other methods that add a fact */
+  /**
+   * Notes that the revision after a position is between `low` and `high`.
+   * @throws Contradiction, as do the other methods that add a fact
+   */
   limit(position: number, low: number, high: number): void {
     if (low > (this.#low[position] as number)) {
       this.#low[position] = low;
@@ -86,19 +95,20 @@ export class RevisionBounds {
   }
 
   /**
-   * Nothing in a log of conditional updates proves that even one of them succeeded: each could
-   * repeat a request from before the log. But a client sends an update just after it has read the
-   * key. So where {@link WITNESSES} updates match rows of the database in order, the last of these
-   * rows is taken to be younger than the log's beginning or its last jump.
+   * Adds the one assumption that is not proved. In a purged log of conditional updates, nothing
+   * proves that even one of them succeeded: each could be a failed repetition of a request from
+   * before the log. But a client sends an update just after it has read the key. So once {@link
+   * MIN_MATCHES} updates match rows of the database in the same order, the last of these rows is
+   * taken to be newer than the log's beginning, or than its last jump.
    */
   pinByUpdates(): void {
     let start = 0;
-    let witnesses = 0;
+    let matches = 0;
     for (let position = 1; position < this.#writes.length; position++) {
-      if (this.#jumps.has(position)) [start, witnesses] = [position, 0];
+      if (this.#jumps.has(position)) [start, matches] = [position, 0];
       const { low } = this.after(position);
       const isMatch = low > this.after(position - 1).low && this.traces?.isUpdateOf(position, low);
-      if (isMatch === true && ++witnesses === WITNESSES) this.limit(start, 1, low - 1);
+      if (isMatch === true && ++matches === MIN_MATCHES) this.limit(start, 1, low - 1);
     }
   }
 

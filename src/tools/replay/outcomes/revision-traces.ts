@@ -6,7 +6,7 @@ import { valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { type Database, openDatabase } from '../../files/database/database.js';
 import { openKeyspace } from '../../files/database/keyspace.js';
-import type { Write } from './courses.js';
+import type { Write } from './executions.js';
 import { demandedRevision, MAX_KEYS } from './known-keys.js';
 import { type LoggedRequest, operationOf } from './logged-request.js';
 import { isUnusable, type StoredFacts } from './stored-facts.js';
@@ -22,16 +22,20 @@ const ANY_DELETION = 2;
 const IS_UPDATE = 4;
 
 /**
- * Tells which requests can have made a revision, from one of the revision's rows in the database.
- * A revision without rows, such as a compacted one, can have been made by any request. Requests
- * are named by their positions, from 1 on.
+ * Tells which requests can have made a revision, by comparing one of the revision's rows in the
+ * database with the writes of each request. If revision 50 put /a with the value x, only a request
+ * with such a put can have made it. A revision without rows, such as a compacted one, can have been
+ * made by any request. Requests are named by their positions (see `LogPositions`).
  */
 export class RevisionTraces {
   readonly #firstRevision: number;
   /** For each revision, the fingerprint of one of its puts, or 0. */
   readonly #storedPuts: Uint32Array;
   readonly #storedDeletions = new Map<number, KeyText>();
-  /** The fingerprints of the puts of all requests, and where those of each request end. */
+  /**
+   * The fingerprints of all puts in the log's order. `#putEnds` has where those of each position
+   * end.
+   */
   readonly #puts = new Fingerprints();
   readonly #putEnds: Uint32Array;
   readonly #flags: Uint8Array;
@@ -44,7 +48,10 @@ export class RevisionTraces {
     this.#flags = new Uint8Array(positions + 1);
   }
 
-  /** Call it after the requests. A row never changes, so the member may be running. */
+  /**
+   * Reads the database's rows. Call this after {@link takeRequest} has got all requests. A row
+   * never changes, so the member may be running.
+   */
   async readRows(fs: Fs, facts: StoredFacts): Promise<void> {
     const { path, revision: last, trusted } = facts;
     let database: Database | undefined;
@@ -60,9 +67,9 @@ export class RevisionTraces {
           if (revision < this.#firstRevision) return;
           if (revision > last || this.hasRow(revision)) continue;
           if (!isTombstoneKey(row[0])) {
-            const print = fingerprint(key, valueBytesOf(row[1]));
-            const counts = trusted !== 'logged-rows' || this.#puts.has(print);
-            if (counts) this.#storedPuts[revision - this.#firstRevision] = print;
+            const checksum = fingerprint(key, valueBytesOf(row[1]));
+            const counts = trusted !== 'logged-rows' || this.#puts.has(checksum);
+            if (counts) this.#storedPuts[revision - this.#firstRevision] = checksum;
           } else if (this.#storedDeletions.size < MAX_KEYS) {
             this.#storedDeletions.set(revision, keyText(key));
           }
@@ -152,29 +159,35 @@ export class Fingerprints {
   size = 0;
   #sorted: Uint32Array | undefined;
 
-  add(print: number): void {
+  add(checksum: number): void {
     if (this.size === this.all.length) {
       const longer = new Uint32Array(2 * this.size);
       longer.set(this.all);
       this.all = longer;
     }
-    this.all[this.size++] = print;
+    this.all[this.size++] = checksum;
   }
 
-  /** Call it after the last {@link add}. */
-  has(print: number): boolean {
+  /**
+   * Searches a sorted copy, which the first call makes. So call this only after the last {@link
+   * add}.
+   */
+  has(checksum: number): boolean {
     this.#sorted ??= this.all.slice(0, this.size).sort();
     let [low, high] = [0, this.size];
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#sorted[middle] as number) < print) low = middle + 1;
+      if ((this.#sorted[middle] as number) < checksum) low = middle + 1;
       else high = middle;
     }
-    return this.#sorted[low] === print;
+    return this.#sorted[low] === checksum;
   }
 }
 
-/** Equal fingerprints of different puts only leave more requests that can have made a revision. */
+/**
+ * Returns a checksum of a put that is never 0. A collision is harmless: it only leaves one more
+ * request that can have made a revision.
+ */
 function fingerprint(key: Buffer, value: Buffer): number {
   return crc32c(value, crc32c(key)) || 1;
 }

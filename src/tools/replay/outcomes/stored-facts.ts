@@ -13,20 +13,25 @@ import {
 import { openKeyspace } from '../../files/database/keyspace.js';
 import { DatabaseRowError } from '../../files/database/row-error.js';
 
+/*
+ * Reads from a member's database what `LogOutcomes` needs to work out the outcomes of the requests
+ * in its log: the revision, leases, users and alarms after one known entry.
+ */
+
 /** Maximum number of attempts to read a running member's database between two of its commits. */
 const MAX_LOOKS = 5;
 /** Of more leases than this, the others count as unknown. */
 const MAX_LEASES = 200_000;
 
 /** The buckets that decide whether a request is refused. */
-export const GUARD_BUCKETS = ['alarm', 'auth', 'authRoles', 'authUsers'] as const;
+export const ADMISSION_BUCKETS = ['alarm', 'auth', 'authRoles', 'authUsers'] as const;
 
 /** What a member's database says about the state after one entry of its log. */
 export interface StoredFacts {
   readonly path: string;
-  /** Index of that entry. */
+  /** Index of the last entry that the database has. */
   readonly appliedIndex: number;
-  /** etcd 3.4 may have applied further entries, if they changed no key. */
+  /** False for etcd 3.4, whose database may also have later entries, if these changed no key. */
   readonly isIndexExact: boolean;
   readonly revision: number;
   readonly compacted: number;
@@ -38,12 +43,14 @@ export interface StoredFacts {
   readonly hasAllLeases: boolean;
   /** Rises with each change of a user or a role. */
   readonly authRevision: number;
-  readonly guardRows: Readonly<Record<(typeof GUARD_BUCKETS)[number], readonly Row[]>>;
+  readonly admissionRows: Readonly<Record<(typeof ADMISSION_BUCKETS)[number], readonly Row[]>>;
   /**
-   * Set for a database that may not fit the log. It says what counts: everything, all but the rows
-   * that no request resembles, or only the users, leases and alarms.
+   * Set when the database itself is being checked against the log. It says which facts to rely on:
+   * - `all-rows`: all of them.
+   * - `logged-rows`: all, except for rows whose value no request puts, which may be damaged.
+   * - `users-and-leases`: only the users, leases and alarms, and neither revision nor rows.
    */
-  readonly trusted?: 'all-rows' | 'logged-rows' | 'guards' | undefined;
+  readonly trusted?: 'all-rows' | 'logged-rows' | 'users-and-leases' | undefined;
 }
 
 /** Returns the facts of a database, or why there are none. The member may be running. */
@@ -102,7 +109,7 @@ export async function factsOf(database: Database): Promise<StoredFacts> {
     leases: new Set(leases.flatMap(([key]) => (key.length === 8 ? key.readBigInt64BE() : []))),
     hasAllLeases: leases.length < MAX_LEASES,
     authRevision: await numberOf('auth', 'authRevision'),
-    guardRows: {
+    admissionRows: {
       alarm: await rowsOf(database, 'alarm'),
       auth: await rowsOf(database, 'auth'),
       authRoles: await rowsOf(database, 'authRoles'),

@@ -7,11 +7,15 @@ import type {
 import { forEachOperation, type Operation } from './logged-request.js';
 
 /*
- * What each field of a write request means. All readers of a log ask here, and none looks at the
- * fields itself.
+ * The one place that says what each field of a put or a deletion means. All tools that interpret a
+ * log ask here, and none reads the fields itself. So if etcd adds a field, only this file must
+ * learn it.
  */
 
-/** No request has this type once its message has a further field, so every caller fails to compile. */
+/**
+ * The type of a request if it has no other fields than the listed ones, and otherwise `never`. So
+ * when a message gets a new field, the functions below stop compiling until the field is handled.
+ */
 type WithOnly<Request, Fields extends keyof Request> = [keyof Request] extends [Fields]
   ? Request
   : never;

@@ -13,19 +13,30 @@ import { putOf } from '../outcomes/writes.js';
 /** A higher number in a request is no revision that a client has seen. */
 const MAX_REVISION = 2 ** 50;
 
-/** What the entries of a log mention, whatever became of them. */
+/**
+ * Facts that one pass over a log collects from its requests, whether these succeeded or not. A
+ * replay and a salvage need them before they begin, for example to know which values to keep in
+ * memory.
+ */
 export class LogContents {
   static readonly #known = new WeakMap<EntryLog, LogContents>();
+  /** The entries that add, change or remove members, or publish their names and URLs. */
   readonly memberEntries: EntryFields[] = [];
-  /** Keys whose stored value or lease decides what a request does; undefined if any key's may. */
+  /**
+   * The keys whose stored value or lease a request reads, as a condition on a value does. A replay
+   * must keep their rows. Undefined if that may be any key.
+   */
   valueKeys: Set<KeyText> | undefined = new Set();
   /** The highest revision that a condition or a compaction names. */
   namedRevision = 0;
   hasV2Writes = false;
-  /** Whether rows were copied from another cluster, and not made by puts. */
-  isOfFollower = false;
+  /**
+   * Whether the log is that of a standby, whose rows were copied from its source and not made by
+   * puts.
+   */
+  isOfStandby = false;
 
-  /** Reads each log only once. */
+  /** Reads a log. The result is cached, so that each log is read for this only once. */
   static async of(given: EntryLog | undefined): Promise<LogContents> {
     const log = given?.only ?? given;
     const known = log && LogContents.#known.get(log);
@@ -41,7 +52,7 @@ export class LogContents {
     if (entry.type !== EntryType.Normal || logged.kind === 'clusterMemberAttrSet') {
       this.memberEntries.push({ ...entry, data: Buffer.from(entry.data) });
     } else if (logged.kind === 'other') this.hasV2Writes = true;
-    else if (logged.kind === 'follow') [this.isOfFollower, this.valueKeys] = [true, undefined];
+    else if (logged.kind === 'follow') [this.isOfStandby, this.valueKeys] = [true, undefined];
     else if (logged.kind === 'compaction') this.#name(logged.request.revision);
     forEachOperation(operationOf(logged), ({ $case, value }) => {
       if ($case === 'requestPut' && putOf(value).needsKey) this.#ask(value.key);

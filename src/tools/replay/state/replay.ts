@@ -38,7 +38,7 @@ import {
   type PageVisit,
   rowsOf,
 } from '../../files/database/database.js';
-import { dependsOnRelease, maySkipPermissions } from '../outcomes/guards.js';
+import { dependsOnRelease, maySkipPermissions } from '../outcomes/admission.js';
 import { type AppliedRequest, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
 
 /** etcd's default, for the passwords that etcd 3.4 logs in plain text. */
@@ -55,16 +55,24 @@ export interface ReplayOptions {
   readonly omitted?: ReadonlySet<KeyText> | undefined;
   /** Gets all rows of keys in their order, those of `base` first. It must not keep them. */
   readonly onRows: (rows: readonly Row[]) => Promise<void>;
-  /** The keys whose values requests may ask for, or an empty backend that holds all rows. */
+  /**
+   * What the replay keeps of the rows: a set of the keys whose values requests may ask for, or an
+   * empty backend in which to keep all rows.
+   */
   readonly kept: ReadonlySet<KeyText> | Backend;
-  /** Whether logins must work on the result. */
+  /**
+   * Whether to hash the plain passwords in a log of etcd 3.4. That is slow, and only needed for
+   * logins.
+   */
   readonly hashesPasswords?: boolean;
   readonly visit?: PageVisit | undefined;
 }
 
 /**
- * The replicated state of a member, on the server's own code, without Raft or clients. It keeps the
- * index of the keys and passes their rows on. A compaction is recorded, but removes no row.
+ * Applies log entries with the server's own code, without Raft or clients, and so makes the same
+ * rows as the member did. To need little memory, it keeps only the index of the keys and the small
+ * buckets, and hands each row to `onRows`, which writes it to a file or compares it. A compaction
+ * is recorded, but removes no row.
  */
 export class Replay {
   readonly backend: Backend;
@@ -116,11 +124,13 @@ export class Replay {
   apply(entry: EntryFields, logged = loggedRequestOf(entry)): boolean {
     const { consistentIndex } = this.#parts;
     consistentIndex.advance(entry.index, entry.term, entry.data.length > 0);
-    // A result gets its members when it is restored.
+    // Changes of membership are not applied, because a replayed database gets new members when it
+    // is restored. Only the row that such an entry leaves in the bucket `meta` is written.
     if (logged.kind === 'conf') consistentIndex.setConfState(encodeConfState(EMPTY_CONF_STATE));
     if (!('caller' in logged)) return logged.kind !== 'unreadable';
     if (this.#dependsOnRelease(logged)) return false;
-    // Roles and copied rows keep bytes of their request, whose memory the log's reader reuses.
+    // The log's reader reuses the memory of an entry. Writes of keys copy their bytes, but a role
+    // or a standby's copied rows would keep pointing into it, so all other requests get a copy.
     const copy = () => ({
       ...loggedRequestOf({ ...entry, data: Buffer.from(entry.data) }),
       caller: logged.caller,
@@ -135,7 +145,10 @@ export class Replay {
     this.#carryOut({ kind: 'txn', request, caller, id: 0n });
   }
 
-  /** Call it between entries. */
+  /**
+   * Hands the collected rows on if there are enough. Call this between entries, and await its
+   * result.
+   */
   backpressure(): Promise<void> | undefined {
     const { backend } = this;
     if (!(backend instanceof PassingBackend)) return backend.backpressure();
@@ -162,7 +175,10 @@ export class Replay {
     return this.store.reader.lookUp(key, this.store.currentRevision)?.main ?? 0;
   }
 
-  /** Takes back the record of later compactions, whose rows are all still there. */
+  /**
+   * Marks the state as compacted at `revision` only. The rows of later compactions are all still
+   * there, so their history can be read.
+   */
   markCompacted(revision: number): void {
     removeCompactionMarks(this.backend);
     if (revision > 0) markScheduled(this.backend, revision);
@@ -200,6 +216,7 @@ export class Replay {
     for (const part of [auth, alarms, following]) part.restore();
   }
 
+  /** Whether only some patch releases of the cluster's version would have permitted a request. */
   #dependsOnRelease(logged: AppliedRequest): boolean {
     const { authorizer, alarms } = this.#parts;
     const { version } = this;
@@ -235,12 +252,15 @@ export class Replay {
       if (this.modRevisionOf(key) === revision) this.#parts.lessor.attach(lease, key);
       this.orphans.delete(key);
     }
-    // A new copy of the source begins with a new store.
+    // When a standby copies its source anew, the store is reset, and would run compactions again.
     if (kind === 'follow') void this.store.stopCompactions();
   }
 }
 
-/** Holds the small buckets, and of the bucket `key` only the newest rows of some keys. */
+/**
+ * The backend of a replay. It holds the small buckets in memory. Rows of the bucket `key` only pass
+ * through it, except for the newest row of each key whose value a request may ask for.
+ */
 class PassingBackend extends MemoryBackend {
   bytes = 0;
   readonly #rows: Row[] = [];
@@ -253,7 +273,9 @@ class PassingBackend extends MemoryBackend {
     this.#keys = keys;
   }
 
-  /** The rows of other keys are read only for responses. */
+  /**
+   * The server's code reads the rows of other keys only for its responses, which nobody gets here.
+   */
   override get(bucket: Bucket, key: Uint8Array): Buffer | undefined {
     return bucket === 'key'
       ? (this.#kept.get(keyText(key)) ?? EMPTY_BYTES)

@@ -16,17 +16,28 @@ import type { StoredFacts } from '../outcomes/stored-facts.js';
 import { LogContents } from './log-contents.js';
 import { Replay, type ReplayOptions, SMALL_BUCKETS } from './replay.js';
 
-/** A database file and the way to read it. */
+/*
+ * Writes the result of a `Replay` to a new database file. `salvage` builds its result with this,
+ * and commands that read a member's log get a temporary database with the log's changes.
+ */
+
+/**
+ * A database file, and the file system through which it is read. That may be a view which shows
+ * another commit of a damaged file (`diagnose/salvage/copies/file-views.ts`).
+ */
 export interface DatabaseView {
   readonly fs: Fs;
   readonly path: string;
 }
 
-/** `path` is that of the new file, in a temporary directory. */
+/**
+ * The options of {@link writeReplayed}. `path` is that of the new file, in a temporary directory.
+ */
 export interface ReplayedFile extends DatabaseView, Pick<ReplayOptions, 'omitted'> {
   readonly base?: DatabaseView | undefined;
   /** See {@link LogContents}. */
   readonly valueKeys: ReadonlySet<KeyText> | undefined;
+  /** Gets each batch of rows before it is written, and returns the rows to write. */
   readonly edit?: ((rows: readonly Row[]) => readonly Row[]) | undefined;
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }
@@ -37,7 +48,10 @@ export async function openScratchBackend(fs: Fs, directory: string): Promise<Lmd
   return LmdbBackend.open({ fs, clock: nodeClock, directory, noSync: true });
 }
 
-/** Writes the state that `work` makes of a base, as a database of etcd, in one pass. */
+/**
+ * Loads the database `base` into a replay, lets `work` apply entries to it, and writes the
+ * resulting state as a database of etcd. The rows are written while they are made, in one pass.
+ */
 export async function writeReplayed<T>(
   { fs, path, base: view, valueKeys, omitted, edit = (rows) => rows, onProgress }: ReplayedFile,
   work: (replay: Replay) => Promise<T>,
@@ -71,7 +85,7 @@ export async function writeReplayed<T>(
   }
 }
 
-/** Returns an `edit` that drops the rows that the compactions of a replay have left. */
+/** Returns an `edit` that removes the rows which a replay's compactions have made obsolete. */
 export function compactionOf({ store }: Replay): NonNullable<ReplayedFile['edit']> {
   const { reader, compactRevision } = store;
   return (rows) =>
@@ -100,7 +114,7 @@ export async function writeHistory(
       if (entry.index !== next || !entry.isVerified || entry.status === 'doubtful') return;
       const [logged, before] = [loggedRequestOf(entry), replay.store.compactRevision];
       if (replay.apply(entry, logged)) next += 1;
-      // A follower never had the rows that its source had compacted.
+      // A standby never had the rows that its source had compacted, so such a compaction stays.
       const after = replay.store.compactRevision;
       if (logged.kind === 'follow' && after !== before) compacted = after;
       return replay.backpressure();

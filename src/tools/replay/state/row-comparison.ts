@@ -8,7 +8,13 @@ import { readDatabase } from '../../files/database/database.js';
 import { type Keyspace, openKeyspace } from '../../files/database/keyspace.js';
 import type { DatabaseView } from './replayed-file.js';
 
-/** Maximum number of keys that are followed at a time. */
+/*
+ * Compares the rows of a database of etcd with those of another member, or of a replay of its log.
+ * The two sides may be compacted at different revisions, so a row that one side lacks is a
+ * difference only if that side's compaction cannot have removed it.
+ */
+
+/** Maximum number of keys with differing rows that are tracked at a time. */
 const MAX_OPEN_KEYS = 1_000_000;
 const MAX_NAMED_KEYS = 10;
 const NEVER = Number.POSITIVE_INFINITY;
@@ -23,7 +29,10 @@ export interface Difference {
   readonly confirmed: number;
 }
 
-/** Compares rows that are passed in their order with those of a database. */
+/**
+ * Compares a stream of rows (side 0) with the rows of a database (side 1), in the order of
+ * revisions.
+ */
 export class RowComparison {
   readonly #batches: AsyncIterator<readonly Row[]> | undefined;
   readonly #compacted: readonly [number, number];
@@ -34,14 +43,17 @@ export class RowComparison {
   #at = 0;
   #first = NEVER;
 
-  /** @param compacted that of the passed rows; @param limit the last revision that both must have */
+  /**
+   * @param compacted the revision at which the passed rows are compacted
+   * @param limit the last revision that both sides must have
+   */
   constructor(second: Keyspace, compacted = 0, limit = NEVER) {
     this.#batches = second.bucket?.rows({ reuses: true, blocks: true })[Symbol.asyncIterator]();
     this.#compacted = [compacted, second.compactRevision];
     this.#limit = limit;
   }
 
-  /** `undefined` stands for the end. */
+  /** Takes the next rows of side 0. `undefined` stands for their end. */
   async take(rows: readonly (Row | undefined)[]): Promise<void> {
     for (const row of rows) {
       for (let order = 1; order > 0; ) {
@@ -73,13 +85,15 @@ export class RowComparison {
     };
   }
 
+  /** Records a row that the other side lacks, or, if `isInBoth`, has with other bytes. */
   #note(side: 0 | 1, [rowKey, row]: Row, isInBoth: boolean): void {
     const revision = mainRevisionOf(rowKey);
     // A restore that bumps the revision leaves a row with an empty value.
     if (revision > this.#limit || row.length === 0) return;
     const compacted = this.#compacted[side === 0 ? 1 : 0];
     const mayBeCompacted = !isInBoth && revision <= compacted;
-    // The change that made the row needless may be one that this side has not reached.
+    // The other side may have removed this row because of a change that this side has not reached
+    // yet.
     if (mayBeCompacted && compacted > this.#limit) return;
     if (!mayBeCompacted) this.#first = Math.min(this.#first, revision);
     const key = keyText(keyOf(row));
@@ -91,7 +105,11 @@ export class RowComparison {
   }
 }
 
-/** @param order the sign of the first's last entry minus the second's. The later must have all */
+/**
+ * Compares the rows of two databases.
+ * @param order positive if the first has applied more entries, negative if the second has, and 0 if
+ *   both have the same. The one that is ahead must have all revisions of the other
+ */
 export function compareDatabases(
   first: DatabaseView,
   second: DatabaseView,

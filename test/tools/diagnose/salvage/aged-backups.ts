@@ -50,8 +50,8 @@ async function writeBetween(
   random: Random,
 ): Promise<number | undefined> {
   const isLast = at === stops.length - 1;
-  const hasSlipped = shape === 'skipped' || shape === 'repeated';
-  if ((isLast && hasSlipped) || (at === 1 && shape === 'restored')) return undefined;
+  const hasDiverged = shape === 'skipped' || shape === 'repeated';
+  if ((isLast && hasDiverged) || (at === 1 && shape === 'restored')) return undefined;
   const base = at === 0 ? undefined : { fs, path: databaseIn(stops[at - 1] ?? '') };
   const from = base ? Number(await appliedIndexOf(fs, base.path)) : 0;
   const log = await LogReader.open(fs, isLast ? members[0].walDirectory : (stops[at] ?? ''));

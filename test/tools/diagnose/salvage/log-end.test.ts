@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import {
-  endDoubtOf,
   meetsEveryMajority,
+  whyEndMayBeLost,
 } from '../../../../src/tools/diagnose/salvage/shared/log-end.js';
 
 const run = (name: string, isVerified = true) => ({ file: { name }, offset: 80, isVerified });
@@ -18,7 +18,7 @@ const stored = (appliedIndex: number) => ({ database: { position: { appliedIndex
 const found = (kind: string) => ({ findings: [{ kind: 'log-torn' }, { kind, text: kind }] });
 const [TORN, CUT] = [{ torn: { kind: 'zeros' } }, { torn: { kind: 'cut' } }];
 
-function doubtOf(more: object, member: object) {
+function reasonOf(more: object, member: object) {
   const outline = {
     lastIndex: 9,
     runs: [run('0'), run('1'), run('2')],
@@ -26,7 +26,7 @@ function doubtOf(more: object, member: object) {
     segments: [],
     ...more,
   };
-  return endDoubtOf({ log: { outline }, findings: [], ...member } as never);
+  return whyEndMayBeLost({ log: { outline }, findings: [], ...member } as never);
 }
 
 it.each([
@@ -43,7 +43,7 @@ it.each([
   ['unused space', files(900, 900), { reader: { files: { brokenCopies: ['1.broken'] } } }],
   ['is full', files(64e6, 64e6), {}],
 ])('the end of a log is in doubt: %s (%#)', (reason, outline, member) => {
-  expect(doubtOf(outline, member)).toContain(reason);
+  expect(reasonOf(outline, member)).toContain(reason);
 });
 
 it.each([
@@ -65,7 +65,7 @@ it.each([
     { reader: { files: { brokenCopies: ['2.broken'] } } },
   ],
 ])('the end of a log with %s is sound', (_, outline, member) => {
-  expect(doubtOf(outline, member)).toBeUndefined();
+  expect(reasonOf(outline, member)).toBeUndefined();
 });
 
 it.each([

@@ -35,7 +35,7 @@ it('revisions that a key has had are not odd, nor are those of the base', async 
     'was y a z',
     'grant 5',
   ]);
-  expect([named.firstOdd, named.hasSlipped, named.keys.size]).toEqual([undefined, false, 0]);
+  expect([named.firstMismatch, named.hasDiverged, named.keys.size]).toEqual([undefined, false, 0]);
 });
 
 it.each([
@@ -45,10 +45,10 @@ it.each([
   ['a true one in between', [...odd(8), 'put a y', 'if 4 a z', ...odd(8, 60)], false],
   ['a true one from before the first', [...odd(8), 'if 3 a z', ...odd(1, 60)], true],
   ['a true one after nine', [...odd(9), 'put a y', 'if 4 a z'], true],
-])('%s', async (_, requests, hasSlipped) => {
+])('%s', async (_, requests, hasDiverged) => {
   expect(await after(['put a x', ...requests])).toMatchObject({
-    firstOdd: { index: 3, revision: 3 },
-    hasSlipped,
+    firstMismatch: { index: 3, revision: 3 },
+    hasDiverged,
   });
 });
 

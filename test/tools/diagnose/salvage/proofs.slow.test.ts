@@ -33,7 +33,7 @@ import { useUnsyncedFiles } from './unsynced-files.js';
 
 const COUNT = Number(process.env.ETCDKIT_SALVAGE_SEEDS ?? 48);
 const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
-/** The log has lost its end or the member has slipped, and the database is wrong or gone. */
+/** The log has lost its end or the member has diverged, and the database is wrong or gone. */
 const HARD_SEEDS = [
   83, 94, 117, 119, 123, 171, 199, 206, 664, 850, 971, 1043, 1048, 1070, 1198, 1210,
 ];
@@ -121,7 +121,7 @@ async function checkLaws(
   count(alone.outcome);
   const backed = await check(original, aged, damage, backup);
   // After a skipped entry, an exact replay can decide a condition otherwise than the member did.
-  assertNoWorse('a backup', alone, backed, hasSlipped(aged) ? backed.listed : new Set());
+  assertNoWorse('a backup', alone, backed, hasDiverged(aged) ? backed.listed : new Set());
   if (backup.isOfDayBefore) addShares(alone, backed);
 
   const keepsBackup = random.integer(2) === 0;
@@ -215,21 +215,21 @@ interface Result {
   readonly hasRights: boolean;
 }
 
-const hasSlipped = ({ shape }: Aged) => shape === 'skipped' || shape === 'repeated';
+const hasDiverged = ({ shape }: Aged) => shape === 'skipped' || shape === 'repeated';
 const hits = (damage: Damage, part: FileDamage['part']) =>
   damage.map((each) => each.some((one) => one.part === part));
 
 /** Whether a database may have readable rows that no client was told, or lack some unseen. */
 function hasFalseData(aged: Aged, damage: readonly FileDamage[]): boolean {
   return (
-    hasSlipped(aged) ||
+    hasDiverged(aged) ||
     damage.some(({ part, kind }) => part === 'database' && /flip|zero/.test(kind))
   );
 }
 
 async function checkExamination(aged: Aged, damage: Damage): Promise<void> {
   for (const [at, member] of aged.members.entries()) {
-    if (hasSlipped(aged) || hits(damage, 'database')[at]) continue;
+    if (hasDiverged(aged) || hits(damage, 'database')[at]) continue;
     const { database, findings } = await examineMember(nodeFs, member);
     assert.equal(database?.fault, undefined);
     if (damage[at]?.length === 0) assert.deepEqual(findings, []);
@@ -302,7 +302,7 @@ async function check(
   const mayHide = hasFalseData(aged, damage.flat());
   // The three entries that were skipped made revisions that the database gave to later ones.
   const unchecked =
-    report.unchecked_revision && report.unchecked_revision + (hasSlipped(aged) ? 3 : 0);
+    report.unchecked_revision && report.unchecked_revision + (hasDiverged(aged) ? 3 : 0);
   const unnamed = wrong.filter((key) => !listed.has(key));
   const isAdmitted = (key: string) =>
     (mayHide && unchecked > 0 && lastChange(key) <= unchecked) ||
@@ -317,7 +317,7 @@ async function check(
   if (report.exact && !isOdd) assert.equal(report.revision, record.revision, stdout);
   else if (!report.exact && report.start_revision < record.revision)
     assert.match(stdout, /--bump-revision/);
-  if (!hasSlipped(aged) && isHit.includes(false)) {
+  if (!hasDiverged(aged) && isHit.includes(false)) {
     fail(
       'a sound database has more',
       wrong.filter((key) => !report.uncertain_keys.includes(btoa(key)) || !mayHide),

@@ -8,7 +8,7 @@ import { isTombstoneKey } from '../../../../src/storage/mvcc/revision-key.js';
 import { findBucket, readDatabase } from '../../../../src/tools/files/database/database.js';
 import type { Aged } from '../../../support/aged/aged-directory.js';
 
-/** What `salvage -w json` prints. */
+/** What `salvage -w json` checksums. */
 export interface SalvageJson {
   readonly exact: boolean;
   readonly verdict: 'proved' | 'unchecked' | 'incomplete';

@@ -287,7 +287,7 @@ describe('a lone member', () => {
   it.each([
     ['authentication', 'authUsers', ['authentication', 'entries', 'authentication']],
     ['leases', 'lease', ['leases', 'entries']],
-  ])('doubts the entries after a database that has lost its %s', async (_, bucket, ids) => {
+  ])('doubtfulKeys the entries after a database that has lost its %s', async (_, bucket, ids) => {
     const member = await writeMember(PUTS, { logFrom: 12, applied: 14 });
     await edit(member.database, bucket, (bytes, at) =>
       bytes.fill('x', at + bucket.length - 1, at + bucket.length),

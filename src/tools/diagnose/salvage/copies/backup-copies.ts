@@ -12,25 +12,34 @@ import {
 import type { Remains } from '../shared/remains.js';
 import { BACKUP, type Copy, indexOf, type LogPosition, wholeCopy } from './copy.js';
 
+/*
+ * Turns the backup that the user gave to `salvage --backup` into copies for the merge. The hard
+ * part is to decide whether the backup is an earlier state of these members at all. It may be from
+ * another cluster, or from before a restore, which numbers the log's entries anew.
+ */
+
 /** An older snapshot or database of the same cluster. */
 export interface GivenBackup {
   readonly path: string;
   /** What the user calls it. */
   readonly name: string;
-  /** The same with the changes that are stored after it. They do not advance its last entry. */
+  /**
+   * The same database with the changes that the backup follower has stored since. These changes
+   * have no log indexes, so the file still names the last entry of the full backup.
+   */
   readonly extended?: { readonly path: string } | undefined;
 }
 
 export interface BackupCopy extends Copy {
   /** Set if the log does not show that the backup is an earlier state of these members. */
-  readonly doubt?: Doubt | undefined;
+  readonly unproven?: UnprovenOrigin | undefined;
   /** Whether it has stored changes. Its rows are right, but its users and leases are older. */
   readonly isExtended: boolean;
 }
 
-interface Doubt {
+interface UnprovenOrigin {
   readonly reason: string;
-  /** Where the log goes on if the backup is such a state after all. */
+  /** The last entry that the backup has, if it is an earlier state of these members after all. */
   readonly assumed: LogPosition;
 }
 
@@ -57,36 +66,40 @@ export async function backupCopies(
   const alone = await examine(path);
   const view = { fs, path: alone.path };
   const compared = await withAgreement(fs, alone, log);
-  const doubt = doubtOf(remains, compared, own, name);
-  const refusal = doubt === undefined ? refusalOf(remains, compared, own) : undefined;
+  const unproven = unprovenOriginOf(remains, compared, own, name);
+  const refusal = unproven === undefined ? refusalOf(remains, compared, own) : undefined;
   if (refusal !== undefined) throw refuse(refusal);
-  const misfit = doubt === undefined ? compared.agreement?.fault : undefined;
+  const misfit = unproven === undefined ? compared.agreement?.fault : undefined;
   if (misfit !== undefined)
     remains.faults.push(
       `${source.name} is of another history, or was made from a damaged member: ${misfit}`,
     );
-  const copy = await wholeCopy(view, doubt ? alone : compared, source);
+  const copy = await wholeCopy(view, unproven ? alone : compared, source);
   const full: BackupCopy = {
     ...copy,
     hasHash: hasTrailingHash((await fs.stat(alone.path))?.size ?? 0),
-    position: doubt ? undefined : copy.position,
-    doubt,
+    position: unproven ? undefined : copy.position,
+    unproven,
     isExtended: false,
   };
   if (extended === undefined) return [full];
   const later = await examine(extended.path);
   const withChanges = await wholeCopy({ fs, path: later.path }, later, source);
   // The store has checked the hashes of the backup and of its changes.
-  return [full, { ...withChanges, hasHash: true, position: undefined, doubt, isExtended: true }];
+  return [full, { ...withChanges, hasHash: true, position: undefined, unproven, isExtended: true }];
 }
 
-/** A restore numbers the entries anew, so the index of a backup from before it says nothing. */
-function doubtOf(
+/**
+ * Says why a backup may not be an earlier state of these members. Returns undefined if the log
+ * confirms some of its rows, or if nothing suggests another history. A restore numbers the entries
+ * anew, so the index in a backup from before the restore does not refer to this log.
+ */
+function unprovenOriginOf(
   remains: Remains,
   examined: ExaminedDatabase,
   own: readonly Copy[],
   name: string,
-): Doubt | undefined {
+): UnprovenOrigin | undefined {
   const { agreement, position, fault } = examined;
   const { log } = remains;
   if (position === undefined) return undefined;
@@ -100,8 +113,9 @@ function doubtOf(
   }
   if (isForeign(remains, examined)) return undefined;
   const assumed = { index, term: position.term };
+  // A member with a lower index but a higher revision than the backup must have been restored.
   const isRenumbered = (copy: Copy): boolean =>
-    copy.condition !== 'slipped' &&
+    copy.condition !== 'diverged' &&
     indexOf(copy) > 0 &&
     indexOf(copy) < index &&
     copy.revision > revision;
@@ -110,6 +124,9 @@ function doubtOf(
   return { reason: `none of the keys in ${name} was written by an entry of this log`, assumed };
 }
 
+/**
+ * Returns why a backup cannot be used, as a phrase that follows its name; undefined if it can be.
+ */
 function refusalOf(
   remains: Remains,
   examined: ExaminedDatabase,
@@ -121,8 +138,10 @@ function refusalOf(
   const loggedTerm = termAt(log.outline, position.appliedIndex) ?? position.term;
   if (position.term > loggedTerm || isForeign(remains, examined))
     return 'belongs to another cluster';
-  // A backup shares the slips of its member, and other wrong rows lose against a database.
-  const isUsable = fault === undefined || agreement?.hasSlipped === true || own.length > 0;
+  // If the member had skipped or repeated entries, its backup has the same state, and is still
+  // usable. A backup with other wrong rows is usable only beside a database, which can outvote
+  // them.
+  const isUsable = fault === undefined || agreement?.hasDiverged === true || own.length > 0;
   return isUsable ? undefined : `does not match the log: it ${fault}`;
 }
 
@@ -131,7 +150,7 @@ function isForeign({ log, members }: Remains, examined: ExaminedDatabase): boole
   return log !== undefined && isOfOtherCluster(examined, log, ids);
 }
 
-/** Whether a copy is a backup whose index does not tell where the log goes on. */
+/** Whether a copy is a backup of which it is not known which entries of the log it has. */
 export function isUnplacedBackup(copy: Copy): copy is BackupCopy {
   return isBackup(copy) && copy.position === undefined;
 }

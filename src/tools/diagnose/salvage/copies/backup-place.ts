@@ -15,8 +15,9 @@ const SEARCHED_REVISIONS = 256;
 const MAX_CANDIDATES = 8;
 
 /**
- * Finds the entry that made the last revision of a backup. Stored changes have revisions, but no
- * indexes. Of several that fit, it returns the first, so that no later write is passed over.
+ * Finds the entry of the log that made the last revision of a backup with stored changes, so that
+ * the log can be applied from the next entry on. Stored changes have revisions, but no log indexes.
+ * If several entries fit, this returns the first, so that no later write is skipped.
  */
 export async function placeInLog(
   backup: DatabaseView,
@@ -29,7 +30,13 @@ export async function placeInLog(
   return undefined;
 }
 
-/** Goes back to a put that only one entry has, and from there forward, one revision at a time. */
+/**
+ * Returns the indexes of the entries that can have made the backup's last revision.
+ *
+ * Many entries may look alike, such as all revocations of leases. So the search goes back from the
+ * last revision to a put that only one entry can have made. From there it goes forward one revision
+ * at a time, and considers only entries behind the one that made the revision before.
+ */
 async function candidatesOf({ fs, path }: DatabaseView, log: EntryLog): Promise<number[]> {
   const facts = await readDatabase(fs, path, factsOf);
   const first = Math.max(2, facts.revision - SEARCHED_REVISIONS + 1);

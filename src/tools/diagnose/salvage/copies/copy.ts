@@ -6,15 +6,27 @@ import type { ExaminedDatabase } from '../../../replay/examination/examine-datab
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 import { complementOf, type RevisionRanges } from '../shared/revision-ranges.js';
 
+/*
+ * The two kinds of input of a salvage's merge. A `RowSource` is anything that has some rows of the
+ * bucket `key`, such as the free pages of a file. A `Copy` is a source that is a whole state of the
+ * cluster, with leases and users: a member's database, a backup, or a replay of the log.
+ */
+
 /** Anything that has rows of the bucket `key`. */
 export interface RowSource {
   /** What the user calls it. */
   readonly name: string;
-  /** Sources that may share their damage, such as all files of one member, have one witness. */
+  /**
+   * Who vouches for the rows. Sources that may share their damage, such as all files of one member,
+   * have the same witness, and so count as one when copies of a row disagree.
+   */
   readonly witness: string;
   /** Yields the rows in their order. A batch is valid until the next one is requested. */
   rows(): AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>;
-  /** The revisions of which it has every row that its compaction has left. */
+  /**
+   * The revisions of which the source has every row, except for those that its compaction has
+   * removed. If the source lacks a row of such a revision, that is evidence against the row.
+   */
   readonly covered: RevisionRanges;
   /** Rows up to this revision may have been removed by a compaction. */
   readonly compacted: number;
@@ -25,25 +37,27 @@ export interface RowSource {
   readonly hasHash: boolean;
 }
 
-/** The last entry of the members' log that a state has. */
+/** The last entry of the members' log whose effects a state has. */
 export interface LogPosition {
   readonly index: number;
-  /** 0 if unknown. etcd 3.4 stores none, and may have later entries if they changed no key. */
+  /**
+   * 0 if unknown. etcd 3.4 stores no term, and its index lags behind entries that changed no key.
+   */
   readonly term: number;
 }
 
 /** The whole state of the cluster at one time, or what is left of it. */
 export interface Copy extends RowSource {
   readonly origin: 'member' | 'backup' | 'replay';
-  /** Has the leases, users and roles. */
+  /** The database of the copy, from which its leases, users and roles are read. */
   readonly view: DatabaseView;
   /**
    * - `sound`: no fault was found.
    * - `damaged`: parts cannot be read, or contradict the log.
    * - `end-lost`: likewise, and it may have had later revisions than those that can be read.
-   * - `slipped`: its member has skipped or repeated entries.
+   * - `diverged`: its member has skipped or repeated entries.
    */
-  readonly condition: 'sound' | 'damaged' | 'end-lost' | 'slipped';
+  readonly condition: 'sound' | 'damaged' | 'end-lost' | 'diverged';
   /** The last revision that it is known to have. */
   readonly revision: number;
   /** Undefined if the copy does not tell, or may be from before a restore renumbered the entries. */
@@ -71,7 +85,7 @@ export async function wholeCopy(
   const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
   const hasChecksums = examined.position?.kind === 'lmdb';
   const unchecked = fault === undefined ? agreement?.uncheckedRevision : undefined;
-  const flaw = agreement?.hasSlipped === true ? 'slipped' : 'damaged';
+  const flaw = agreement?.hasDiverged === true ? 'diverged' : 'damaged';
   return {
     ...source,
     view,
@@ -106,7 +120,10 @@ export function indexOf({ position }: Copy): number {
   return position?.index ?? 0;
 }
 
-/** Leaves of a source only its rows up to a revision. That it lacks a row then says nothing. */
+/**
+ * Returns a source with only the rows up to revision `last`. The new source covers no revisions and
+ * proves nothing, so it can fill gaps, but it is no evidence against the rows of other sources.
+ */
 export function rowsOnly(source: RowSource, last: number): RowSource {
   const { name, witness, provedBy } = source;
   async function* rows(): AsyncGenerator<readonly Row[]> {

@@ -21,7 +21,10 @@ import { hasLmdbName } from './file-views.js';
 
 const NO_END = Number.POSITIVE_INFINITY;
 
-/** Describes a database with pages or rows that cannot be read. Reads its tree once. */
+/**
+ * Describes a database of which some pages or rows cannot be read, as a copy for the merge. This
+ * reads its tree once, to find out which revisions it still has completely.
+ */
 export async function damagedCopy(
   view: DatabaseView,
   examined: ExaminedDatabase,
@@ -33,12 +36,14 @@ export async function damagedCopy(
   const revision = Math.max(tree.revision, compacted ?? 0);
   const damage = examined.verdict?.isSound === false ? examined.verdict.damage : undefined;
   const isLmdb = hasLmdbName(view.path);
+  // Whether the damage is known to be in a certain place, so that it cannot hide elsewhere.
   const isLocated =
     isLmdb ||
     tree.gaps.length > 0 ||
     damage?.row !== undefined ||
     (await soundBuckets(view, SMALL_BUCKETS)) === undefined;
-  // Later revisions follow each other, so only among the compacted ones can rows vanish unseen.
+  // After the last compaction, revisions are consecutive, and a missing one shows. Among compacted
+  // revisions, rows can vanish unseen, so these are not covered if the damage may be anywhere.
   const unseen = tree.hasFailed || !isLocated ? [{ low: 0, high: compacted ?? revision }] : [];
   return {
     ...source,
@@ -58,7 +63,7 @@ export async function damagedCopy(
   };
 }
 
-/** Returns undefined if the marks cannot be read. */
+/** Reads up to which revision a database is compacted. Returns undefined if that cannot be read. */
 export async function compactionMarksOf(view: DatabaseView): Promise<CompactionMarks | undefined> {
   const rows = (await soundBuckets(view, ['meta']))?.get('meta');
   if (rows === undefined) return undefined;
@@ -71,22 +76,30 @@ async function* soundRows(view: DatabaseView): AsyncGenerator<readonly Row[]> {
   for await (const part of treeParts(view)) if (part.kind === 'rows') yield part.rows;
 }
 
-/** Finds the revisions of which a tree may lack rows, and the last one that it has. */
+/**
+ * Walks a damaged tree. Returns the revisions of which it may lack rows (`gaps`), the last revision
+ * that it has, and whether damage ended the walk (`hasFailed`).
+ */
 async function surveyTree(view: DatabaseView, compacted: number | undefined) {
   const gaps: Bounds[] = [];
   let [revision, lastPut] = [FIRST_CHANGE - 1, 0];
   let [isInGap, hasFailed] = [false, false];
   for await (const part of treeParts(view)) {
     hasFailed ||= part.kind === 'failure';
-    if (part.kind !== 'rows') isInGap = true;
-    for (const row of part.kind === 'rows' ? part.rows : []) {
+    if (part.kind !== 'rows') {
+      isInGap = true;
+      continue;
+    }
+    for (const row of part.rows) {
       const next = mainRevisionOf(row[0]);
       lastPut = Math.max(lastPut, lastPutIn([row]));
+      // A deletion this far behind the last put has a damaged revision.
       if (next > Math.max(lastPut, compacted ?? 0) + MAX_FINAL_DELETIONS) {
         isInGap = true;
         continue;
       }
-      // The revision before a gap may have had more rows, and so may the one after it.
+      // A transaction writes several rows with one revision. So the last revision before a gap may
+      // have lost rows, and so may the first one after the gap, unless its first row is here.
       const high = subRevisionOf(row[0]) === 0 ? next - 1 : next;
       if (isInGap) gaps.push({ low: revision, high });
       else if (next > Math.max(revision, compacted ?? next) + 1)

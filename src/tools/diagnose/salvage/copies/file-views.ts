@@ -6,6 +6,13 @@ import { decodePageHeader, PAGE_BYTES, PAGE_HEADER_BYTES } from '../../../../sto
 import { scanLeaves } from '../../../files/database/scan-keys.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 
+/*
+ * A bbolt or LMDB file never overwrites the pages of its last commit, so it often still holds
+ * earlier commits, and a copy of a running member may hold later ones. The two meta pages at the
+ * start of the file say which commit a reader sees. This file makes read-only views of a database
+ * file in which the meta pages are replaced, so that the ordinary readers show another commit.
+ */
+
 /** A truncated file is taken to have had at most this many bytes. */
 const MAX_FILE_BYTES = 2 ** 40;
 /** The header of the page that a cut has hit is searched this far before the cut. */
@@ -16,26 +23,31 @@ const MAX_FOUND_COMMITS = 3;
 
 const INDEX_NAME = 'consistent_index';
 
-/** The first bytes of a damaged file may not tell its format. */
+/** Tells an LMDB file from a bbolt file by its name, because its first bytes may be damaged. */
 export function hasLmdbName(path: string): boolean {
   return basename(path).includes('.lmdb');
 }
 
 /** The ways to read a database file, each of which shows one commit. */
 export interface CommitViews {
-  /** What the meta pages name: the last commit, and the one before, which a torn write spares. */
+  /**
+   * The commits that the meta pages name: the last one, and the one before, which survives a torn
+   * write of the last.
+   */
   readonly named: readonly DatabaseView[];
   /**
    * Searches a bbolt file for its newest commits. The meta pages may be lost, or, in a copy of a
    * running member, older than the other pages.
-   * @param lastIndex a commit that claims later entries is left from before a restore
+   * @param lastIndex the last entry of the log. A commit that claims later entries is a leftover
+   *   from before a restore, and is ignored
    */
   search(lastIndex: number): Promise<readonly DatabaseView[]>;
 }
 
 /**
- * In all views, the part that was cut off a bbolt file reads as zeros, and so does the page that
- * the cut has hit.
+ * Opens the views of a database file. If a bbolt file is truncated, the missing part reads as zeros
+ * in all views, and so does the page in which the file ends. Readers then find damaged pages there,
+ * and can still read the others.
  * @throws ErrnoException
  */
 export async function commitViews(fs: Fs, path: string): Promise<CommitViews> {
@@ -75,8 +87,9 @@ export async function commitViews(fs: Fs, path: string): Promise<CommitViews> {
 }
 
 /**
- * Each commit writes a new list of the buckets, which contains the small bucket `meta` with the
- * index of the last entry. Returns the pages of the newest lists.
+ * Returns the root pages of the newest commits in a bbolt file. A root page lists the buckets by
+ * name, of which `alarm` is the first. The bucket `meta` is so small that it is stored inside that
+ * list, and it has the index of the commit's last entry.
  */
 async function newestRoots(fs: Fs, path: string, lastIndex: number): Promise<number[]> {
   const roots: { page: number; index: number }[] = [];
@@ -114,12 +127,17 @@ async function endOfWholePages(file: FileHandle, size: number, pageBytes: number
   return end;
 }
 
-/** The length of a view, and of its part that comes from the file. */
+/**
+ * A view has `bytes` bytes. The first `whole` of them come from the file, and the others are zeros.
+ */
 interface Extent {
   readonly whole: number;
   readonly bytes: number;
 }
 
+/**
+ * Returns a file system in which the file at `path` begins with `head`, and has the given extent.
+ */
 function viewOf(fs: Fs, path: string, head: Buffer, extent: Extent): Fs {
   const open: Fs['open'] = async (opened, options) => {
     const file = await fs.open(opened, options);
@@ -143,7 +161,7 @@ function viewedFile(file: FileHandle, head: Buffer, { whole, bytes }: Extent): F
       if (position < head.length) head.copy(result, 0, position);
       return result;
     },
-    // A reader falls back on `read` for what this leaves out.
+    // This returns no bytes of the head or of the zeros. A reader that gets too few calls `read`.
     readSync: (position, memory) => {
       const length = position < head.length ? 0 : Math.max(0, whole - position);
       return file.readSync?.(position, memory.subarray(0, length)) ?? memory.subarray(0, 0);

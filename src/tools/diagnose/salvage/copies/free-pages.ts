@@ -15,7 +15,11 @@ export interface FreePages extends RowSource {
   readonly lastPut: number;
 }
 
-/** Finds the rows of some revisions on all pages of a file, also those that no root reaches. */
+/**
+ * Finds the rows of some revisions on all pages of a file, also on those that belong to no tree any
+ * more. A commit writes each changed page to a new place, so free pages often have old copies of
+ * the rows that a damaged page has lost. The rows are collected and sorted in a scratch database.
+ */
 export async function freePagesOf(
   { fs, scratchPath, cleanups }: Remains,
   { view, witness }: Copy,

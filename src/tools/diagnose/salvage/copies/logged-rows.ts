@@ -13,8 +13,9 @@ import {
   isTombstoneKey,
   mainRevisionOf,
 } from '../../../../storage/mvcc/revision-key.js';
-import type { Write } from '../../../replay/outcomes/courses.js';
-import type { LogOutcomes } from '../../../replay/outcomes/log-outcomes.js';
+import type { Write } from '../../../replay/outcomes/executions.js';
+import type { LogOutcomes, WriteVisitor } from '../../../replay/outcomes/log-outcomes.js';
+import type { Bounds, Outcome } from '../../../replay/outcomes/outcome.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 import { includes, type RevisionRanges, unionOf } from '../shared/revision-ranges.js';
 import { type RowSource, wholeRows } from './copy.js';
@@ -30,22 +31,29 @@ export interface LoggedRows extends RowSource {
 }
 
 export interface LoggedRowsOptions {
-  /** Has the rows around the wanted ones. */
+  /** The merged database, which has the rows before and after the wanted revisions. */
   readonly database: DatabaseView;
   readonly compacted: number;
-  /** Must fit the database. */
+  /** The outcomes of the log's requests. They must lead to the revisions of `database`. */
   readonly outcomes: LogOutcomes;
   readonly wanted: RevisionRanges;
 }
 
-/** A write that was made for certain. `value` is dropped if the compaction has removed its row. */
+/**
+ * A write that was made for certain. The `value` of a put is undefined if a later write has
+ * replaced it before the compaction, which has therefore removed its row.
+ */
 type Change =
   | { kind: 'put'; key: KeyText; lease: bigint; value: Buffer | undefined }
   | Exclude<Write, { kind: 'put' }>;
 
 /**
- * Makes lost or wrong rows again from a log that has no earlier state to be replayed on. The log
- * has the values, and the rows around them tell the versions, and which keys a deletion removed.
+ * Rebuilds lost or wrong rows from the requests in a purged log, which cannot be replayed because
+ * the state before it is unknown.
+ *
+ * A row has more than its request says. If revision 7 is lost and the log shows that it was "put
+ * /a", the log has the value, and the row of /a at revision 4 gives its version and creation
+ * revision. Likewise, the earlier rows tell which keys a deletion of a range has removed.
  */
 export async function loggedRows(options: LoggedRowsOptions): Promise<LoggedRows> {
   const { database, compacted } = options;
@@ -68,50 +76,84 @@ export async function loggedRows(options: LoggedRowsOptions): Promise<LoggedRows
   };
 }
 
-/** Returns the changes of each wanted revision for which the log leaves no choice. */
+/**
+ * Returns the writes of each wanted revision, where the log tells for certain which entry made it.
+ */
 async function certainChanges({ outcomes, wanted, compacted }: LoggedRowsOptions) {
-  const changes = new Map<number, Change[]>();
-  /** The wanted puts up to the compaction that no later write has replaced so far. */
-  const kept = new Map<KeyText, { revision: number; put: Change & { kind: 'put' } }>();
-  let [bytes, ranges] = [0, 0];
-  const keptBefore = (write: Write): KeyText[] => {
-    if (write.kind === 'put') return [keyText(write.put.key)];
-    if (write.kind === 'delete' && isOneKey(write.range)) return [write.range.start];
-    return [...kept].flatMap(([key, { put }]) => (deletes(write, key, put.lease) ? key : []));
-  };
-  await outcomes.visitWrites({
-    writes: (writes, { changesKeys }, { low, high }) => {
-      for (const write of kept.size > 0 && low <= compacted ? writes : []) {
-        for (const key of keptBefore(write)) {
-          const earlier = kept.get(key);
-          if (earlier === undefined) continue;
-          if (write.isCertain && high <= compacted) earlier.put.value = undefined;
-          else changes.delete(earlier.revision);
-          kept.delete(key);
-        }
-      }
-      if (changesKeys !== true || low !== high || !includes(wanted, low)) return;
-      if (bytes > MAX_BYTES || ranges > MAX_RANGES || changes.size >= MAX_REVISIONS) return;
-      const made = changesOf(writes, low <= compacted);
-      if (made === undefined) return;
-      changes.set(low, made);
-      for (const change of made) {
-        if (change.kind === 'delete' && !isOneKey(change.range)) ranges += 1;
-        if (change.kind !== 'put') continue;
-        bytes += change.value?.length ?? 0;
-        if (low <= compacted) kept.set(change.key, { revision: low, put: change });
-      }
-    },
-    gap: (before) => {
-      if (before.low >= compacted) return;
-      for (const { revision } of kept.values()) changes.delete(revision);
-      kept.clear();
-    },
-  });
-  return changes;
+  const collector = new ChangeCollector(wanted, compacted);
+  await outcomes.visitWrites(collector);
+  return collector.changes;
 }
 
-/** Returns undefined if the writes do not tell their rows. */
+/**
+ * Collects the writes of the wanted revisions while the log is read.
+ *
+ * A put from before the compaction needs care. If a later write replaced it before the compaction,
+ * its row was removed, and must not come back. If that is not known, its revision is given up.
+ */
+class ChangeCollector implements WriteVisitor {
+  readonly changes = new Map<number, Change[]>();
+  readonly #wanted: RevisionRanges;
+  readonly #compacted: number;
+  /** The wanted puts up to the compaction that no later write has replaced so far. */
+  readonly #kept = new Map<KeyText, { revision: number; put: Change & { kind: 'put' } }>();
+  #bytes = 0;
+  #ranges = 0;
+
+  constructor(wanted: RevisionRanges, compacted: number) {
+    this.#wanted = wanted;
+    this.#compacted = compacted;
+  }
+
+  writes(writes: readonly Write[], { changesKeys }: Outcome, { low, high }: Bounds): void {
+    if (this.#kept.size > 0 && low <= this.#compacted) {
+      for (const write of writes) this.#replaceEarlier(write, high);
+    }
+    const isWanted = changesKeys === true && low === high && includes(this.#wanted, low);
+    const isFull =
+      this.#bytes > MAX_BYTES || this.#ranges > MAX_RANGES || this.changes.size >= MAX_REVISIONS;
+    if (isWanted && !isFull) this.#add(writes, low);
+  }
+
+  /** Missing entries from before the compaction may have replaced any put. */
+  gap(before: Bounds): void {
+    if (before.low >= this.#compacted) return;
+    for (const { revision } of this.#kept.values()) this.changes.delete(revision);
+    this.#kept.clear();
+  }
+
+  #add(writes: readonly Write[], revision: number): void {
+    const isCompacted = revision <= this.#compacted;
+    const made = changesOf(writes, isCompacted);
+    if (made === undefined) return;
+    this.changes.set(revision, made);
+    for (const change of made) {
+      if (change.kind === 'delete' && !isOneKey(change.range)) this.#ranges += 1;
+      if (change.kind !== 'put') continue;
+      this.#bytes += change.value?.length ?? 0;
+      if (isCompacted) this.#kept.set(change.key, { revision, put: change });
+    }
+  }
+
+  /** @param latest the highest revision that the write can have made */
+  #replaceEarlier(write: Write, latest: number): void {
+    for (const key of this.#keysHitBy(write)) {
+      const earlier = this.#kept.get(key);
+      if (earlier === undefined) continue;
+      if (write.isCertain && latest <= this.#compacted) earlier.put.value = undefined;
+      else this.changes.delete(earlier.revision);
+      this.#kept.delete(key);
+    }
+  }
+
+  #keysHitBy(write: Write): KeyText[] {
+    if (write.kind === 'put') return [keyText(write.put.key)];
+    if (write.kind === 'delete' && isOneKey(write.range)) return [write.range.start];
+    return [...this.#kept].flatMap(([key, { put }]) => (deletes(write, key, put.lease) ? key : []));
+  }
+}
+
+/** Returns undefined if the writes of a request do not tell exactly which rows it made. */
 function changesOf(writes: readonly Write[], isCompacted: boolean): Change[] | undefined {
   const changes: Change[] = [];
   for (const write of writes) {
@@ -121,7 +163,8 @@ function changesOf(writes: readonly Write[], isCompacted: boolean): Change[] | u
       continue;
     }
     const { key, value, lease } = write.put;
-    // Rows are numbered within their revision, and a compaction hides how many were deletions.
+    // The rows of one revision are numbered. After a compaction nothing tells how many keys a
+    // deletion removed, and so which number a put after it had.
     const isNumberLost = isCompacted && changes.some(({ kind }) => kind !== 'put');
     if (value === undefined || lease === undefined || isNumberLost) return undefined;
     changes.push({ kind: 'put', key: keyText(key), lease, value: Buffer.from(value) });
@@ -133,17 +176,27 @@ function deletes(change: Exclude<Change, { kind: 'put' }>, key: KeyText, lease: 
   return change.kind === 'revoke' ? lease === change.lease : isWithin(key, change.range);
 }
 
-/** Follows the keys that the changes touch through the rows of a database, in their order. */
+/**
+ * Makes the rows of the changes. It takes the rows of the database in their order, and tracks the
+ * version, creation revision and lease of each key that a change touches.
+ */
 class RowMaker {
   readonly #options: LoggedRowsOptions;
-  /** The newest first, so that the next one can be popped. */
+  /**
+   * The changes whose rows are not made yet, by revision: the newest first, so that `pop` gives the
+   * next.
+   */
   readonly #pending: [number, Change[]][];
   readonly #keys = new Set<KeyText>();
   readonly #leases = new Set<bigint>();
   readonly #ranges: RangeBounds[] = [];
   readonly #existing = new Map<KeyText, KeyValueSummary>();
-  /** The puts of each key that follow no known row. A later row may tell their versions. */
+  /**
+   * The rebuilt puts of each key of which no earlier row is known, so that their versions are
+   * guesses. A later row of the key may correct them.
+   */
   readonly #estimated = new Map<KeyText, KeyValue[]>();
+  /** The rebuilt rows, each with its put, or with the key that it deletes. */
   readonly #made: [Buffer, KeyValue | KeyText][] = [];
   readonly #revisions: number[] = [];
 
@@ -165,11 +218,11 @@ class RowMaker {
     const { key, lease } = stored;
     if (!isTombstoneKey(rowKey)) this.#correctVersions(stored, revision);
     if (revision === this.#revisions.at(-1)) return;
-    const isFollowed =
+    const isTracked =
       this.#keys.has(key) ||
       this.#leases.has(lease) ||
       this.#ranges.some((range) => isWithin(key, range));
-    if (isFollowed && !isTombstoneKey(rowKey)) this.#existing.set(key, stored);
+    if (isTracked && !isTombstoneKey(rowKey)) this.#existing.set(key, stored);
     else this.#existing.delete(key);
     this.#estimated.delete(key);
   }
@@ -191,7 +244,8 @@ class RowMaker {
         if (change.kind === 'put') this.#put(change, revision, sub++);
         else for (const key of this.#deletedBy(change)) this.#delete(key, revision, sub++);
       }
-      // A later deletion that finds no key has met a state that lacks it.
+      // The log says that this revision changed keys. If a deletion after the compaction finds
+      // none, the rows of these keys are lost too, and the revision stays incomplete.
       if (sub > 0 || revision <= this.#options.compacted) this.#revisions.push(revision);
     }
   }
@@ -235,7 +289,11 @@ class RowMaker {
     this.#estimated.delete(key);
   }
 
-  /** @param stored a row at `revision`: the next one of its key, or one that was just made again */
+  /**
+   * Corrects the guessed versions of a key from a stored row. If that row has version 5, the
+   * rebuilt put before it had version 4, and the same creation revision.
+   * @param stored the row at `revision`: the key's next one, or the original of one just rebuilt
+   */
   #correctVersions(stored: KeyValueSummary, revision: number): void {
     const { key, createRevision } = stored;
     const puts = this.#estimated.get(key) ?? [];

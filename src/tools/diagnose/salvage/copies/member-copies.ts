@@ -16,13 +16,19 @@ import {
 import { atLeastAt, type OpenMember } from '../../../replay/examination/examine-member.js';
 import { receivedIndexOf } from '../../../replay/examination/member-files.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
-import { endDoubtOf } from '../shared/log-end.js';
+import { whyEndMayBeLost } from '../shared/log-end.js';
 import type { Remains } from '../shared/remains.js';
 import { complementOf } from '../shared/revision-ranges.js';
 import { type Copy, indexOf, positionOf, type RowSource, wholeCopy } from './copy.js';
 import { damagedCopy } from './damaged-copy.js';
 import { commitViews } from './file-views.js';
 import { freePagesOf } from './free-pages.js';
+
+/*
+ * The first step of a salvage (see `salvaged-state.ts`): finds every state of the cluster that the
+ * members' database files still hold. A sound file gives one copy. A damaged file, or one that was
+ * copied while its member ran, may give parts of several commits, and rows from its free pages.
+ */
 
 const DATABASE_NAMES = [OWN_DATABASE, FOREIGN_DATABASE, IMPORTED_DATABASE, DAMAGED_DATABASE];
 const NO_END = Number.POSITIVE_INFINITY;
@@ -38,28 +44,16 @@ export interface Gathered {
  * those that etcdkit has imported or set aside.
  */
 export async function memberCopies(remains: Remains): Promise<Gathered> {
-  const { fs, members, faults } = remains;
   const found: Gathered[] = [];
-  for (const member of members) {
-    const { files, database: own, reader, loggedIds } = member;
-    for (const name of files.snapNames ?? []) {
-      const path = join(files.snapDirectory, name);
-      if (receivedIndexOf(name) === 0 && !DATABASE_NAMES.includes(name)) continue;
-      if ((await fs.stat(path))?.size === 0) continue;
-      const examined =
-        path === own?.path
-          ? await withAllLogs(remains, own)
-          : await examine(remains, { fs, path }, receivedIndexOf(name));
-      const isForeign = reader !== undefined && isOfOtherCluster(examined, reader, loggedIds);
-      const fault = isForeign ? 'belongs to another cluster than the log' : examined.fault;
-      // The findings of the member have the faults of its own database.
-      const isKnown = path === own?.path && (isForeign || fault === own.fault);
-      if (fault !== undefined && !isKnown) faults.push(`the database ${path} ${fault}`);
-      if (!isForeign && examined.verdict) found.push(await copiesIn(remains, member, examined));
+  for (const member of remains.members) {
+    for (const name of member.files.snapNames ?? []) {
+      const isDatabase = receivedIndexOf(name) > 0 || DATABASE_NAMES.includes(name);
+      const examined = isDatabase ? await usableDatabase(remains, member, name) : undefined;
+      if (examined !== undefined) found.push(await copiesIn(remains, member, examined));
     }
   }
   return {
-    // A database without entries is what a failed start leaves in place of a lost one.
+    // An empty database is no copy: a start that finds no database creates one before it fails.
     copies: found.flatMap(({ copies }) =>
       copies.filter((each) => each.position ?? each.revision > 1),
     ),
@@ -67,7 +61,33 @@ export async function memberCopies(remains: Remains): Promise<Gathered> {
   };
 }
 
-/** The logs of the other members may prove what a member's own could not. */
+/**
+ * Examines a database in a member's snap directory, and reports its damage. Returns undefined if the
+ * file is empty, cannot be read at all, or belongs to another cluster.
+ */
+async function usableDatabase(
+  remains: Remains,
+  { files, database: own, reader, loggedIds }: OpenMember,
+  name: string,
+): Promise<ExaminedDatabase | undefined> {
+  const { fs, faults } = remains;
+  const path = join(files.snapDirectory, name);
+  if ((await fs.stat(path))?.size === 0) return undefined;
+  const examined =
+    path === own?.path
+      ? await withAllLogs(remains, own)
+      : await examine(remains, { fs, path }, receivedIndexOf(name));
+  const isForeign = reader !== undefined && isOfOtherCluster(examined, reader, loggedIds);
+  const fault = isForeign ? 'belongs to another cluster than the log' : examined.fault;
+  // The examination of the member has already reported the faults of the database that it uses.
+  const isReported = path === own?.path && (isForeign || fault === own.fault);
+  if (fault !== undefined && !isReported) faults.push(`the database ${path} ${fault}`);
+  return isForeign || examined.verdict === undefined ? undefined : examined;
+}
+
+/**
+ * Compares a database with the merged log of all members, if its own log left revisions unchecked.
+ */
 async function withAllLogs({ fs, members, log }: Remains, own: ExaminedDatabase) {
   return members.length > 1 && own.agreement?.uncheckedRevision ? withAgreement(fs, own, log) : own;
 }
@@ -85,12 +105,12 @@ async function copiesIn(
   const { fs, log } = remains;
   const { path } = examined;
   const source = { witness: member.files.dataDirectory, origin: 'member' } as const;
-  const lastIndex = log && endDoubtOf(member) === undefined ? endOf(log.outline) : NO_END;
+  const lastIndex = log && whyEndMayBeLost(member) === undefined ? endOf(log.outline) : NO_END;
   // The commit that the meta pages name, which is the one that etcd would open.
   const named = examined.verdict?.isSound
     ? await wholeCopy({ fs, path }, examined, { ...source, name: path })
     : undefined;
-  if (named !== undefined && named.condition !== 'slipped' && log !== undefined) {
+  if (named !== undefined && named.condition !== 'diverged' && log !== undefined) {
     // The log has all that a later commit in the file could have.
     if (lastSoundIndex(log.outline, indexOf(named)) >= lastIndex) return only(named);
   }
@@ -147,7 +167,7 @@ function mayHaveForeignTree(
   isLiveCopy: boolean,
 ): boolean {
   // If the meta pages are lost, only a tree that ends before its own compaction gives itself away.
-  if (condition === 'slipped') return isLiveCopy || revision <= compacted;
+  if (condition === 'diverged') return isLiveCopy || revision <= compacted;
   return isLiveCopy && (agreement?.uncheckedRevision ?? 0) >= revision;
 }
 
@@ -214,7 +234,11 @@ async function newestFirst(views: readonly DatabaseView[]): Promise<Commit[]> {
   return commits.sort(byIndexDescending);
 }
 
-/** An earlier commit shares most pages with the newest one, and its other rows are on free pages. */
+/**
+ * Describes an earlier commit of a damaged file as a copy that has only leases, users and roles.
+ * Its rows need not be read: it shares most pages with the newest commit, and the search of the
+ * free pages finds the others.
+ */
 function smallBucketsOf(newest: Copy, view: DatabaseView, examined: ExaminedDatabase): Copy {
   const damage = examined.verdict?.isSound === false ? examined.verdict.damage : undefined;
   return {

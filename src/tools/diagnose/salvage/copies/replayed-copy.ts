@@ -10,7 +10,9 @@ import { type Copy, indexOf, wholeRows } from './copy.js';
 
 /** The state that the server's code makes from an earlier copy and the entries after it. */
 export interface ReplayedCopy extends Copy {
-  /** Undefined if the log begins with the first entry of its cluster. */
+  /**
+   * The copy to which the entries were applied; undefined if the log begins with an empty cluster.
+   */
   readonly start: Copy | undefined;
   /** Whether it still has rows that its entries have compacted. */
   readonly hasCompactedRows: boolean;
@@ -21,8 +23,9 @@ export function isReplayed(copy: Copy): copy is ReplayedCopy {
 }
 
 /**
- * Makes the log a copy of its own, by applying it to an earlier state until it has caught up with
- * the other copies. Returns undefined if it could add nothing to them.
+ * Replays the log on an earlier state, such as a backup, until the replay has caught up with the
+ * newest copy. The result is one more copy for the merge, whose new rows are proved by the log's
+ * checksums. Returns undefined if a replay could add nothing to the other copies.
  */
 export async function replayedCopy(
   remains: Remains,
@@ -37,6 +40,8 @@ export async function replayedCopy(
   );
   if (log === undefined || atGoal.some(({ provedAfter }) => provedAfter === 0)) return undefined;
 
+  // Start where the log reaches furthest. Among those states, prefer a proved one, and then the
+  // newest.
   const earlier = copies.filter((each) => canStart(each) && !atGoal.includes(each));
   const starts = [...(log.outline.beginsEmpty && !isPastGoal(0, 1) ? [undefined] : []), ...earlier];
   const [best] = starts
@@ -66,12 +71,14 @@ export async function replayedCopy(
           const { index, term, status } = entry;
           const isNext = index === position.index + 1 && term >= lastTerm && status !== 'doubtful';
           if (!isNext || isPastGoal(position.index, store.currentRevision)) return undefined;
-          // Beyond the rows that can be compared, only its clients show that an only member has slipped.
+          // A single member may have skipped entries. Where other copies have rows, the merge shows
+          // that. Beyond them, only the revisions that clients name do, so stop at the first
+          // mismatch.
           if (remains.cluster.length < 2 && store.currentRevision >= lastCovered)
             named ??= new NamedRevisions(store);
           const logged = loggedRequestOf(entry);
           named?.take(index, logged);
-          if (named?.firstOdd === undefined && replay.apply(entry, logged))
+          if (named?.firstMismatch === undefined && replay.apply(entry, logged))
             position = { index, term };
           return replay.backpressure();
         },
@@ -101,7 +108,10 @@ export async function replayedCopy(
   };
 }
 
-/** The commit index in a log lags. Databases have later entries, and an only member commits all. */
+/**
+ * Returns the last entry that is known to be committed. The commit index in a log lags: a database
+ * may have applied later entries, and the only member of a cluster commits all that it writes.
+ */
 function lastCommitted(
   { outline }: EntryLog,
   { cluster }: Remains,
@@ -121,9 +131,9 @@ function canStart({ condition, position }: Copy): boolean {
 }
 
 /**
- * The index of a copy counts only if it has the rows of its last entries to compare with the replay.
- * Entries beyond
- * that are left to the last step, which checks them against the revisions that clients name.
+ * Returns how far the replay must go: to the newest revision of any copy, and to the last entry of
+ * any copy that still has its last rows to compare with. Later entries are left to `apply-log.ts`,
+ * which checks them against the revisions that clients name.
  */
 function goalOf(copies: readonly Copy[]): { readonly index: number; readonly revision: number } {
   const ended = copies.filter(({ condition }) => condition === 'sound' || condition === 'damaged');

@@ -22,21 +22,22 @@ interface ZeroedRow {
 }
 
 /**
- * Finds values with a block of zeros in the log by their other bytes. That works even if nothing
- * tells which entry made their revision. Returns undefined if the log has none of them.
- * @param doubts the revision of each doubtful key
+ * Repairs values in which the disk has zeroed a block. It searches the log for a put of the same
+ * key and length that agrees in all bytes that are not zero. That works even if nothing tells which
+ * entry made the row's revision. Returns undefined if the log has none of the values.
+ * @param doubtfulKeys the revision of the row of each doubtful key
  */
 export async function zeroedValuesIn(
   log: EntryLog,
   database: DatabaseView,
-  doubts: ReadonlyMap<KeyText, { readonly revision: number }>,
+  doubtfulKeys: ReadonlyMap<KeyText, { readonly revision: number }>,
 ): Promise<RowSource | undefined> {
   const zeroed = new Map<KeyText, ZeroedRow>();
   let bytes = 0;
   for await (const rows of wholeRows(database)) {
     for (const [rowKey, row] of rows) {
       const key = keyText(keyOf(row));
-      if (doubts.get(key)?.revision !== mainRevisionOf(rowKey) || bytes > MAX_BYTES) continue;
+      if (doubtfulKeys.get(key)?.revision !== mainRevisionOf(rowKey) || bytes > MAX_BYTES) continue;
       const stored = KeyValue.decode(Buffer.from(row));
       if (!hasZeroedSector(stored.value)) continue;
       zeroed.set(key, {

@@ -1,14 +1,21 @@
 import type { Row } from '../../../../storage/backend/backend.js';
 import { BACKUP, type RowSource } from '../copies/copy.js';
 
+/*
+ * The rules by which a salvage decides between copies of one row that differ. They apply to the
+ * rows of keys, and also to leases, users and roles. `../../../replay/DESIGN.md` gives their
+ * reasons.
+ */
+
 /** What speaks for one version of a row. */
 export interface Evidence {
   /** Whether the log or a checksum proves it. */
   readonly isProved: boolean;
-  /** Why it looks damaged. */
+  /** Why the value looks damaged, such as `has a block of zeros`; undefined if it does not. */
   readonly suspicion: string | undefined;
-  /** The number of members that have it. A backup counts as one more. */
+  /** The number of members that have this version. All backups together count as one more. */
   readonly witnesses: number;
+  /** Whether a snapshot with a correct hash has this version. */
   readonly hasHash: boolean;
 }
 
@@ -30,7 +37,8 @@ export function evidenceOf(
 ): Evidence {
   const isProved = holders.some(({ provedAfter }) => provedAfter < revision);
   const witnesses = new Set(holders.map(({ witness }) => witness));
-  // Two disks do not fail alike, but a backup may have been made after the damage.
+  // If two members have the same suspect value, a client wrote it, because two disks do not fail alike.
+  // A backup does not count for this, because it may have been made after the damage.
   const disks = witnesses.size - (witnesses.has(BACKUP) ? 1 : 0);
   return {
     isProved,
@@ -50,6 +58,7 @@ export function compareEvidence(a: Evidence, b: Evidence): number {
   );
 }
 
+/** Whether the evidence suffices to report a key as confirmed. */
 export function isConfirmed({ isProved, suspicion, witnesses, hasHash }: Evidence): boolean {
   return isProved || (suspicion === undefined && (witnesses > 1 || hasHash));
 }

@@ -8,12 +8,17 @@ interface Pair {
   readonly sides: readonly [Copy, Copy];
   /** The last revision with a put that both have; 0 if there is none. */
   agreedUpTo: number;
-  /** The number of rows since then in which they differ, and the revision of the first. */
+  /**
+   * The number of rows after `agreedUpTo` in which the two differ, and the revision of the first.
+   */
   differences: number;
   differsFrom: number;
 }
 
-/** Two copies that are not of one history, and so cannot give each other their later rows. */
+/**
+ * Two copies whose histories have parted, so that the later rows of one must not be merged with
+ * those of the other.
+ */
 export interface Fork {
   readonly kept: Copy;
   readonly dropped: Copy;
@@ -24,14 +29,18 @@ export interface Fork {
 }
 
 /**
- * Tells damage from a fork. Damage changes single rows. But once a member has skipped an entry, or
- * was restored to an earlier state, its revisions mean other changes, and no later row agrees.
+ * Compares each two copies during the merge, to tell damage from a fork. Damage changes single
+ * rows, and the copies agree again afterwards. But once a member has skipped an entry, or was
+ * restored to an earlier state, its revision 50 is another change than revision 50 of a backup, and
+ * no later row agrees. So two copies have forked if they differ in their last two rows or more.
  */
 export class Disagreements {
   readonly #copies: readonly Copy[];
   readonly #pairs: Pair[];
 
-  /** @param copies where nothing else decides, the earlier one is kept */
+  /**
+   * @param copies of two forked copies that are trusted alike, the one that is listed first is kept
+   */
   constructor(copies: readonly Copy[]) {
     this.#copies = copies;
     this.#pairs = copies.flatMap((one, at) =>
@@ -41,7 +50,10 @@ export class Disagreements {
     );
   }
 
-  /** @param lacking the sources that cover the revision, and do not have this row */
+  /**
+   * Takes the versions of the next row.
+   * @param lacking the sources that cover the revision, and do not have this row
+   */
   take(versions: readonly Version[], lacking: readonly RowSource[], revision: number): void {
     const versionOf = (copy: Copy) => versions.find(({ holders }) => holders.includes(copy));
     const denies = (copy: Copy) => revision > copy.compacted && lacking.includes(copy);
@@ -58,7 +70,10 @@ export class Disagreements {
     }
   }
 
-  /** Whether a copy has a row after a revision in common with one of another witness. */
+  /**
+   * Whether a copy shares a put after the revision `after` with a copy of another witness. That
+   * shows that the two are of the same history up to there.
+   */
   isRelated(copy: Copy, after = 0): boolean {
     return this.#pairs.some(
       ({ sides, agreedUpTo }) =>
@@ -67,13 +82,15 @@ export class Disagreements {
   }
 
   /**
-   * Returns the fork of the copy that most witnesses contradict, or else of the least trusted one.
+   * Returns the fork to resolve first, or undefined if there is none. It drops the copy that most
+   * witnesses contradict, or else the least trusted one.
    * @param isAlone whether the cluster has one member
    */
   worstFork(isAlone: boolean): Fork | undefined {
     const forked = this.#pairs.filter(({ sides, differences }) => {
-      const hasSlipped = sides.some(({ condition }) => condition === 'slipped');
-      return differences >= (hasSlipped ? 1 : 2);
+      const hasDiverged = sides.some(({ condition }) => condition === 'diverged');
+      // One difference may be damage, unless a side is already known to have diverged from its log.
+      return differences >= (hasDiverged ? 1 : 2);
     });
     const opponentsOf = (copy: Copy): number => {
       const sides = forked.flatMap((pair) => (pair.sides.includes(copy) ? pair.sides : []));
@@ -96,10 +113,10 @@ export class Disagreements {
   }
 }
 
-/** From the least trusted to the most. */
+/** The kinds of copies, from the least trusted in a fork to the most trusted. */
 const TRUST = [
   'backup',
-  'slipped member',
+  'diverged member',
   'replay on an unchecked state',
   'member',
   'member that its log confirms',
@@ -115,8 +132,8 @@ function kindOf(copy: Copy, revision: number, isAlone: boolean): (typeof TRUST)[
   if (copy.origin === 'backup') return 'backup';
   if (isReplayed(copy))
     return copy.provedAfter === 0 ? 'replay on a proved state' : 'replay on an unchecked state';
-  // Its clients were told what its database has, even if it has skipped entries.
+  // The clients of a single member were told what its database has, even if it has skipped entries.
   if (isAlone) return 'only member';
-  if (copy.condition === 'slipped') return 'slipped member';
+  if (copy.condition === 'diverged') return 'diverged member';
   return copy.provedAfter < revision ? 'member that its log confirms' : 'member';
 }

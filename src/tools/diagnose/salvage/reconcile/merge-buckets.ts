@@ -14,7 +14,15 @@ import type { Losses } from '../shared/losses.js';
 import type { Remains } from '../shared/remains.js';
 import { compareEvidence, confirmerOf, evidenceOf, isConfirmed } from './evidence.js';
 
-/** Buckets that make sense only together, and what their loss is called. */
+/*
+ * Merges everything in the copies except for the keys: leases, users, roles, alarms and the
+ * database's own metadata. These buckets are small, so they are read into memory.
+ */
+
+/**
+ * Buckets that are only usable together, such as users and their roles, and the words for their
+ * loss.
+ */
 interface Group {
   readonly id: 'leases' | 'authentication';
   readonly name: string;
@@ -36,9 +44,15 @@ const GROUPS: readonly Group[] = [
     ifLost: ': add them again',
   },
 ];
-/** These come from the first copy that has them. A result gets its members when it is restored. */
+/**
+ * These buckets are not compared, but taken from the newest copy in which they can be read. The
+ * list of members is not needed, because the result gets a new one when it is restored.
+ */
 const OTHER_BUCKETS: readonly Bucket[] = ['meta', 'cluster', 'alarm'];
-/** These rows have no revision, so they are proved only by a source that is proved throughout. */
+/**
+ * The revision under which a lease, user or role is weighed. These rows have none of their own, so
+ * only a source that is proved from its very first revision proves them.
+ */
 const BEFORE_ANY_CHANGE = 1;
 
 /** For the leases, and for the users and roles: what confirms them, if anything does. */
@@ -49,11 +63,11 @@ export interface MergedBuckets {
   readonly confirmers: Confirmers;
 }
 
-/** A copy in which a group can be read. */
+/** The rows of one group of buckets in one copy. */
 interface Reading {
   readonly copy: Copy;
   readonly rows: ReadonlyMap<Bucket, ReadonlyMap<KeyText, Buffer>>;
-  /** What the entries between it and the newest state may have changed. */
+  /** What the log's entries between this copy and the newest one may have changed. */
   readonly changes: Changes;
 }
 
@@ -80,32 +94,12 @@ export async function mergeBuckets(
   const confirmers: Confirmers = { leases: undefined, authentication: undefined };
 
   for (const group of GROUPS) {
-    const readings: Reading[] = [];
-    // The changes that are stored after a backup have leases, but no users.
-    const able = copies.filter(
-      (copy) => group.id === 'leases' || !isBackup(copy) || !copy.isExtended,
-    );
-    for (const copy of able) {
-      const found = await readBuckets(copy, group.buckets);
-      if (found === undefined) continue;
-      const byKey = [...found].map(([bucket, all]) => {
-        return [bucket, new Map(all.map(([key, value]) => [keyText(key), value]))] as const;
-      });
-      const changes = await changesBetween(copy, able[0] ?? copy, remains.log);
-      readings.push({ copy, rows: new Map(byKey), changes });
-    }
-    readings.sort((a, b) => Number(isOutdated(a, group)) - Number(isOutdated(b, group)));
+    const readings = await readGroup(group, copies, remains.log);
     const decided = decideGroup(group, readings);
     for (const [bucket, each] of decided.rows) rows.set(bucket, each);
     remains.faults.push(...decided.differences.keys());
     for (const [text, isOpen] of decided.differences) if (isOpen) losses.add(group.id, text);
-    const [first] = readings;
-    if (first === undefined || isOutdated(first, group)) {
-      const fate = first
-        ? `are those of an earlier state, from ${first.copy.name}`
-        : `are lost${group.ifLost}`;
-      losses.add(group.id, `${group.name} are damaged in the database, and ${fate}`);
-    }
+    noteOutdated(group, readings[0], losses);
     if (!losses.has(group.id)) confirmers[group.id] = decided.confirmer;
   }
   for (const bucket of OTHER_BUCKETS) {
@@ -120,6 +114,39 @@ export async function mergeBuckets(
   return { rows, confirmers };
 }
 
+/** Reads a group from each copy in which it is undamaged. Those that are up to date come first. */
+async function readGroup(
+  group: Group,
+  copies: readonly Copy[],
+  log: EntryLog | undefined,
+): Promise<Reading[]> {
+  // A backup with stored changes has current leases, but only the users of its full backup, which
+  // is a copy of its own.
+  const able = copies.filter(
+    (copy) => group.id === 'leases' || !isBackup(copy) || !copy.isExtended,
+  );
+  const readings: Reading[] = [];
+  for (const copy of able) {
+    const found = await readBuckets(copy, group.buckets);
+    if (found === undefined) continue;
+    const byKey = [...found].map(([bucket, all]) => {
+      return [bucket, new Map(all.map(([key, value]) => [keyText(key), value]))] as const;
+    });
+    const changes = await changesBetween(copy, able[0] ?? copy, log);
+    readings.push({ copy, rows: new Map(byKey), changes });
+  }
+  return readings.sort((a, b) => Number(isOutdated(a, group)) - Number(isOutdated(b, group)));
+}
+
+/** Adds a loss if no copy has a group, or if even the best one may lack later changes. */
+function noteOutdated(group: Group, best: Reading | undefined, losses: Losses): void {
+  if (best !== undefined && !isOutdated(best, group)) return;
+  const fate = best
+    ? `are those of an earlier state, from ${best.copy.name}`
+    : `are lost${group.ifLost}`;
+  losses.add(group.id, `${group.name} are damaged in the database, and ${fate}`);
+}
+
 async function readBuckets({ view, faultyBucket }: Copy, buckets: readonly Bucket[]) {
   return buckets.some((name) => name === faultyBucket) ? undefined : soundBuckets(view, buckets);
 }
@@ -129,7 +156,10 @@ function isOutdated({ changes }: Reading, { id }: Group): boolean {
   return id === 'authentication' ? mayChangeUsers : leases === 'any' || leases.size > 0;
 }
 
-/** `differences` tells of each whether it is still open. */
+/**
+ * Chooses each row of a group. `differences` has a sentence for each disagreement between copies,
+ * with true if the evidence does not decide it. `confirmer` is set if all rows are confirmed.
+ */
 function decideGroup(group: Group, readings: readonly Reading[]) {
   const rows = new Map<Bucket, Row[]>();
   const differences = new Map<string, boolean>();
@@ -137,23 +167,11 @@ function decideGroup(group: Group, readings: readonly Reading[]) {
   for (const bucket of group.buckets) {
     const keys = readings.flatMap((reading) => [...(reading.rows.get(bucket)?.keys() ?? [])]);
     const chosen: Row[] = [];
-    // No row has an empty key. It stands for those that no copy has.
+    // No row has an empty key. It is included to ask what confirms that no further rows exist,
+    // which matters if the bucket is empty in all copies.
     for (const key of [...new Set(['', ...keys])].sort()) {
       const [best, ...others] = versionsOf(bucket, key, readings);
-      const rivals = others.filter(
-        (other) => best && compareEvidence(best.evidence, other.evidence) === 0,
-      );
-      for (const other of others) {
-        // The damage of other copies has been named already.
-        if (
-          !rivals.includes(other) &&
-          other.holders.every(({ condition }) => condition !== 'sound')
-        )
-          continue;
-        const part = differenceInRow(bucket, best?.value, other.value);
-        const text = `${best?.holders[0]?.name} and ${other.holders[0]?.name} differ in their ${part}`;
-        differences.set(text, differences.get(text) === true || rivals.includes(other));
-      }
+      if (best !== undefined) noteDifferences(bucket, best, others, differences);
       if (best?.value !== undefined) chosen.push([keyBytes(key), best.value]);
       const isSure = best !== undefined && isConfirmed(best.evidence);
       confirmers.add(isSure ? confirmerOf(best.holders, BEFORE_ANY_CHANGE) : undefined);
@@ -165,6 +183,26 @@ function decideGroup(group: Group, readings: readonly Reading[]) {
     differences,
     confirmer: confirmers.has(undefined) ? undefined : [...confirmers].at(-1),
   };
+}
+
+type BucketVersion = ReturnType<typeof versionsOf>[number];
+
+/** Describes how the other versions of a row differ from the chosen one. */
+function noteDifferences(
+  bucket: Bucket,
+  best: BucketVersion,
+  others: readonly BucketVersion[],
+  differences: Map<string, boolean>,
+): void {
+  for (const other of others) {
+    const isTie = compareEvidence(best.evidence, other.evidence) === 0;
+    // A copy that is known to be damaged is in the report already.
+    const isReported = other.holders.every(({ condition }) => condition !== 'sound');
+    if (isReported && !isTie) continue;
+    const part = differenceInRow(bucket, best.value, other.value);
+    const text = `${best.holders[0]?.name} and ${other.holders[0]?.name} differ in their ${part}`;
+    differences.set(text, differences.get(text) === true || isTie);
+  }
 }
 
 /** Returns the versions of a row that may be the current one, the best first. */
@@ -181,7 +219,8 @@ function versionsOf(bucket: Bucket, key: KeyText, readings: readonly Reading[]) 
   const rivals = groups.filter(({ members }, at) => at === 0 || members.some(isCurrent));
   return rivals
     .map(({ value, members }) => {
-      // An older state takes no side in a dispute, and does not show that a row was never added.
+      // An outdated copy may confirm a row that no current copy disputes. It has no vote in a
+      // dispute, and that it lacks a row proves nothing, because the row may be newer.
       const countsOlder = rivals.length === 1 && (value !== undefined || key === '');
       const voters = members.filter((each, at) => at === 0 || countsOlder || isCurrent(each));
       const holders = voters.map(({ copy }) => copy);
@@ -190,14 +229,15 @@ function versionsOf(bucket: Bucket, key: KeyText, readings: readonly Reading[]) 
     .sort((a, b) => compareEvidence(a.evidence, b.evidence));
 }
 
+/** Reads from the log which leases and users may have changed between a copy and the newest one. */
 async function changesBetween(
   copy: Copy,
   newest: Copy,
   log: EntryLog | undefined,
 ): Promise<Changes> {
   if (copy === newest) return NO_CHANGES;
-  // The index of a copy that has slipped does not tell which entries it has.
-  if (!copy.position || !newest.position || copy.condition === 'slipped') return ANY_CHANGES;
+  // If a copy has skipped or repeated entries, its index does not tell which entries it has.
+  if (!copy.position || !newest.position || copy.condition === 'diverged') return ANY_CHANGES;
   const from = Math.min(indexOf(copy), indexOf(newest)) + 1;
   const last = Math.max(indexOf(copy), indexOf(newest));
   // The index of etcd 3.4 lags behind entries that change no key.
@@ -220,7 +260,10 @@ async function changesBetween(
   return known > to - from ? { leases, mayChangeUsers } : ANY_CHANGES;
 }
 
-/** Rows from a copy with a later compaction lack the history before it. */
+/**
+ * Returns the bucket `meta` with a compaction at `revision` or later. If rows come from a copy with
+ * a later compaction, the history before that compaction is incomplete, and must not be served.
+ */
 function withCompaction(meta: readonly Row[], revision: number): Row[] {
   const backend = new MemoryBackend();
   for (const row of meta) backend.put('meta', ...row);

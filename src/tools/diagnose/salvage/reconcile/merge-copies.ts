@@ -16,7 +16,10 @@ const NO_END = Number.POSITIVE_INFINITY;
 /** A database with the best version of every row. */
 export interface Merged {
   readonly view: DatabaseView;
-  /** The copy whose state it has. The others only fill and correct it. */
+  /**
+   * The copy that decides at which revision and entry the database ends. Others fill and correct
+   * it.
+   */
   readonly newest: Copy;
   readonly sources: readonly RowSource[];
   /** The revisions of which no source has all rows. */
@@ -24,12 +27,16 @@ export interface Merged {
   readonly findings: RowFindings;
   readonly disagreements: Disagreements;
   readonly confirmers: Confirmers;
-  /** What is lost of the leases, users and roles, and the faults that the merge has found. */
+  /** What is lost of the leases, users and roles, and the differences between their copies. */
   readonly losses: Losses;
   readonly faults: readonly string[];
 }
 
-/** Merges copies of one history into a new database. One whole copy alone is not written again. */
+/**
+ * Merges copies into a new database: the rows of keys with `merge-rows.ts`, and the other buckets
+ * with `merge-buckets.ts`. If the only source is one sound copy, its file is used as it is.
+ * @param fragments further rows that belong to no whole state, such as those on free pages
+ */
 export async function mergeCopies(
   remains: Remains,
   given: readonly Copy[],
@@ -39,8 +46,10 @@ export async function mergeCopies(
   const copies = newestFirst(given);
   const [newest] = copies;
   const isEndLost = newest.condition === 'end-lost';
+  // The revision of a copy that has lost its end is that of its last put. Deletions may follow it.
   const lastRevision = newest.revision + (isEndLost ? MAX_FINAL_DELETIONS : 0);
-  // What a copy has compacted after the newest state says nothing about that state.
+  // A copy that was compacted beyond the newest state lacks rows that this state still had. So such
+  // a copy only supplies rows, and is no evidence against others.
   const isAhead = ({ compacted }: Copy) => compacted > newest.revision;
   const sources = [
     ...copies.map((copy) => (isAhead(copy) ? rowsOnly(copy, lastRevision) : copy)),
@@ -72,12 +81,13 @@ export async function mergeCopies(
 }
 
 /**
- * Revisions order the copies, because they go on through a restore and indexes do not. Of those
- * with the same revision, the first is the one from which the log goes on most surely.
+ * Sorts the copies by their revisions, which continue through a restore, whereas indexes begin
+ * anew. Among copies with the same revision, the first is the one that tells most reliably which
+ * entries of the log it has.
  */
 function newestFirst(copies: readonly Copy[]): [Copy, ...Copy[]] {
   const rank = (copy: Copy): number =>
-    ['sound', 'damaged', 'slipped', 'end-lost'].indexOf(copy.condition);
+    ['sound', 'damaged', 'diverged', 'end-lost'].indexOf(copy.condition);
   const isPlaced = ({ position }: Copy): boolean => position !== undefined;
   const sorted = copies.toSorted(
     (a, b) =>
@@ -90,10 +100,12 @@ function newestFirst(copies: readonly Copy[]): [Copy, ...Copy[]] {
   const isOutranked = (copy: Copy): boolean =>
     sorted.some((other) => {
       if (!isPlaced(other) || rank(other) > 1) return false;
-      // A backup of a former life must not undo the restore, nor a repeated entry add a revision.
-      if (isBackup(copy)) return copy.doubt !== undefined;
+      // Two kinds of copies must not be the newest, although their revision is the highest. A
+      // backup from before a restore would undo that restore. And a member that has repeated an
+      // entry has one revision more than a sound member with the same entries.
+      if (isBackup(copy)) return copy.unproven !== undefined;
       return (
-        copy.condition === 'slipped' &&
+        copy.condition === 'diverged' &&
         other.origin === 'member' &&
         other.witness !== copy.witness &&
         indexOf(other) >= indexOf(copy)

@@ -15,8 +15,14 @@ import { compareEvidence, confirmerOf, evidenceOf, isConfirmed, type Version } f
 import type { Disagreements } from './forks.js';
 import { RowCursor } from './row-cursor.js';
 
+/*
+ * The core of a salvage. A row of the bucket `key` is named by its revision and never changes, so
+ * all its copies should be equal. This file reads all sources in the order of revisions, like a
+ * merge sort, chooses each row by the rules in `evidence.ts`, and records how sure each choice is.
+ */
+
 /** Why a key may be wrong, as long as the row at `revision` is its last. */
-export interface RowDoubt {
+export interface DoubtfulRow {
   readonly revision: number;
   readonly reason: string;
 }
@@ -25,11 +31,11 @@ export interface RowDoubt {
 export class RowFindings {
   /** The revision of each key that only one source without checksums has. */
   readonly unchecked = new Map<KeyText, number>();
-  readonly doubts = new Map<KeyText, RowDoubt>();
+  readonly doubtfulKeys = new Map<KeyText, DoubtfulRow>();
   /** Keys that an older copy has, and a later one has compacted away. */
   readonly vanished = new Map<KeyText, number>();
   readonly confirmers = new Set<string>();
-  /** The sources without which some row would be missing or another. */
+  /** The sources from which at least one row was taken. */
   readonly used = new Set<RowSource>();
   /** For each source, the number of its rows that better evidence has replaced, and a key of one. */
   readonly outvoted = new Map<RowSource, { count: number; key: KeyText }>();
@@ -40,7 +46,7 @@ export class RowFindings {
 }
 
 export interface MergeOptions {
-  /** Where nothing else decides, the earlier source does. */
+  /** If the evidence for two versions of a row is equal, the source that is listed first wins. */
   readonly sources: readonly RowSource[];
   /** Later rows are left out. */
   readonly lastRevision: number;
@@ -75,7 +81,10 @@ export async function mergeRows(options: MergeOptions): Promise<RowFindings> {
   }
 }
 
-/** A put and a deletion with the same revision are two versions of one row. */
+/**
+ * Returns the cursors that are at the lowest revision. The mark of a deletion at the end of a row's
+ * key is ignored, so that a put and a deletion with the same revision are two versions of one row.
+ */
 function atLowestRow(cursors: readonly RowCursor[]): RowCursor[] {
   let lowest: RowCursor[] = [];
   for (const cursor of cursors) {
@@ -106,12 +115,18 @@ function versionsAt(cursors: readonly RowCursor[], revision: number): Version[] 
     .sort((a, b) => compareEvidence(a.evidence, b.evidence));
 }
 
+/**
+ * Decides for each row whether it goes into the result, and collects the findings about its key.
+ */
 class RowJudge {
   readonly findings = new RowFindings();
   readonly #options: MergeOptions;
   /** The highest compaction of any source. */
   readonly #compacted: number;
-  /** Keys with a row that fills a gap, although the compaction may have removed it. */
+  /**
+   * Keys whose last row so far was taken from an older source to fill a gap, although the key may
+   * have been deleted, and that deletion compacted, since.
+   */
   readonly #borrowed = new Set<KeyText>();
 
   constructor(options: MergeOptions) {
@@ -132,7 +147,8 @@ class RowJudge {
     // A restore that bumps the revision leaves a row with an empty value.
     if (best.row[1].length === 0) return best.row;
     const key = keyText(keyOf(best.row[1]));
-    // Such a row has a damaged revision.
+    // If a source is proved to have all rows of this revision and lacks this one, the row is really
+    // of another revision, and the bytes of its key are damaged.
     const isRefuted = lacking.some((each) => revision > Math.max(each.compacted, each.provedAfter));
     if (isRefuted && !best.evidence.isProved) return undefined;
     const isRemoved = lacking.some(({ compacted }) => revision <= compacted);
@@ -145,36 +161,47 @@ class RowJudge {
     if (isAccounted || isTombstoneKey(best.row[0])) return best.row;
     this.#borrowed.add(key);
     const reason = `comes from ${best.holders[0]?.name}, and may have been deleted since`;
-    this.findings.doubts.set(key, { revision, reason });
+    this.findings.doubtfulKeys.set(key, { revision, reason });
     return best.row;
   }
 
   /**
-   * A compaction removes a deleted key without a trace. So a row from before it is safe only from a
-   * source that has kept it through that compaction, or that has the deletion too.
+   * Whether a source would show it if the key of its row at `revision` had been deleted later.
+   *
+   * A compaction removes a deleted key without a trace. Suppose that a backup has /a at revision 4,
+   * and the database was compacted at 9 and has lost some pages. Then /a may have been on a lost
+   * page, or may have been deleted at revision 6. So a row from before the last compaction is safe
+   * only from a source that has kept it through that compaction, or that has all revisions up to
+   * it.
    */
   #tellsFate({ compacted, covered }: RowSource, revision: number): boolean {
     const last = this.#compacted;
     return revision > last || compacted >= last || includes(covered, revision, last);
   }
 
-  /** Leaves out a row that a compaction has removed. That ends all earlier rows of its key too. */
+  /**
+   * Leaves out a row that a compaction has removed. The compaction has removed all earlier rows of
+   * its key too. If one of these is already in the result, this returns a deletion that cancels it.
+   */
   #remove(key: KeyText, [rowKey]: Row, revision: number): Row | undefined {
-    const { vanished, unchecked, doubts } = this.findings;
+    const { vanished, unchecked, doubtfulKeys } = this.findings;
     if (isTombstoneKey(rowKey)) vanished.delete(key);
     else vanished.set(key, revision);
     if (!this.#borrowed.delete(key)) return undefined;
     unchecked.delete(key);
-    doubts.delete(key);
+    doubtfulKeys.delete(key);
     this.findings.hasCompactedRows = true;
     return [encodeRevisionKey(revision, subRevisionOf(rowKey), true), encodeTombstone(key)];
   }
 
+  /**
+   * Records how sure the chosen version of a row is. That replaces the findings of earlier rows.
+   */
   #note(key: KeyText, versions: readonly Version[], revision: number): void {
     const { findings } = this;
-    const { unchecked, doubts, vanished, outvoted } = findings;
+    const { unchecked, doubtfulKeys, vanished, outvoted } = findings;
     const [{ row, holders, evidence }, ...others] = versions as [Version, ...Version[]];
-    for (const earlier of [unchecked, doubts, vanished, this.#borrowed]) earlier.delete(key);
+    for (const earlier of [unchecked, doubtfulKeys, vanished, this.#borrowed]) earlier.delete(key);
     findings.used.add(holders[0] as RowSource);
     const rivals = others.filter((other) => compareEvidence(evidence, other.evidence) === 0);
     if (isConfirmed(evidence) && rivals.length === 0) {
@@ -183,12 +210,13 @@ class RowJudge {
       findings.firstUnconfirmed = Math.min(findings.firstUnconfirmed, revision);
       if (!isTombstoneKey(row[0])) unchecked.set(key, revision);
     }
-    if (evidence.suspicion !== undefined) doubts.set(key, { revision, reason: evidence.suspicion });
+    if (evidence.suspicion !== undefined)
+      doubtfulKeys.set(key, { revision, reason: evidence.suspicion });
     for (const other of others) {
       if (rivals.includes(other)) {
         const reason = `differs between ${holders[0]?.name} and ${other.holders[0]?.name}`;
         for (const each of [key, keyText(keyOf(other.row[1]))])
-          doubts.set(each, { revision, reason });
+          doubtfulKeys.set(each, { revision, reason });
         continue;
       }
       for (const source of other.holders) {

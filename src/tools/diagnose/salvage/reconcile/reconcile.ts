@@ -16,15 +16,23 @@ import type { Remains } from '../shared/remains.js';
 import { unionOf } from '../shared/revision-ranges.js';
 import type { Fork } from './forks.js';
 import { type Merged, mergeCopies } from './merge-copies.js';
-import type { RowDoubt } from './merge-rows.js';
+import type { DoubtfulRow } from './merge-rows.js';
+
+/*
+ * The second step of a salvage (see `salvaged-state.ts`): makes one database from all copies. It
+ * sets aside copies of another history, merges the others, and compares the result with the log.
+ */
 
 /** The newest state that the copies support together. */
 export interface Reconciled {
   readonly merged: Merged;
   readonly copies: readonly Copy[];
-  /** The last entry that it has. */
+  /** The last entry of the log whose effects the merged database has. */
   readonly index: number;
-  /** What the log says about it; undefined if that is known from the examination of a copy. */
+  /**
+   * How the merged database compares with the log. Undefined if the newest copy is sound, because
+   * its examination has then made that comparison already.
+   */
   readonly comparison: OutcomeComparison | undefined;
   /** The forks in which nothing tells the right side, with the keys that differ. */
   readonly disputes: readonly Dispute[];
@@ -37,13 +45,13 @@ type Placed = Pick<Reconciled, 'index' | 'comparison'>;
 interface Dispute {
   readonly text: string;
   readonly revision: number;
-  readonly doubts: ReadonlyMap<KeyText, RowDoubt>;
+  readonly doubtfulKeys: ReadonlyMap<KeyText, DoubtfulRow>;
 }
 
 /**
- * Merges the copies, and compares the result with the log. If rows are then still missing or in
- * doubt, it looks for them in free pages and in the log's requests, and merges once more. These two
- * are not searched at first, because each costs a pass over its files.
+ * Merges the copies, and compares the result with the log. If rows are then still missing or
+ * doubtful, it looks for them in free pages and in the log's requests, and merges once more. These
+ * two sources are not searched at first, because each costs a pass over its files.
  * @returns undefined if there is no copy of the history that the log has
  */
 export async function reconcile(
@@ -53,7 +61,8 @@ export async function reconcile(
   const history = await mergeOneHistory(remains, gathered);
   if (history === undefined) return undefined;
   const { merged: first, copies, fragments, disputes } = history;
-  // A comparison holds every key of the log, so the first one is let go before the second is made.
+  // A comparison keeps every key of the log in memory. So `placed` is cleared before a second
+  // merge, and the garbage collector can free the first comparison.
   let placed: Placed | undefined = await compareWithLog(remains, first, copies);
   const further = await furtherSources(remains, first, copies, placed.comparison);
   let merged = first;
@@ -66,7 +75,10 @@ export async function reconcile(
   return { merged, copies, disputes, estimatedKeys: further.estimatedKeys, ...placed };
 }
 
-/** Merges until no copy is left that is of another history. Each round sets one aside. */
+/**
+ * Merges the copies, and repeats that as long as the merge finds a fork. Each round drops one side
+ * of a fork, of which only the rows from before the fork remain as a source.
+ */
 async function mergeOneHistory(remains: Remains, gathered: Gathered) {
   let [stored, fragments] = [gathered.copies, gathered.fragments];
   let replayed = await replayedCopy(remains, stored);
@@ -78,10 +90,10 @@ async function mergeOneHistory(remains: Remains, gathered: Gathered) {
     if (fork === undefined) return { merged, copies, fragments, disputes };
     await discard(remains, merged);
     const { dropped, agreedUpTo, differsFrom, isDecided } = fork;
-    const { doubts } = merged.findings;
-    const text = forkText(fork, isDecided ? [] : [...doubts.keys()].sort());
+    const { doubtfulKeys } = merged.findings;
+    const text = forkText(fork, isDecided ? [] : [...doubtfulKeys.keys()].sort());
     remains.faults.push(text);
-    if (!isDecided) disputes.push({ text, revision: differsFrom, doubts });
+    if (!isDecided) disputes.push({ text, revision: differsFrom, doubtfulKeys });
     if (dropped === replayed) {
       replayed = undefined;
       continue;
@@ -110,7 +122,10 @@ async function discard({ fs }: Remains, { view, newest }: Merged): Promise<void>
   if (view !== newest.view) await fs.remove(view.path);
 }
 
-/** Finds where the log goes on, and what it says about rows that have not been compared with it. */
+/**
+ * Finds the last entry of the log that the merged database has. Unless the newest copy is sound,
+ * this also compares the merged rows with the log's requests.
+ */
 async function compareWithLog(
   { log }: Remains,
   { view, newest, gaps, losses }: Merged,
@@ -122,7 +137,7 @@ async function compareWithLog(
   const earlier = copies.filter((copy) => copy.condition === 'sound').map(indexOf);
   if (isUnplacedBackup(newest)) {
     const place = log && newest.isExtended ? await placeInLog(view, log) : undefined;
-    const index = Math.max(place?.index ?? newest.doubt?.assumed.index ?? 0, ...earlier);
+    const index = Math.max(place?.index ?? newest.unproven?.assumed.index ?? 0, ...earlier);
     return { index, comparison: place?.comparison };
   }
   const comparison = await compareWithOutcomes(
@@ -131,14 +146,18 @@ async function compareWithLog(
     position?.index ?? log?.outline.lastIndex ?? 0,
     {
       lost: gaps,
-      hasSlipped: position === undefined || condition === 'end-lost' || condition === 'slipped',
-      lacksGuards: losses.all.length > 0,
+      hasDiverged: position === undefined || condition === 'end-lost' || condition === 'diverged',
+      lacksUsersOrLeases: losses.all.length > 0,
     },
   );
   const found = Math.max(comparison.lastIndex, (log?.outline.firstIndex ?? 0) - 1, ...earlier);
   return { index: position?.index ?? found, comparison };
 }
 
+/**
+ * Searches for better versions of the doubtful rows, in free pages and among the log's values, and
+ * rebuilds lost or wrong rows from the log's requests.
+ */
 async function furtherSources(
   remains: Remains,
   { view, newest, gaps, findings, sources: known }: Merged,
@@ -147,7 +166,7 @@ async function furtherSources(
 ): Promise<{ sources: RowSource[]; estimatedKeys: readonly KeyText[] }> {
   const sources: RowSource[] = [];
   const checkedAfter = comparison?.fits ? comparison.uncheckedRevision : Number.POSITIVE_INFINITY;
-  const doubtful = [...findings.doubts.values()].flatMap(({ revision }) =>
+  const doubtful = [...findings.doubtfulKeys.values()].flatMap(({ revision }) =>
     revision <= checkedAfter ? { low: revision, high: revision } : [],
   );
   const files = new Map(
@@ -160,7 +179,7 @@ async function furtherSources(
   const zeroed =
     remains.log &&
     doubtful.length > 0 &&
-    (await zeroedValuesIn(remains.log, view, findings.doubts));
+    (await zeroedValuesIn(remains.log, view, findings.doubtfulKeys));
   if (zeroed) sources.push(zeroed);
   const { outcomes, fits, faults = [] } = comparison ?? {};
   const wanted = unionOf([

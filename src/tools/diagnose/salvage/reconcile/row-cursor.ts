@@ -1,7 +1,10 @@
 import type { Row } from '../../../../storage/backend/backend.js';
 import type { RowSource } from '../copies/copy.js';
 
-/** A place in the rows of a source. */
+/**
+ * Steps through the rows of a source one by one, for the merge. Only reading a batch is
+ * asynchronous, so that the merge does not wait for a promise at each row.
+ */
 export class RowCursor {
   readonly source: RowSource;
   /** Undefined at the end of a batch, and after the last row. */
@@ -26,7 +29,9 @@ export class RowCursor {
     this.row = this.#batch[++this.#at];
   }
 
-  /** Reuses the memory of the rows that this cursor has passed. */
+  /**
+   * Reads the next batch if this one is used up. That overwrites the rows of the previous batch.
+   */
   async readBatch(): Promise<void> {
     while (this.needsBatch) {
       const { done = false, value } = await this.#batches.next();

@@ -7,25 +7,41 @@ import { isBlank } from '../../../replay/examination/judge-evidence.js';
 import type { Losses } from './losses.js';
 import type { Remains } from './remains.js';
 
-/** Says why a member may have written entries after the last one in its log. */
-export function endDoubtOf({ log, findings, database, reader }: OpenMember): string | undefined {
+/*
+ * A log does not say where it should end, so a log that has lost its last entries can look sound.
+ * These functions look for signs of such a loss, and decide whether the given members together must
+ * have every write that a client was told of.
+ */
+
+/**
+ * Says why a member may have written entries after the last one that its log still has. Returns
+ * undefined if nothing suggests that.
+ */
+export function whyEndMayBeLost({
+  log,
+  findings,
+  database,
+  reader,
+}: OpenMember): string | undefined {
   if (log instanceof Error) return log.message;
   const trace = findings.find(({ kind }) => kind === 'log-end-lost');
   if (trace !== undefined) return trace.text;
   const { torn, lastIndex, segments } = log.outline;
   if (isEndDamaged(log.outline)) return 'the end of the log is damaged';
-  // A crash tears only a write that was not acknowledged. But a disk that has lost the database may
-  // have lost more of the log too, and no crash cuts a file, which has its length from the start.
+  // After a crash the last write may be torn, and that write was never acknowledged. But a disk
+  // that has damaged the database may have lost more of the log too. And a crash never makes a log
+  // file shorter, because the server gives the file its full length when it creates it.
   const isBehind = (database?.position?.appliedIndex ?? 0) < lastIndex;
   if (torn !== undefined && (findings.some(isOfDatabase) || (torn.kind === 'cut' && isBehind))) {
     return 'the log ends within a record, and the database does not confirm that end';
   }
-  // A server cuts the unused space off a full file just before it begins the next one.
+  // A log file normally ends with unused space. The server cuts that space off a full file just
+  // before it begins the next file, so a last file without it suggests that another has followed.
   const { bytes = 0, usedBytes, path } = segments.at(-1) ?? {};
   if (bytes !== usedBytes) return undefined;
   if (bytes >= SEGMENT_BYTES)
     return 'the last file of the log is full, and the next one is missing';
-  // So does the repair of a torn write, which keeps a copy of the file.
+  // The repair of a torn write cuts the unused space off too, but it keeps a `.broken` copy.
   return isBehind && !reader?.files.brokenCopies.includes(`${path}.broken`)
     ? 'the last file of the log lacks its unused space, and the database does not confirm that end'
     : undefined;
@@ -43,9 +59,10 @@ function isEndDamaged({ runs, damage }: LogOutline): boolean {
 }
 
 /**
- * Whether some voters have every committed entry among them, because each majority of the cluster
- * includes one of them. One directory of a larger cluster may just be an old copy.
- * @param members as the most up-to-date one knows them
+ * Whether the given members must have every committed entry among them. That holds if each majority
+ * of the cluster includes one of them, as with two of three voters. A single directory of a larger
+ * cluster never suffices, because it may just be an old copy.
+ * @param members the whole cluster, as the most up-to-date member knows it
  */
 export function meetsEveryMajority(
   given: readonly Examination[],
@@ -56,8 +73,9 @@ export function meetsEveryMajority(
   return 2 * length >= voters.length && (length > 1 || voters.length === 1);
 }
 
+/** Whether a member's log can be trusted to have every entry that the member has acknowledged. */
 export function hasItsEnd(member: OpenMember): boolean {
-  return endDoubtOf(member) === undefined && !isBlank(member);
+  return whyEndMayBeLost(member) === undefined && !isBlank(member);
 }
 
 /** How far a salvaged state goes. */
@@ -68,7 +86,9 @@ interface StateEnd {
   readonly claimedIndex: number;
 }
 
-/** Notes why writes after the last one that is left may have been acknowledged. */
+/**
+ * Adds a loss for each reason why clients may have been told of writes after the salvaged state.
+ */
 export function noteLaterWrites(
   { members, cluster, log }: Remains,
   { revision, index, claimedIndex }: StateEnd,
@@ -82,8 +102,8 @@ export function noteLaterWrites(
   const given = members.length > 1 ? members.filter((each) => !isBlank(each)) : members;
   if (!meetsEveryMajority(given.filter(hasItsEnd), cluster)) {
     for (const member of members) {
-      const doubt = endDoubtOf(member);
-      if (doubt) lose(members.length > 1 ? `in ${member.files.dataDirectory}, ${doubt}` : doubt);
+      const why = whyEndMayBeLost(member);
+      if (why) lose(members.length > 1 ? `in ${member.files.dataDirectory}, ${why}` : why);
     }
   }
   if (log !== undefined && !losses.has('later-writes')) {

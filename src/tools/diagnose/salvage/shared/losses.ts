@@ -16,11 +16,14 @@ export interface Loss {
   readonly text: string;
 }
 
-/** Collects what a salvaged state lacks. */
+/**
+ * Collects, through all steps of a salvage, what the result lacks or may lack: sentences for the
+ * report, the keys that are doubtful, and the range of revisions that the losses affect.
+ */
 export class Losses {
   readonly all: Loss[] = [];
   /** Keys that may be wrong, each with a phrase that follows its name and says why. */
-  readonly doubts = new Map<KeyText, string>();
+  readonly doubtfulKeys = new Map<KeyText, string>();
   readonly #ids = new Set<Loss['id']>();
   #exactRevision = Number.POSITIVE_INFINITY;
   #staleRevision = 0;
@@ -43,7 +46,7 @@ export class Losses {
   copy(): Losses {
     const copy = new Losses();
     for (const { id, text } of this.all) copy.add(id, text);
-    for (const [key, reason] of this.doubts) copy.doubt(key, reason);
+    for (const [key, reason] of this.doubtfulKeys) copy.markDoubtful(key, reason);
     copy.#exactRevision = this.#exactRevision;
     copy.#staleRevision = this.#staleRevision;
     return copy;
@@ -70,9 +73,11 @@ export class Losses {
     this.#staleRevision = Math.max(this.#staleRevision, before);
   }
 
-  /** The first reason for a key is kept. */
-  doubt(key: KeyText, reason: string): void {
-    if (!this.doubts.has(key)) this.doubts.set(key, reason);
+  /**
+   * Marks a key as doubtful, or as lost if it does not exist in the end. Its first reason is kept.
+   */
+  markDoubtful(key: KeyText, reason: string): void {
+    if (!this.doubtfulKeys.has(key)) this.doubtfulKeys.set(key, reason);
   }
 }
 

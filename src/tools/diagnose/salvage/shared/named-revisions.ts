@@ -4,21 +4,28 @@ import { demandedRevision } from '../../../replay/outcomes/known-keys.js';
 import { type LoggedRequest, operationOf } from '../../../replay/outcomes/logged-request.js';
 import { forEachWrite, keysOf } from '../../../replay/outcomes/writes.js';
 
-/** Clients make up no more revisions than this without naming a true one in between. */
+/**
+ * A client may name a revision that never existed, for example to force a conflict. More than this
+ * many different ones, without a true one in between, are taken as proof of a diverged member.
+ */
 const MAX_MADE_UP = 8;
 
 /**
- * Compares the revisions in conditions, which clients have read from the member, with those of a
- * replay. They differ if the member had skipped or repeated entries, which no checksum shows.
+ * Finds out whether a member had skipped or repeated entries, when no database is left to show it.
+ *
+ * A condition such as "if /a has mod revision 52" names a revision that the client has read from
+ * the member. If a replay of the log never gives /a revision 52, the member's revisions differed
+ * from those that its log leads to. No checksum shows that, because the log itself is sound.
  */
 export class NamedRevisions {
   /** The first entry that names a revision that its key never had. */
-  firstOdd: { readonly index: number; readonly revision: number } | undefined;
+  firstMismatch: { readonly index: number; readonly revision: number } | undefined;
   /** The keys that requests with such a condition may write, and those that depend on these keys. */
   readonly keys = new Set<KeyText>();
-  readonly #odd = new Set<number>();
+  /** The different impossible revisions that were named since the last true one. */
+  readonly #impossible = new Set<number>();
   readonly #store: MvccStore;
-  /** The base has confirmed the revisions up to this one. */
+  /** The state before the replay has the revisions up to this one, so they are not checked. */
   readonly #confirmed: number;
 
   constructor(store: MvccStore) {
@@ -26,30 +33,32 @@ export class NamedRevisions {
     this.#confirmed = store.currentRevision;
   }
 
-  get hasSlipped(): boolean {
-    return this.#odd.size > MAX_MADE_UP;
+  /** Whether the member has skipped or repeated entries, as far as the conditions so far show. */
+  get hasDiverged(): boolean {
+    return this.#impossible.size > MAX_MADE_UP;
   }
 
-  /** Call it before the entry is applied. */
+  /** Checks the conditions of an entry. Call this before the entry is applied to the store. */
   take(index: number, logged: LoggedRequest): void {
     const { reader, currentRevision } = this.#store;
     for (const compare of logged.kind === 'txn' ? logged.request.compare : []) {
       const named = demandedRevision(compare) ?? 0;
       const key = keyText(compare.key);
-      if (this.keys.has(key)) this.#doubt(logged);
+      if (this.keys.has(key)) this.#addKeysOf(logged);
       if (named <= this.#confirmed) continue;
       const found = reader.lookUp(key, Math.min(named, currentRevision));
       if (found?.main !== named) {
-        this.firstOdd ??= { index, revision: currentRevision };
-        this.#doubt(logged);
-        if (!this.hasSlipped) this.#odd.add(named);
-      } else if (!this.hasSlipped && named > (this.firstOdd?.revision ?? named)) {
-        this.#odd.clear();
+        this.firstMismatch ??= { index, revision: currentRevision };
+        this.#addKeysOf(logged);
+        if (!this.hasDiverged) this.#impossible.add(named);
+      } else if (!this.hasDiverged && named > (this.firstMismatch?.revision ?? named)) {
+        // A true revision from after the first mismatch shows that the numbering is still right.
+        this.#impossible.clear();
       }
     }
   }
 
-  #doubt(logged: LoggedRequest): void {
+  #addKeysOf(logged: LoggedRequest): void {
     forEachWrite(operationOf(logged), (write) => this.keys.add(keysOf(write).start));
   }
 }

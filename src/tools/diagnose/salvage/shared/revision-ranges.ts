@@ -1,5 +1,10 @@
 import type { Bounds } from '../../../replay/outcomes/outcome.js';
 
+/*
+ * Sets of revisions, as lists of ranges. A salvage uses them for the revisions that a source has
+ * completely, and for those that no source has.
+ */
+
 /** Sorted ranges of revisions that neither overlap nor touch. */
 export type RevisionRanges = readonly Bounds[];
 

@@ -19,10 +19,18 @@ import { MemoryBackend } from '../../../storage/backend/memory.js';
 import type { KnownKeys } from './known-keys.js';
 import { authChangeOf, changesAlarms, type LogSurvey } from './log-survey.js';
 import { type AppliedRequest, operationOf } from './logged-request.js';
-import { GUARD_BUCKETS, type StoredFacts } from './stored-facts.js';
+import { ADMISSION_BUCKETS, type StoredFacts } from './stored-facts.js';
 import { forEachWrite } from './writes.js';
 
-/** The error of a refused request, `undefined` if it is let in, or `MAYBE`. */
+/*
+ * etcd writes a request to its log before it checks permissions and alarms, so a log also has
+ * requests that were refused. This file decides for each request whether it was admitted, as far as
+ * the users, roles and alarms of that time are known.
+ */
+
+/**
+ * The error of a refused request, `undefined` if it was admitted, or `MAYBE` if that is not known.
+ */
 export type Refusal = EtcdError | undefined | typeof MAYBE;
 export const MAYBE = 'maybe';
 
@@ -38,10 +46,14 @@ const STOPPED_BY_ALARMS: ReadonlySet<string> = new Set([
 const UNCHECKED: ReadonlySet<string> = new Set(['compaction', 'leaseGrant', 'alarm']);
 
 /**
- * What requests that changed keys prove about the time between two changes of a guard: that no
- * alarm was active, that authentication was disabled, or which revision it had. Kept between passes.
+ * What admitted requests prove about unknown users and alarms. If one put has changed a key, no
+ * alarm was active then, and so none was for any request between the same two changes of alarms.
+ *
+ * The time between two changes is an epoch, and a proof is an epoch's number with a fact: `3 no
+ * alarm`, `2 disabled` for authentication, or `2 17` for the auth revision 17. The set is kept from
+ * one pass over the log to the next, so that a proof also helps the requests before it.
  */
-export type GuardProofs = Set<string>;
+export type AdmissionProofs = Set<string>;
 
 interface Auth {
   readonly store: AuthStore;
@@ -49,22 +61,23 @@ interface Auth {
 }
 
 /**
- * Follows users, roles and alarms through a log with the member's own code. They are known from
- * the first entry of a cluster on, and from the last change that the database has.
+ * Tracks users, roles and alarms through a log, with the member's own code. They are known in two
+ * cases: from the first entry of a cluster on, and after their last change in the log, from where
+ * on they are those in the member's database.
  */
-export class Guards {
+export class Admission {
   readonly #keys: KnownKeys;
   readonly #facts: StoredFacts | undefined;
   readonly #survey: LogSurvey | undefined;
-  readonly #proofs: GuardProofs;
+  readonly #proofs: AdmissionProofs;
   /** The database's users and roles, which may be newer than the current entry. */
   readonly #stored: Auth | undefined;
   #auth: Auth | undefined;
   #alarms: AlarmStore | undefined;
-  /** Number of possible changes so far. */
+  /** The number of entries and gaps so far that may have changed users and roles, or alarms. */
   #authEpoch = 0;
   #alarmEpoch = 0;
-  /** The place of the next change in the survey. */
+  /** The position in the survey's `authChanges` of the next change of a user or role. */
   #nextChange = 0;
   /** The cluster's version; empty if unknown. */
   #version = '';
@@ -74,7 +87,7 @@ export class Guards {
     beginsEmpty: boolean,
     facts: StoredFacts | undefined,
     survey: LogSurvey | undefined,
-    proofs: GuardProofs,
+    proofs: AdmissionProofs,
   ) {
     this.#keys = keys;
     this.#facts = facts;
@@ -136,7 +149,7 @@ export class Guards {
     return refusalOf(() => handlers[logged.kind as AuthKind](logged.request as never));
   }
 
-  /** Notes that a request was let in, because it changed keys or made a lease. */
+  /** Notes that a request must have been admitted, because it changed keys or made a lease. */
   prove(logged: AppliedRequest): void {
     if (logged.kind === 'leaseRevoke') return;
     const { username, authRevision } = logged.caller;
@@ -163,14 +176,15 @@ export class Guards {
     if (this.#proofs.has(`${this.#authEpoch} disabled`)) return undefined;
     const stored = this.#stored;
     if (stored === undefined || index > (this.#facts?.appliedIndex ?? 0)) return MAYBE;
-    // The revision rises with the first user, and when authentication is disabled.
+    // Authentication was never on: adding a user would have raised the auth revision, and so would
+    // disabling it.
     if (!stored.store.enabled && stored.store.revision <= 1) return undefined;
     const { username, authRevision } = logged.caller;
     if (!this.#hasSamePermissions(index, stored.store, username)) return MAYBE;
     const caller = { username, authRevision: authRevision && stored.store.revision };
     const refusal = this.#authorize(stored, logged, caller);
     if (refusal !== undefined || !stored.store.enabled) return refusal;
-    // A token from before a change of any user is refused too.
+    // etcd also refuses a request whose token is older than the last change of any user or role.
     const isProven = this.#proofs.has(`${this.#authEpoch} ${authRevision}`);
     return isProven || authRevision === this.#authRevisionAt(index, stored.store)
       ? undefined
@@ -178,8 +192,9 @@ export class Guards {
   }
 
   /**
-   * Returns the auth revision at an entry if two things agree on it: the database's revision less
-   * the changes since, and the revision that the member gave the sender of the next change.
+   * Returns the auth revision at an entry, if two ways to find it agree. One is the database's auth
+   * revision minus the number of changes since the entry. The other is the auth revision in the
+   * request that made the next change.
    */
   #authRevisionAt(index: number, store: AuthStore): number | undefined {
     if (this.#survey?.hasLastingTokens !== false) return undefined;
@@ -261,8 +276,8 @@ function alarmsOf(facts: StoredFacts | undefined): AlarmStore {
 
 function backendOf(facts: StoredFacts | undefined): MemoryBackend {
   const backend = new MemoryBackend();
-  for (const bucket of GUARD_BUCKETS) {
-    for (const [key, value] of facts?.guardRows[bucket] ?? []) backend.put(bucket, key, value);
+  for (const bucket of ADMISSION_BUCKETS) {
+    for (const [key, value] of facts?.admissionRows[bucket] ?? []) backend.put(bucket, key, value);
   }
   return backend;
 }
