@@ -17,7 +17,7 @@ export const AREAS = {
   },
   sound: {
     sources: [
-      'src/tools/diagnose/salvage/{shared/log-end,shared/named-revisions,starting-state,apply-log,grade-keys}.ts',
+      'src/tools/diagnose/salvage/{log-evidence/log-end,log-evidence/named-revisions,starting-state,apply-log,grade-keys}.ts',
       'src/tools/diagnose/salvage/reconcile/*.ts',
       'src/tools/logs/merged-log.ts',
       'src/tools/replay/examination/{agreement,compare-*,last-writes}.ts',

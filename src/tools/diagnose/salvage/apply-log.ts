@@ -11,11 +11,11 @@ import {
   writeReplayed,
 } from '../../replay/state/replayed-file.js';
 import { applyCutEntries, type CutEntries } from './broken-copies.js';
+import { type Losses, rangeText } from './context/losses.js';
+import type { Remains } from './context/remains.js';
 import { InexactReplay } from './inexact-replay.js';
-import { hasItsEnd, meetsEveryMajority } from './shared/log-end.js';
-import { type Losses, rangeText } from './shared/losses.js';
-import { NamedRevisions } from './shared/named-revisions.js';
-import type { Remains } from './shared/remains.js';
+import { hasItsEnd, meetsEveryMajority } from './log-evidence/log-end.js';
+import { NamedRevisions } from './log-evidence/named-revisions.js';
 import type { StartingState } from './starting-state.js';
 
 /*

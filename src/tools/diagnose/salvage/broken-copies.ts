@@ -12,8 +12,8 @@ import type { OpenMember } from '../../replay/examination/examine-member.js';
 import { startOfLog } from '../../replay/examination/start-of-log.js';
 import { loggedRequestOf, operationOf } from '../../replay/outcomes/logged-request.js';
 import { forEachWrite, keysOf } from '../../replay/outcomes/writes.js';
+import type { Losses } from './context/losses.js';
 import type { InexactReplay } from './inexact-replay.js';
-import type { Losses } from './shared/losses.js';
 
 /*
  * If etcd finds damage in the last file of its log, its start cuts the file off there, and keeps

@@ -17,8 +17,8 @@ import {
 import { type Outcome, UNKNOWN } from '../../replay/outcomes/outcome.js';
 import { forEachWrite, keysOf, writeOf } from '../../replay/outcomes/writes.js';
 import type { Replay } from '../../replay/state/replay.js';
-import { ClaimedRevisions } from './shared/claimed-revisions.js';
-import type { Losses } from './shared/losses.js';
+import type { Losses } from './context/losses.js';
+import { ClaimedRevisions } from './log-evidence/claimed-revisions.js';
 
 /** A mod revision that no key has. A condition that demands it fails. */
 const NO_REVISION = -1;

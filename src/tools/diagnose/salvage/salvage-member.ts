@@ -30,9 +30,9 @@ import { type OpenMember, withMembers } from '../../replay/examination/examine-m
 import { lastIndexOf } from '../../replay/examination/judge-evidence.js';
 import { type MemberPlace, memberFiles } from '../../replay/examination/member-files.js';
 import { LogContents } from '../../replay/state/log-contents.js';
+import type { Loss } from './context/losses.js';
 import type { GivenBackup } from './copies/backup-copies.js';
 import { type SalvagedState, salvageState } from './salvaged-state.js';
-import type { Loss } from './shared/losses.js';
 
 /*
  * The operation behind `etcdkit salvage`. It checks the paths, opens the members' files, lets

@@ -7,15 +7,15 @@ import { LogContents } from '../../replay/state/log-contents.js';
 import type { DatabaseView } from '../../replay/state/replayed-file.js';
 import { applyLog, type FinalState } from './apply-log.js';
 import { findCutEntries } from './broken-copies.js';
+import { type Losses, rangeText } from './context/losses.js';
+import type { Remains } from './context/remains.js';
 import { backupCopies, type GivenBackup, isBackup } from './copies/backup-copies.js';
 import { type Copy, indexOf } from './copies/copy.js';
 import { memberCopies } from './copies/member-copies.js';
 import { gradeKeys } from './grade-keys.js';
+import { noteLaterWrites } from './log-evidence/log-end.js';
 import type { Confirmers } from './reconcile/merge-buckets.js';
 import { type Reconciled, reconcile } from './reconcile/reconcile.js';
-import { noteLaterWrites } from './shared/log-end.js';
-import { type Losses, rangeText } from './shared/losses.js';
-import type { Remains } from './shared/remains.js';
 import { emptyState, type StartingState, startingState } from './starting-state.js';
 
 /** A database with the newest state that the members' files support, and what is known about it. */

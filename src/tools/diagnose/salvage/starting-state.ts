@@ -3,6 +3,9 @@ import { shownKey } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
 import type { OutcomeComparison } from '../../replay/examination/compare-with-outcomes.js';
 import type { DatabaseView } from '../../replay/state/replayed-file.js';
+import { Losses, rangeText } from './context/losses.js';
+import type { Remains } from './context/remains.js';
+import { includes } from './context/revision-ranges.js';
 import { isBackup, isUnplacedBackup } from './copies/backup-copies.js';
 import { type Copy, indexOf, type RowSource } from './copies/copy.js';
 import { compactionMarksOf } from './copies/damaged-copy.js';
@@ -10,9 +13,6 @@ import { isReplayed } from './copies/replayed-copy.js';
 import type { Confirmers } from './reconcile/merge-buckets.js';
 import { RowFindings } from './reconcile/merge-rows.js';
 import type { Reconciled } from './reconcile/reconcile.js';
-import { Losses, rangeText } from './shared/losses.js';
-import type { Remains } from './shared/remains.js';
-import { includes } from './shared/revision-ranges.js';
 
 /*
  * The third step of a salvage (see `salvaged-state.ts`). It turns the findings of the merge into

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { compare, operation } from '../../../../src/client/transactions.js';
-import { NamedRevisions } from '../../../../src/tools/diagnose/salvage/shared/named-revisions.js';
+import { NamedRevisions } from '../../../../src/tools/diagnose/salvage/log-evidence/named-revisions.js';
 import { loggedRequestOf } from '../../../../src/tools/replay/outcomes/logged-request.js';
 import { Replay } from '../../../../src/tools/replay/state/replay.js';
 import { dataOf } from '../../replay/written-member.js';

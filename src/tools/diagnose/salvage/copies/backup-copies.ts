@@ -9,7 +9,7 @@ import {
   isOfOtherCluster,
   withAgreement,
 } from '../../../replay/examination/examine-database.js';
-import type { Remains } from '../shared/remains.js';
+import type { Remains } from '../context/remains.js';
 import { BACKUP, type Copy, indexOf, type LogPosition, wholeCopy } from './copy.js';
 
 /*

@@ -4,7 +4,7 @@ import { findBucket, openDatabase } from '../../../files/database/database.js';
 import { openKeyspace } from '../../../files/database/keyspace.js';
 import type { ExaminedDatabase } from '../../../replay/examination/examine-database.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
-import { complementOf, type RevisionRanges } from '../shared/revision-ranges.js';
+import { complementOf, type RevisionRanges } from '../context/revision-ranges.js';
 
 /*
  * The two kinds of input of a salvage's merge. A `RowSource` is anything that has some rows of the

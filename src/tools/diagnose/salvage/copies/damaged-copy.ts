@@ -15,7 +15,7 @@ import {
 import type { Bounds } from '../../../replay/outcomes/outcome.js';
 import { SMALL_BUCKETS } from '../../../replay/state/replay.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
-import { complementOf, FIRST_CHANGE } from '../shared/revision-ranges.js';
+import { complementOf, FIRST_CHANGE } from '../context/revision-ranges.js';
 import { type Copy, positionOf } from './copy.js';
 import { hasLmdbName } from './file-views.js';
 

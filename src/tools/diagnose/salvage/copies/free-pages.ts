@@ -3,8 +3,8 @@ import { mainRevisionOf } from '../../../../storage/mvcc/revision-key.js';
 import { lastPutIn, scanForRows } from '../../../replay/examination/sound-pages.js';
 import { suspicionOf } from '../../../replay/examination/suspect-values.js';
 import { openScratchBackend } from '../../../replay/state/replayed-file.js';
-import type { Remains } from '../shared/remains.js';
-import { includes, type RevisionRanges } from '../shared/revision-ranges.js';
+import type { Remains } from '../context/remains.js';
+import { includes, type RevisionRanges } from '../context/revision-ranges.js';
 import type { Copy, RowSource } from './copy.js';
 import { hasLmdbName } from './file-views.js';
 

@@ -17,7 +17,7 @@ import type { Write } from '../../../replay/outcomes/executions.js';
 import type { LogOutcomes, WriteVisitor } from '../../../replay/outcomes/log-outcomes.js';
 import type { Bounds, Outcome } from '../../../replay/outcomes/outcome.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
-import { includes, type RevisionRanges, unionOf } from '../shared/revision-ranges.js';
+import { includes, type RevisionRanges, unionOf } from '../context/revision-ranges.js';
 import { type RowSource, wholeRows } from './copy.js';
 
 /** The rows are made in memory. Revisions beyond these limits stay lost. */

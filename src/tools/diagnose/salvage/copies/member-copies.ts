@@ -16,9 +16,9 @@ import {
 import { atLeastAt, type OpenMember } from '../../../replay/examination/examine-member.js';
 import { receivedIndexOf } from '../../../replay/examination/member-files.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
-import { whyEndMayBeLost } from '../shared/log-end.js';
-import type { Remains } from '../shared/remains.js';
-import { complementOf } from '../shared/revision-ranges.js';
+import type { Remains } from '../context/remains.js';
+import { complementOf } from '../context/revision-ranges.js';
+import { whyEndMayBeLost } from '../log-evidence/log-end.js';
 import { type Copy, indexOf, positionOf, type RowSource, wholeCopy } from './copy.js';
 import { damagedCopy } from './damaged-copy.js';
 import { commitViews } from './file-views.js';

@@ -3,9 +3,9 @@ import type { EntryLog } from '../../../logs/merged-log.js';
 import { loggedRequestOf } from '../../../replay/outcomes/logged-request.js';
 import { LogContents } from '../../../replay/state/log-contents.js';
 import { writeReplayed } from '../../../replay/state/replayed-file.js';
-import { NamedRevisions } from '../shared/named-revisions.js';
-import type { Remains } from '../shared/remains.js';
-import { complementOf } from '../shared/revision-ranges.js';
+import type { Remains } from '../context/remains.js';
+import { complementOf } from '../context/revision-ranges.js';
+import { NamedRevisions } from '../log-evidence/named-revisions.js';
 import { type Copy, indexOf, wholeRows } from './copy.js';
 
 /** The state that the server's code makes from an earlier copy and the entries after it. */

@@ -8,10 +8,10 @@ import { soundBuckets } from '../../../replay/examination/sound-pages.js';
 import { authChangeOf } from '../../../replay/outcomes/log-survey.js';
 import { loggedRequestOf } from '../../../replay/outcomes/logged-request.js';
 import { isOpaque } from '../../../replay/outcomes/outcome-pass.js';
+import type { Losses } from '../context/losses.js';
+import type { Remains } from '../context/remains.js';
 import { isBackup } from '../copies/backup-copies.js';
 import { type Copy, indexOf } from '../copies/copy.js';
-import type { Losses } from '../shared/losses.js';
-import type { Remains } from '../shared/remains.js';
 import { compareEvidence, confirmerOf, evidenceOf, isConfirmed } from './evidence.js';
 
 /*

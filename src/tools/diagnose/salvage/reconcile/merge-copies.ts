@@ -1,11 +1,11 @@
 import { writeBuckets } from '../../../../storage/bbolt/stream-file.js';
 import { MAX_FINAL_DELETIONS } from '../../../replay/examination/sound-pages.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
+import { Losses } from '../context/losses.js';
+import type { Remains } from '../context/remains.js';
+import { complementOf, type RevisionRanges } from '../context/revision-ranges.js';
 import { isBackup } from '../copies/backup-copies.js';
 import { type Copy, indexOf, type RowSource, rowsOnly } from '../copies/copy.js';
-import { Losses } from '../shared/losses.js';
-import type { Remains } from '../shared/remains.js';
-import { complementOf, type RevisionRanges } from '../shared/revision-ranges.js';
 import { confirmerOf } from './evidence.js';
 import { Disagreements } from './forks.js';
 import { type Confirmers, mergeBuckets } from './merge-buckets.js';

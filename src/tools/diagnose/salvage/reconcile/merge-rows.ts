@@ -9,8 +9,8 @@ import {
   subRevisionOf,
 } from '../../../../storage/mvcc/revision-key.js';
 import { suspicionOf } from '../../../replay/examination/suspect-values.js';
+import { includes } from '../context/revision-ranges.js';
 import type { RowSource } from '../copies/copy.js';
-import { includes } from '../shared/revision-ranges.js';
 import { compareEvidence, confirmerOf, evidenceOf, isConfirmed, type Version } from './evidence.js';
 import type { Disagreements } from './forks.js';
 import { RowCursor } from './row-cursor.js';

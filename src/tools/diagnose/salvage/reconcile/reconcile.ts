@@ -4,6 +4,8 @@ import {
   type OutcomeComparison,
 } from '../../../replay/examination/compare-with-outcomes.js';
 import { differenceText } from '../../../replay/state/row-comparison.js';
+import type { Remains } from '../context/remains.js';
+import { unionOf } from '../context/revision-ranges.js';
 import { isUnplacedBackup } from '../copies/backup-copies.js';
 import { placeInLog } from '../copies/backup-place.js';
 import { type Copy, indexOf, type RowSource, rowsOnly } from '../copies/copy.js';
@@ -12,8 +14,6 @@ import { loggedRows } from '../copies/logged-rows.js';
 import type { Gathered } from '../copies/member-copies.js';
 import { replayedCopy } from '../copies/replayed-copy.js';
 import { zeroedValuesIn } from '../copies/zeroed-values.js';
-import type { Remains } from '../shared/remains.js';
-import { unionOf } from '../shared/revision-ranges.js';
 import type { Fork } from './forks.js';
 import { type Merged, mergeCopies } from './merge-copies.js';
 import type { DoubtfulRow } from './merge-rows.js';

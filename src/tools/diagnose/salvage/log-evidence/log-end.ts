@@ -4,8 +4,8 @@ import type { LogOutline } from '../../../logs/log-outline.js';
 import type { Examination, OpenMember } from '../../../replay/examination/examine-member.js';
 import { isOfDatabase } from '../../../replay/examination/finding.js';
 import { isBlank } from '../../../replay/examination/judge-evidence.js';
-import type { Losses } from './losses.js';
-import type { Remains } from './remains.js';
+import type { Losses } from '../context/losses.js';
+import type { Remains } from '../context/remains.js';
 
 /*
  * A log does not say where it should end, so a log that has lost its last entries can look sound.
