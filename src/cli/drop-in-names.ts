@@ -104,18 +104,19 @@ function linkTarget(path: string): string | undefined {
 }
 
 /**
- * Restores the links with etcd's program names, which releases up to 0.1.0 installed. In a project,
- * this links every name that no other program uses. In a global installation, it links only the
- * names that one of those releases had installed. These names can be recognized because during an
- * update npm renames the old links to `.NAME-RANDOM` and deletes them only when the installation
- * ends.
+ * Called after npm has installed this package. Releases up to 0.1.0 made npm install links with
+ * etcd's program names, and an update removes those links, so this function creates them again. If
+ * the package is a dependency of a project, it links every name that no other program uses. In a
+ * global installation, it links only the names that one of those releases had installed. These
+ * names can be recognized because during an update npm renames the old links to `.NAME-RANDOM` and
+ * deletes them only when the installation ends.
  * @param root directory of the installed package
  * @param isGlobal whether npm installs the package globally
  * @returns the names that were linked
  */
 export function keepNames(root: string, isGlobal: boolean): DropInName[] {
   const modules = dirname(root);
-  // This is `npm install` in a checkout of the project itself.
+  // Outside `node_modules`, this is `npm install` in a checkout of etcdkit itself: link nothing.
   if (basename(modules) !== 'node_modules') return [];
   const directory = isGlobal ? resolve(modules, '../../bin') : join(modules, '.bin');
   const programs = join(root, 'bin');

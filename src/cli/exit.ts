@@ -16,9 +16,12 @@ export const ExitCode = {
   BadFeature: 4,
   Interrupted: 5,
   Io: 6,
-  /** Only etcdkit: a part of the work was done, and the command has said what is missing. */
+  /**
+   * Only etcdkit has this code: a part of the work was done, and the command has said what is
+   * missing.
+   */
   Incomplete: 7,
-  /** Only `lock --try`: another holds the lock. This is EX_TEMPFAIL of sysexits.h. */
+  /** Only `lock --try`: another client holds the lock. This is EX_TEMPFAIL of sysexits.h. */
   LockBusy: 75,
   /** Only `lock`: the lock was lost while the program ran. */
   LockLost: 76,

@@ -49,7 +49,8 @@ export default class Batch extends BaseCommand<typeof FLAGS> {
     }
     const failed = await runScript({
       invocation: this.invocation,
-      // If the commands come from stdin, a password cannot be read from there too.
+      // Ask once for a missing password, unless the commands come from stdin: the question would
+      // then take a command for its answer.
       input: path === '-' ? input : await withPassword(input, this.terminal),
       path,
       jobs,

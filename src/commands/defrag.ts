@@ -13,7 +13,10 @@ const FLAGS = {
   'data-dir': valueFlag('string', '', 'defragment this data directory of a stopped member instead'),
 };
 
-/** Milliseconds to wait for a file lock if the program has no `--timeout` flag. */
+/**
+ * Milliseconds to wait for the lock on a member's files. Only under the name `etcdutl` is there a
+ * flag for this, `--timeout`.
+ */
 const LOCK_TIMEOUT_MILLIS = 10_000;
 
 /**
@@ -66,7 +69,7 @@ export default class Defrag extends ClientCommand<typeof FLAGS> {
     const { defragOffline } = await import('../cli/files/offline-defrag.js');
     await defragOffline(this.terminal, {
       dataDirectory,
-      // etcdutl declares the flag as a duration, so its value is a number.
+      // `--timeout` is a global flag of etcdutl, declared as a duration, so its value is a number.
       lockTimeoutMillis: Number(timeout),
       logsColumns: this.invocation.program !== 'etcdctl',
     });

@@ -78,7 +78,9 @@ export default class Diff extends SourceCommand<typeof FLAGS> {
   protected override async execute(input: Input): Promise<void> {
     const { flags, given } = input;
     requireAtMostOne(given, ['since', 'time'], ['since', 'rev']);
-    // With `@`, an argument such as `backups/monday.db@12` is a state of a source and not an object.
+    // The first argument may name a Kubernetes object, as in `diff -n shop deployment/web`. An
+    // argument with `@`, such as `backups/monday.db@12`, looks similar, but names a source at a
+    // revision or time.
     const { selection, positionals } = input.positionals[0]?.includes('@')
       ? { selection: selectionOf(flags), positionals: input.positionals }
       : withNamedObject(selectionOf(flags), input.positionals);

@@ -76,7 +76,10 @@ export default class Doctor extends ClientCommand<typeof FLAGS> {
     );
   }
 
-  /** Writes the bundle and prints the verdicts. Fails if there is any verdict. */
+  /**
+   * Writes the file of `--bundle`, if one is wanted, and prints the verdicts. Each verdict is a
+   * cause of trouble, so the command fails if there is any.
+   */
   async #report(facts: Facts, flags: FlagValues<typeof FLAGS>): Promise<void> {
     const { diagnose } = await import('../tools/diagnose/doctor/rules/diagnose.js');
     const { notesOf } = await import('../tools/diagnose/doctor/rules/notes.js');

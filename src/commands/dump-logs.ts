@@ -110,7 +110,8 @@ export default class DumpLogs extends DatabaseCommand<typeof FLAGS> {
   }
 
   /**
-   * Prints the heading, the entries and the footer, and then says what the log lacks.
+   * Prints the heading, the entries and the footer, and then reports the entries that could not be
+   * read because they are damaged or missing.
    * @throws CommandFailure, WalError, ErrnoException
    */
   async #dump(
@@ -192,7 +193,10 @@ async function outcomesOf(choice: LogChoice, display: LogDisplay): Promise<LogOu
   }
 }
 
-/** @throws CommandFailure if the format cannot include the output of a decoder */
+/**
+ * @throws CommandFailure if `--stream-decoder` is used with a format that has no place for its
+ *   output
+ */
 async function dumpFormat(format: OutputFormat, flags: Input['flags']): Promise<DumpFormat> {
   if (format === 'simple') return { asJson: false, entryText: entryLine, jsonText: undefined };
   if (format === 'json') {

@@ -71,7 +71,8 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
       }
       const editable = editableValue(key, stored.value, { ...decoding, isRaw: flags.raw });
       const draft = await Draft.create(editable);
-      // The draft is kept after an error or a dry run, so that the typed text is not lost.
+      // The draft is the temporary file that the editor opens. It is kept after an error or a dry
+      // run, so that the typed text is not lost.
       let keepsDraft = true;
       try {
         const value = await this.#editedValue(draft, editable);
@@ -109,7 +110,8 @@ export default class Edit extends ClientCommand<typeof FLAGS> {
 }
 
 /**
- * Replaces carriage returns with `\r` for the diff, which would otherwise show the text as base64.
+ * Replaces each carriage return by the two characters `\r`, for the diff only. A value with such a
+ * control character would otherwise count as binary, and be shown in base64.
  */
 function withVisibleReturns(keyValue: KeyValue): KeyValue {
   const { key, value } = keyValue;

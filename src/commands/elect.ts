@@ -26,7 +26,8 @@ const EXPIRED = 'elect: session expired';
 
 /**
  * `elect`: takes part in an election, or prints its leaders (etcd:
- * etcdctl/ctlv3/command/elect_command.go). It has no deadline.
+ * etcdctl/ctlv3/command/elect_command.go). It runs until it is stopped, so `--command-timeout` does
+ * not limit it as a whole.
  */
 export default class Elect extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stands for leader in an election, or follows who leads it';

@@ -18,7 +18,10 @@ import { PLACEHOLDER_LIST, ProgramEnvironment } from '../testing/program-environ
 import { withSource } from '../tools/sources/open/open-source.js';
 import { requireNoBackups } from '../tools/sources/open/source-kind.js';
 
-/** Each use of the flag gives one item, which may contain commas and quotes. */
+/**
+ * The type of `--env`. Unlike other list flags, it is not split at commas: each use of the flag
+ * gives one item, which may contain commas and quotes.
+ */
 const REPEATED: ValueType<'strings'> = { kind: 'strings', repeats: true, read: (text) => [text] };
 
 const FLAGS = {
@@ -62,8 +65,9 @@ const FLAGS = {
 };
 
 /**
- * The state at the start is remembered as a checkpoint, to which `fault rollback` returns. A
- * checkpoint is a copy in memory, so none is made of a database on disk that is larger than this.
+ * Before the program runs, the cluster's data is copied into memory, so that a test can return to
+ * that state with `etcdkit fault rollback`. No such copy (a checkpoint) is made of a database on
+ * disk that is larger than this.
  */
 const MAX_CHECKPOINT_BYTES = 32 * 1024 * 1024;
 
@@ -106,7 +110,8 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
     const failure = await this.#runWith(cluster, positionals, environment).finally(() =>
       cluster.stopAtOnce(),
     );
-    // The log and the data can explain a failure only if the program has run.
+    // `--keep-failed` keeps the server's log and data only if the program has run and failed. After
+    // a success, or if the program could not be started, they explain nothing.
     if (failure === undefined || failure.isMissing === true) await kept?.discard();
     else if (kept !== undefined) this.#tellKeptFiles(kept, cluster);
     if (failure !== undefined) throw failureAsInShell(failure);
@@ -155,7 +160,8 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
       flags: serverArguments(flags['server-flags']),
       storage: kept,
       logFile: kept?.logFile,
-      // In these two cases the data is on disk, but a test does not need it to survive a power cut.
+      // With a restored snapshot or `--keep-failed`, the data is on disk and not in memory. Skip
+      // fsync then, because a test does not need its data to survive a power cut.
       skipsSyncs: kind === 'snapshot' || kept !== undefined,
       onWarning: (text) => this.terminal.error(`Warning: ${text}\n`),
     };
@@ -189,7 +195,10 @@ export default class Exec extends OfflineCommand<typeof FLAGS> {
   }
 }
 
-/** Starts the cluster. A setting that it refuses is reported under the name of its flag. */
+/**
+ * Starts the cluster. If the cluster refuses a setting, such as the number of members, the error
+ * names the flag of `exec` that has set it.
+ */
 async function start(request: ClusterRequest): Promise<Cluster> {
   const { Cluster } = await import('../testing/cluster.js');
   return Cluster.start(request).catch((error: unknown) => {

@@ -103,7 +103,11 @@ function targetOf(text: string): ExportTarget {
   throw badArguments(`unknown --target-version "${text}": it is 3.4, 3.5, 3.6 or 3.7`);
 }
 
-/** Warns if the export lacks the cluster version or a downgrade, which the target cannot read. */
+/**
+ * A member's data records the version of its cluster, and any downgrade that is in progress. The
+ * export leaves out such a record if its version is newer than `--target-version`. This function
+ * warns of that.
+ */
 function warnOfDropped(logger: ToolLogger, versions: ExportedVersions): void {
   const { target, droppedClusterVersion, droppedDowngrade } = versions;
   if (droppedClusterVersion !== undefined) {
@@ -120,7 +124,10 @@ function warnOfDropped(logger: ToolLogger, versions: ExportedVersions): void {
   }
 }
 
-/** The classes of the export's errors. They are passed in, because that module is loaded late. */
+/**
+ * The classes of the export's errors. `exportFailure` gets them as an argument, because their
+ * module is imported only when the command runs.
+ */
 type ExportErrors = Pick<
   typeof import('../tools/files/export/export-data-directory.js'),
   'ExportError' | 'RestoreError' | 'BackendOpenError' | 'BboltError' | 'WalError'

@@ -94,7 +94,8 @@ export default class Get extends ClientCommand<typeof FLAGS> {
   }
 
   async #print(response: RangeResponse, flags: GetFlags, printer: Printer): Promise<void> {
-    // etcdctl rejects these two combinations only after the server has answered.
+    // The two checks of flags below come after the request, because etcdctl also makes them only
+    // once the server has answered.
     if (flags['count-only'] && !WITH_COUNT.includes(printer.format)) {
       throw badArguments('--count-only is only for `--write-out=fields`');
     }

@@ -32,7 +32,8 @@ const FLAGS = {
   list: boolFlag('print only the keys, not the matching lines', { short: 'l' }),
   history: boolFlag('also search earlier versions and deleted keys'),
   ...OBJECT_FLAGS,
-  // As in grep, -l lists.
+  // Declare `--selector` again without its short form `-l`, which here means `--list`, as in
+  // grep(1).
   selector: valueFlag('string', '', OBJECT_FLAGS.selector.description ?? ''),
   ...DECODE_FLAGS,
   ...LISTING_FLAGS,

@@ -57,8 +57,9 @@ export default class Holders extends SourceCommand<typeof FLAGS> {
     const decoding = await decodeOptions(flags);
     const prefix = argumentBytes(typed);
     await this.withKeys([request], prefixRange(prefix), async ([source], session) => {
-      // A prefix such as `/lock/69` matches only some keys of the lock `/lock`, but all of them are
-      // needed to tell who holds it.
+      // The source was opened for the keys with the prefix only. Make all keys readable: each
+      // client of the lock `/lock` has a key `/lock/LEASE`, and a prefix such as `/lock/69` matches
+      // only some of them, but all are needed to tell who holds the lock.
       source.liftScope();
       const revision = await pastRevision(source, wanted, {
         decoding,

@@ -25,7 +25,8 @@ type Input = ParsedArguments<typeof FLAGS>;
 
 /**
  * `lock`: acquires a lock and holds it until a signal arrives or a program has ended (etcd:
- * etcdctl/ctlv3/command/lock_command.go). It has no deadline, except with `--try` or `--timeout`.
+ * etcdctl/ctlv3/command/lock_command.go). It waits for the lock without a time limit, unless
+ * `--try` or `--timeout` is given.
  */
 export default class LockCommand extends ClientCommand<typeof FLAGS> {
   static override summary = 'Waits for a lock and holds it, or runs a program under it';
@@ -49,7 +50,8 @@ export default class LockCommand extends ClientCommand<typeof FLAGS> {
     }
     const { flags } = input;
     checkFlags(input);
-    // With `--try`, `--timeout` has its default of 0.
+    // `--try` means a wait of 0 ms. It excludes `--timeout`, so that flag then has its default of
+    // 0.
     const maxWaitMillis = flags.try || input.given.has('timeout') ? flags.timeout : undefined;
     // Load the code that runs programs before acquiring the lock, so that the lock is not held
     // while it loads.

@@ -38,8 +38,10 @@ const COUNT_MILLIS = 30_000;
 
 /**
  * `make-mirror`: copies keys to another cluster until it fails or is interrupted (etcd:
- * etcdctl/ctlv3/command/make_mirror_command.go). It has no deadline. etcdkit's own flags select
- * the mirror of `tools/cluster/mirror` instead of etcd's.
+ * etcdctl/ctlv3/command/make_mirror_command.go). `--command-timeout` does not limit it as a whole.
+ * With one of etcdkit's own flags, such as `--checkpoint` or `--verify`, the command runs another
+ * implementation (`cli/cluster/tracked-mirror.ts`), which keeps track of its position in the
+ * source.
  */
 export default class MakeMirror extends ClientCommand<typeof FLAGS> {
   static override summary = 'Copies keys to another cluster and keeps them up to date';
@@ -102,7 +104,10 @@ export default class MakeMirror extends ClientCommand<typeof FLAGS> {
     });
   }
 
-  /** Copies as etcd's command does. */
+  /**
+   * Copies as etcdctl does: the existing keys first, unless `--rev` is above 1, and then each
+   * change.
+   */
   async #copy({ source, destination }: MirrorClients, flags: Values): Promise<void> {
     const mirror = new Mirror({
       source,

@@ -21,7 +21,10 @@ const FLAGS = {
 };
 
 const REQUIRED = ['data-dir', 'target-version'] as const;
-/** Milliseconds to wait for a file lock if the program has no `--timeout` flag. */
+/**
+ * Milliseconds to wait for the lock on a member's files. Only under the name `etcdutl` is there a
+ * flag for this, `--timeout`.
+ */
 const LOCK_TIMEOUT_MILLIS = 10_000;
 
 /** `migrate` (etcd: etcdutl/etcdutl/migrate_command.go). */
@@ -50,7 +53,8 @@ export default class Migrate extends DatabaseCommand<typeof FLAGS> {
         force: flags.force,
         logger: new ToolLogger(this.terminal, 'info', undefined, 'offline/migrate.ts', consoleLine),
         clock: nodeClock,
-        // etcdutl declares the flag as a duration, so its value is a number.
+        // `--timeout` is a global flag of etcdutl, declared as a duration, so its value is a
+        // number.
         lockTimeoutMillis: Number(timeout),
       }),
     );

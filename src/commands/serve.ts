@@ -25,7 +25,9 @@ export default class Serve extends BaseCommand {
   static override section: Section = 'Server commands';
   static override programs = ['etcdkit'] as const;
 
-  /** The server parses the whole command line itself. */
+  /**
+   * Replaces the usual parsing of flags, because the server parses the whole command line itself.
+   */
   override async run(): Promise<void> {
     if (this.argv.length === 1 && /^--?h(elp)?$/.test(this.argv[0] ?? ''))
       throw new HelpRequested();
@@ -34,8 +36,9 @@ export default class Serve extends BaseCommand {
   }
 
   /**
-   * The server is a separate bundle with its own cache of compiled code. `start.cjs`, which has
-   * started this process, loads it.
+   * Runs an ordinary server. The build puts the server's code into a separate bundle, whose
+   * compiled code is cached between starts. That bundle is loaded by `start.cjs`, the built form of
+   * `cli/frame/program/start.ts`.
    */
   #serve(): Promise<never> {
     const { loadServer }: typeof start = createRequire(import.meta.url)('../cli/start.cjs');

@@ -1,4 +1,7 @@
-/** `exec` ends with the exit code that a shell would report for its program. */
+/**
+ * `etcdkit exec` runs a user's program, such as a test suite, with a temporary cluster. If that
+ * program fails, `exec` ends with the exit code that a shell would report for it.
+ */
 
 import { constants } from 'node:os';
 import { CommandFailure } from '../exit.js';
@@ -8,7 +11,10 @@ import type { ProgramFailure } from '../frame/terminal/run-program.js';
 const EXIT_MISSING = 127;
 const EXIT_SIGNAL = 128;
 
-/** Only a program that did not start gets a message. Any other has reported its own failure. */
+/**
+ * Returns the failure with which `exec` ends. It has a message only if the program could not be
+ * started, because a program that has run prints its own errors.
+ */
 export function failureAsInShell({
   isMissing,
   message,

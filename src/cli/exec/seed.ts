@@ -18,7 +18,7 @@ type SeedKind = 'none' | 'snapshot' | 'keys';
 
 /** Number of bytes read from the start of a seed file to detect its format. */
 const SNIFFED_BYTES = 4;
-/** The tab character. No text file begins with a lower byte, except for the zeros of UTF-16. */
+/** The tab character. Text has no byte with a lower value, except for the zero bytes of UTF-16. */
 const TAB = 9;
 
 /**
@@ -45,7 +45,8 @@ export async function writeSeedKeys(
 
 /**
  * Whether a file is treated as text. This is the case if it starts with text, is empty, or is a
- * pipe or stdin. Snapshots and databases start with a page number of eight zero bytes.
+ * pipe or stdin. Snapshots and databases start with zero bytes instead: the number 0 of their first
+ * page.
  * @throws CommandFailure if the file cannot be read
  */
 async function isText(path: string): Promise<boolean> {
@@ -55,7 +56,8 @@ async function isText(path: string): Promise<boolean> {
     if (found?.size === 0 || path === '-') return true;
     if (found?.isDirectory) return false;
     const head = await readBytes(nodeFs, path, SNIFFED_BYTES);
-    // Text in UTF-16 has zero bytes too, but only between its characters.
+    // One byte of text among the first four is enough, because in UTF-16 every other byte may be
+    // zero.
     return head.some((byte) => byte >= TAB);
   } catch (error) {
     throw fileFailure('open', path, error);

@@ -40,8 +40,8 @@ export function changeText(change: OriginalChange, options: ChangeTextOptions): 
   const name = options.showsKey ? ` ${shownKey(keyValue.key)}` : '';
   const facts = isDelete ? [`deleted${causeText(change)}`] : putFacts(keyValue, previous);
   facts.push(...originFacts(change.origin, options.when));
-  // The single changes in these revisions are not known, only the difference between the states
-  // before and after them.
+  // A gap is a range of revisions that no source has. The single changes in it are not known, only
+  // the difference between the states before and after them.
   if (gap) facts.push(`net of revisions ${gap.from}..${gap.to}`);
   const heading = `revision ${keyValue.modRevision}${name}: ${facts.join(', ')}`;
   if (!options.showsValues) return heading;

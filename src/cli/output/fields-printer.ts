@@ -38,7 +38,10 @@ export class FieldsPrinter extends Printer {
   override readonly format = 'fields';
   readonly #hex: boolean;
 
-  /** @param hex print ids in hexadecimal, except the leader's id in `endpoint status` */
+  /**
+   * @param hex whether ids are printed in hexadecimal (`--hex`). The leader's id in `endpoint
+   *   status` stays decimal.
+   */
   constructor(hex: boolean) {
     super();
     this.#hex = hex;

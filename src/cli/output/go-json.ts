@@ -23,12 +23,18 @@ export function jsonArray(items: readonly string[]): string {
   return `[${items.join(',')}]`;
 }
 
-/** A list of any length. Its items are encoded one by one, each time it is written. */
+/**
+ * A JSON array that is never held as one string, so that it can have any length. `items` encodes
+ * one item at a time while the array is being written.
+ */
 export interface JsonList {
   items(): Iterable<Json>;
 }
 
-/** Encoded JSON, or JSON that is encoded in parts. */
+/**
+ * A JSON value: either finished JSON text, or an object or array that {@link jsonParts} turns into
+ * text part by part.
+ */
 export type Json = string | JsonObject | JsonList;
 
 /** Yields the text in parts. No part has more than one item of a {@link JsonList}. */
@@ -63,9 +69,9 @@ export function jsonList<Item>(items: readonly Item[], write: (item: Item) => Js
 }
 
 /**
- * Builds an object in the compact form of Go's encoding/json. The methods omit zero values like
- * `omitempty`, except for the methods named `required...`. 64-bit numbers are written with all
- * digits, even ids beyond 2^53.
+ * Builds an object in the compact form of Go's encoding/json. The methods leave out a member whose
+ * value is 0, false or empty, as Go does for a field with the tag `omitempty`, except for the
+ * methods named `required...`. 64-bit numbers are written with all digits, even ids beyond 2^53.
  */
 export class JsonObject {
   readonly members: (readonly [name: string, value: Json])[] = [];

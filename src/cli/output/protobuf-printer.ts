@@ -29,7 +29,8 @@ export class ProtobufPrinter extends Printer {
       encode(
         rpc.WatchResponse,
         rpc.WatchResponse.create({
-          // etcd's client always has a header here, so write an empty header if it is missing.
+          // etcdctl's output always has a header, even if the server has sent none, so write an
+          // empty one in that case.
           header: update.header ?? rpc.ResponseHeader.create(),
           events: [...update.events],
           compactRevision: update.compactRevision,
@@ -45,7 +46,8 @@ export class ProtobufPrinter extends Printer {
   }
 
   protected override headerOnly(response: HasHeader): Buffer {
-    // All these messages have the same encoding.
+    // All responses that contain nothing but a header have the same encoding, so the codec of any
+    // one of them will do.
     return encode(rpc.LeaseRevokeResponse, response);
   }
 
@@ -127,8 +129,9 @@ function encode<Message>(codec: MessageCodec<Message>, message: Message): Buffer
 }
 
 /**
- * For these responses etcdctl writes only the header: Go's type embeds the header and so inherits
- * its encoding.
+ * For the responses of `lease grant`, `keep-alive`, `timetolive` and `list`, etcdctl writes only
+ * the header, and so does this printer. The cause is that etcd's Go client wraps these responses in
+ * structs that embed the header, and so inherit its method for encoding.
  */
 function leaseHeader({ header }: HasHeader): Buffer {
   return header === undefined ? Buffer.alloc(0) : encode(rpc.ResponseHeader, header);

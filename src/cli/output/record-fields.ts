@@ -34,7 +34,8 @@ export interface FieldOptions extends ByteOptions {
 
 /**
  * Returns the fields of a stored key, named as in etcd's JSON.
- * @param prefix `prev_` for the earlier state of a key, whose name is then not repeated
+ * @param prefix the start of each field's name: `prev_` for the earlier state of a key. The field
+ *   `key` is then left out, because the record has it already.
  */
 export function keyValueFields(keyValue: KeyValue, options: FieldOptions, prefix = ''): Members {
   const { key, value, createRevision, modRevision, version, lease } = keyValue;

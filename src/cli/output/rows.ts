@@ -80,7 +80,10 @@ export function statusRow({ endpoint, status }: EndpointStatus): string[] {
   ];
 }
 
-/** Returns 0% for a size of 0, where etcdctl divides by zero. */
+/**
+ * Returns the unused share of a database. For a size of 0, etcdctl divides by zero; this returns
+ * 0%.
+ */
 function percentageNotInUse(size: number, inUse: number): string {
   return size === 0 ? '0%' : `${100 - Math.trunc((inUse * 100) / size)}%`;
 }

@@ -47,7 +47,8 @@ const ROOT_ROLE = 'root';
 type KeyRange = Pick<Permission, 'key' | 'rangeEnd'>;
 
 /**
- * The text that `auth can-i` prints before each permission, depending on the reason of its verdict.
+ * The label that `auth can-i` prints before each permission that it lists, for each reason why an
+ * access is allowed or denied.
  */
 const TITLES: Readonly<Record<Reason, string>> = {
   root: '',
@@ -200,8 +201,9 @@ export class SimplePrinter extends Printer {
   }
 
   /**
-   * Puts one space between fields, as etcdctl does before 3.7. Version 3.7 puts one or two,
-   * depending on a hash of its binary.
+   * Prints lines such as `memberID:123 alarm:NOSPACE`, with one space between the fields, as
+   * etcdctl does before 3.7. etcdctl 3.7 prints one space or two, depending on the build, because
+   * Go's protobuf library varies its text format on purpose.
    */
   override alarm(response: AlarmResponse): Buffer {
     return lines(

@@ -64,7 +64,8 @@ export class TerminalPrinter extends SimplePrinter {
   }
 
   protected override permissionKey(key: Buffer): Buffer {
-    // The permission for all keys begins with the empty key.
+    // The range of a permission for all keys begins with the empty key. Print nothing for that key,
+    // as etcdctl does, instead of `""`.
     return key.length === 0 ? key : shown(key);
   }
 

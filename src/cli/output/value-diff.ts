@@ -15,7 +15,8 @@ export function valueDiff(before: string | undefined, after: string | undefined)
   const [old, current] = [ended(before), ended(after)];
   const options = { context: CONTEXT_LINES, maxEditLength: MAX_CHANGED_LINES };
   const patch = structuredPatch('', '', old, current, '', '', options);
-  // Too many changes: show the whole values.
+  // There is no patch if more than MAX_CHANGED_LINES differ. In that case, show all old lines as
+  // removed and all new lines as added.
   const hunks = patch?.hunks ?? [
     ...structuredPatch('', '', old, '').hunks,
     ...structuredPatch('', '', '', current).hunks,

@@ -17,8 +17,9 @@ import type { ProgramName } from '../frame/catalog/programs.js';
 const SIGNALS: readonly StopSignal[] = ['SIGHUP', 'SIGINT', 'SIGTERM'];
 
 /**
- * Whether the log on stderr is written for a person. Under the name `etcd` it never is: programs
- * that read etcd's JSON lines often attach a terminal (`docker run -t`, etcd's test harness).
+ * Whether the log on stderr is written for a person. That is the case on a terminal, except under
+ * the name `etcd`, which keeps etcd's JSON lines: programs that parse those lines often attach a
+ * terminal too (`docker run -t`, etcd's test harness).
  */
 export function logsForTerminal(program: ProgramName, isTerminal: boolean): boolean {
   return isTerminal && program !== 'etcd';
@@ -28,7 +29,8 @@ export function logsForTerminal(program: ProgramName, isTerminal: boolean): bool
 export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
   return {
     environment: process.env,
-    // This variable changes the default of `--grpc-transport`.
+    // ETCDKIT_TRANSPORT=grpc-js changes the default of `--grpc-transport` from etcdkit's own HTTP/2
+    // to the library grpc-js.
     ...(process.env.ETCDKIT_TRANSPORT === 'grpc-js' ? { transport: 'grpc-js' } : {}),
     cores: availableParallelism(),
     build: {
@@ -58,8 +60,8 @@ export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
 }
 
 /**
- * Returns a function that notifies the service manager, if this process runs under a service
- * manager.
+ * Returns a function that reports the state of the server to a service manager such as systemd, if
+ * one has started this process and set NOTIFY_SOCKET.
  */
 export function processNotifier(): { readonly notifyServiceManager?: NotifyServiceManager } {
   const socket = process.env.NOTIFY_SOCKET ?? '';
@@ -83,7 +85,8 @@ export async function exitAs(end: ServeEnd): Promise<never> {
   await flushed(process.stdout);
   await flushed(process.stderr);
   if (end.kind === 'exit') process.exit(end.code);
-  // In a container, PID 1 is not terminated by a signal that it sends to itself.
+  // The first process of a container (PID 1) is not terminated by a signal that it sends to itself,
+  // so it has to exit instead.
   if (process.pid === 1) process.exit(0);
   raise(end.signal);
   return new Promise(() => {});

@@ -11,6 +11,8 @@ import { exitAs, processServeHost } from './serve-host.js';
  */
 export async function serveAndExit(argv: readonly string[], program: ProgramName): Promise<never> {
   nameProcess('etcd');
+  // Native calls into the C library, which only some systems offer. They are used below to give
+  // unused memory back to the system.
   const calls = await loadCLibrary();
   tuneRuntime();
   const { runServe } = await import('../../server/serve.js');

@@ -82,7 +82,8 @@ async function verdictFor(
   { key, rangeEnd }: KeyRange,
 ): Promise<Verdict> {
   const { roles } = await client.auth.userGet(user, options);
-  // The role root allows everything, even if it was never created.
+  // A user with the role root may do everything. Do not ask the server for that role: it can be
+  // granted without ever having been created.
   if (roles.includes(ROOT)) return MAY_EVERYTHING;
   const granted: RolePermissions[number][] = [];
   for (const role of roles) {
@@ -95,8 +96,8 @@ async function isOff({ client, options }: ClientContext): Promise<boolean> {
   try {
     return !(await client.auth.status(options)).enabled;
   } catch (error) {
-    // etcd 3.4 has no such call, and 3.5 and 3.6 answer it only for root. In that case print only
-    // the verdict.
+    // etcd 3.4 cannot tell whether authentication is enabled, and 3.5 and 3.6 tell only root. In
+    // those cases, print the answer without the warning that authentication is off.
     if (error instanceof RpcError) return false;
     throw error;
   }

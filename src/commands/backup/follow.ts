@@ -42,7 +42,9 @@ const FLAGS = {
 };
 
 /**
- * `backup follow`, which only etcdkit has: stores all changes so that any state can be restored.
+ * `backup follow`, which only etcdkit has: watches a cluster until it is stopped, and stores each
+ * change beside the last full backup, so that the cluster can be restored as of any revision or
+ * time.
  */
 export default class BackupFollow extends ClientCommand<typeof FLAGS> {
   static override summary = 'Stores all changes of a cluster, to restore it as of any time';

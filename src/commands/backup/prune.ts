@@ -13,7 +13,10 @@ const FLAGS = {
   'dry-run': boolFlag('only say what would stay and what would go'),
 };
 
-/** The words for each outcome: when it is done, and in a dry run. */
+/**
+ * What is printed for each decision about a backup: the first text in a real run, and the second in
+ * a dry run.
+ */
 const WORDS: Readonly<Record<Pruned['action'], readonly [string, string]>> = {
   keep: ['stays', 'stays'],
   remove: ['removed', 'would go'],

@@ -57,11 +57,13 @@ export default class BackupRestore extends RestoreCommand {
     this.checkFlags(flags);
     checkRestoreFlags(flags, given);
     const state = chosenState(flags);
-    // A restore into a directory prints its text for all formats but JSON.
+    // `resolvedInput` has copied `--to` into `flags.into` if it names a cluster, so an empty `into`
+    // means a restore into a directory. That accepts any format of `-w`, and prints plain text for
+    // all but JSON.
     const format = flags.into === '' ? this.format : this.requireFormat();
     if (flags['if-missing'] && (await this.#keepsMember(flags))) return;
     const options = sourceOptions({ terminal: this.terminal, flags, format, state });
-    // Read the files that the flags for decoding name, so that a mistake in them shows before the
+    // Read the file of `--encryption-provider-config` now, so that a mistake in it shows before the
     // backup is downloaded.
     await decodeOptions(flags);
     const { backupFailure } = await import('../../cli/backup/backup-failure.js');
@@ -170,7 +172,9 @@ export default class BackupRestore extends RestoreCommand {
 }
 
 /**
- * Returns the flags. If `--for` is set without `--bump-revision`, adds a safe `--bump-revision`.
+ * Returns the flags, with a `--bump-revision` added if `--for kubernetes` is set without one. The
+ * restored cluster then starts above any revision that Kubernetes may have seen, so that its
+ * clients notice the restore and list their objects again.
  */
 async function bumped(
   snapshot: RecoveredSnapshot,

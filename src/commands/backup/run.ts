@@ -116,7 +116,10 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
     });
   }
 
-  /** Reads the keys and opens the store. If that fails, the metrics show a failed backup. */
+  /**
+   * Reads the encryption keys and opens the store. If that fails, a failed backup is recorded in
+   * the file of `--metrics-file`.
+   */
   async #open(flags: FlagValues<typeof FLAGS>): Promise<Omit<Plan, 'session' | 'retention'>> {
     const { openStore } = await import('../../tools/backup/open-store.js');
     const { to, 'metrics-file': metricsFile } = flags;
@@ -161,7 +164,8 @@ export default class BackupRun extends ClientCommand<typeof FLAGS> {
           throw error;
         });
         const current = { ...plan, store };
-        // Each backup has its own connections.
+        // Close the connections after each backup, so that none stays open until the next one is
+        // due.
         const failures = await this.#backUp(current, signal, due).finally(() =>
           plan.session.close(),
         );

@@ -84,7 +84,8 @@ export default class BackupVerify extends DatabaseCommand<typeof FLAGS> {
       if (check.part === 'window') await this.write(windowLines(check));
       else await this.write(`${backupLine(check, flags.drill)}\n`);
     }
-    // The worst finding gives the exit code.
+    // The worst finding gives the exit code: 1 for damage, then 6 if the store has refused access
+    // to a file, then 3 if an encrypted backup could not be read.
     if (states.has('damaged')) throw new CommandFailure(ExitCode.Error);
     if (refusal !== undefined) throw new ToolError('io', refusal);
     if (states.has('unreadable')) throw new CommandFailure(ExitCode.InvalidInput);

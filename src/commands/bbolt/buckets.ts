@@ -1,7 +1,10 @@
 import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 
-/** `bbolt buckets`. */
+/**
+ * `bbolt buckets`: lists the buckets (the tables) of a database file. It stands in for the same
+ * command of bbolt, etcd's storage engine.
+ */
 export default class BboltBuckets extends BboltCommand {
   static override summary = 'Lists the top-level buckets of a file';
   static override usage = 'bbolt buckets <bbolt-file>';

@@ -11,7 +11,10 @@ const FLAGS = {
   'from-page': valueFlag('uint', '0', 'check only the tree below this page'),
 };
 
-/** `bbolt check`. Lists all damage that it finds. */
+/**
+ * `bbolt check`: checks the pages of a database file, and lists all damage that it finds. It stands
+ * in for the same command of bbolt, etcd's storage engine.
+ */
 export default class BboltCheck extends BboltCommand<typeof FLAGS> {
   static override summary = 'Looks for damage in the pages of a file';
   static override usage = 'bbolt check <bbolt-file>';
@@ -27,7 +30,8 @@ export default class BboltCheck extends BboltCommand<typeof FLAGS> {
     await this.withFile(path, async (file) => {
       const isSound = await this.reading('checking', () => hasSoundPages(file, fromPage));
       if (isSound) return;
-      // A commit during the check looks like damage.
+      // If a running server has written to the file during the check, sound pages can look damaged.
+      // Report that change instead of false damage.
       if (await file.isChanged()) throw new DatabaseChangedError(path);
       for await (const fault of pageFaults(file, fromPage)) {
         faults++;

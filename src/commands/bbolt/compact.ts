@@ -12,8 +12,9 @@ const FLAGS = {
 };
 
 /**
- * `bbolt compact`. `--tx-max-size` and `--no-sync` have no effect, because the copy is written in
- * one pass.
+ * `bbolt compact`: copies a database file without its free pages. It stands in for the same command
+ * of bbolt, etcd's storage engine. bbolt's flags `--tx-max-size` and `--no-sync` are accepted but
+ * have no effect, because the copy is written in one pass.
  */
 export default class BboltCompact extends BboltCommand<typeof FLAGS> {
   static override summary = 'Writes a copy of a file without its unused space';
@@ -28,7 +29,7 @@ export default class BboltCompact extends BboltCommand<typeof FLAGS> {
     const [path = ''] = positionals;
     const { output } = flags;
     if (output === '') throw failure('output file required');
-    // bbolt would add the rows to an existing database.
+    // Refuse an existing output file. bbolt's own command would add the rows to that database.
     if ((await nodeFs.stat(output)) !== undefined) throw failure(`${output} already exists`);
     const [before, after] = await this.reading('copying', () =>
       this.withFile(path, async (file) => {

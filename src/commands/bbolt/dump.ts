@@ -4,7 +4,10 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 const LINE_BYTES = 16;
 const SEPARATOR = '===============================================\n';
 
-/** `bbolt dump`. */
+/**
+ * `bbolt dump`: prints pages of a database file as a hex dump. It stands in for the same command of
+ * bbolt, etcd's storage engine.
+ */
 export default class BboltDump extends BboltCommand {
   static override summary = 'Shows the bytes of pages in hexadecimal';
   static override usage = 'bbolt dump <bbolt-file> pageid [pageid...]';

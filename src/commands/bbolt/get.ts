@@ -15,7 +15,10 @@ const FLAGS = {
   format: formatFlag('how to print the value: MODES'),
 };
 
-/** `bbolt get`. */
+/**
+ * `bbolt get`: prints one value from a bucket (a table) of a database file. It stands in for the
+ * same command of bbolt, etcd's storage engine.
+ */
 export default class BboltGet extends BboltCommand<typeof FLAGS> {
   static override summary = 'Prints the value that a bucket holds for a key';
   static override usage = 'bbolt get PATH [BUCKET..] KEY';

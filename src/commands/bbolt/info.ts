@@ -1,7 +1,10 @@
 import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 
-/** `bbolt info`. */
+/**
+ * `bbolt info`: prints the page size of a database file. It stands in for the same command of
+ * bbolt, etcd's storage engine.
+ */
 export default class BboltInfo extends BboltCommand {
   static override summary = 'Shows the page size of a file';
   static override usage = 'bbolt info <bbolt-file>';

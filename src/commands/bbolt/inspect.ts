@@ -1,7 +1,10 @@
 import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 
-/** `bbolt inspect`. */
+/**
+ * `bbolt inspect`: prints the buckets (the tables) of a database file with their numbers of keys,
+ * as JSON. It stands in for the same command of bbolt, etcd's storage engine.
+ */
 export default class BboltInspect extends BboltCommand {
   static override summary = 'Shows the tree of buckets and how many keys each has';
   static override usage = 'bbolt inspect <bbolt-file>';

@@ -5,7 +5,10 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 const FLAGS = { format: formatFlag('how to print the keys: MODES', 'f') };
 const NEWLINE = Buffer.from('\n');
 
-/** `bbolt keys`. */
+/**
+ * `bbolt keys`: lists the keys in a bucket (a table) of a database file. It stands in for the same
+ * command of bbolt, etcd's storage engine.
+ */
 export default class BboltKeys extends BboltCommand<typeof FLAGS> {
   static override summary = 'Lists the keys of a bucket';
   static override usage = 'bbolt keys <bbolt-file> <buckets>';

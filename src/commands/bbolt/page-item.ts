@@ -12,7 +12,10 @@ const FLAGS = {
   format: formatFlag('how to print the key and the value: MODES'),
 };
 
-/** `bbolt page-item`. */
+/**
+ * `bbolt page-item`: prints one row of a leaf page of a database file. It stands in for the same
+ * command of bbolt, etcd's storage engine.
+ */
 export default class BboltPageItem extends BboltCommand<typeof FLAGS> {
   static override summary = 'Prints one key of a leaf page and its value';
   static override usage = 'bbolt page-item [options] <bbolt-file> pageid itemid';

@@ -13,7 +13,10 @@ const FLAGS = {
 
 const SEPARATOR = '===============================================\n';
 
-/** `bbolt page`. A damaged page does not end the command. */
+/**
+ * `bbolt page`: decodes pages of a database file. It stands in for the same command of bbolt,
+ * etcd's storage engine. A damaged page is reported, and the command goes on with the next one.
+ */
 export default class BboltPage extends BboltCommand<typeof FLAGS> {
   static override summary = 'Decodes pages and shows what they hold';
   static override usage = 'bbolt page <bbolt-file> [pageid...]';
@@ -45,7 +48,10 @@ export default class BboltPage extends BboltCommand<typeof FLAGS> {
     });
   }
 
-  /** Prints a page. Returns how many pages it covers. */
+  /**
+   * Prints a page. Returns how many pages it occupies, which is more than one if its contents
+   * overflow into the following pages.
+   */
   async #print(file: BboltFile, id: number, format: string): Promise<number> {
     try {
       const { text, pages } = await pageText(file, id, (value) => formatBytes(value, format));

@@ -4,7 +4,10 @@ import { type ListedPage, listPages } from '../../tools/files/bbolt/list-pages.j
 
 const HEADING = 'ID       TYPE       ITEMS  OVRFLW\n======== ========== ====== ======\n';
 
-/** `bbolt pages`. */
+/**
+ * `bbolt pages`: lists the pages of a database file. It stands in for the same command of bbolt,
+ * etcd's storage engine.
+ */
 export default class BboltPages extends BboltCommand {
   static override summary = 'Lists the pages of a file with their types';
   static override description =

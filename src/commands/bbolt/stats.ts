@@ -4,7 +4,10 @@ import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { TreeStatistics } from '../../tools/files/bbolt/tree-statistics.js';
 
-/** `bbolt stats`. */
+/**
+ * `bbolt stats`: reports how many pages the buckets (the tables) of a database file use, and how
+ * full they are. It stands in for the same command of bbolt, etcd's storage engine.
+ */
 export default class BboltStats extends BboltCommand {
   static override summary = 'Counts the pages, keys and bytes of buckets';
   static override description =

@@ -4,7 +4,11 @@ import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 /** The release of bbolt whose commands and file format `etcdutl bbolt` follows. */
 const BBOLT_VERSION = '1.5.0';
 
-/** `bbolt version`. The line for the Go version shows the Node.js version instead. */
+/**
+ * `bbolt version`: prints the release of bbolt that these commands follow. It stands in for the
+ * same command of bbolt, etcd's storage engine. The line for the Go version shows the Node.js
+ * version instead.
+ */
 export default class BboltVersion extends BboltCommand {
   static override summary = 'Shows which release of bbolt these commands follow';
   static override usage = 'bbolt version';

@@ -18,7 +18,7 @@ const FLAGS = {
 
 /**
  * `check datascale`: measures how much memory a server needs for additional keys (etcd:
- * etcdctl/ctlv3/command/check.go). It has no deadline.
+ * etcdctl/ctlv3/command/check.go). `--command-timeout` does not limit how long the test runs.
  */
 export default class CheckDatascale extends ClientCommand<typeof FLAGS> {
   static override summary = 'Measures how much memory a member needs for a number of keys';

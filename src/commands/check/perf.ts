@@ -18,7 +18,7 @@ const FLAGS = {
 
 /**
  * `check perf`: puts keys at a fixed rate for a minute and judges the rate and the latencies (etcd:
- * etcdctl/ctlv3/command/check.go). A signal ends the load early.
+ * etcdctl/ctlv3/command/check.go). A signal such as Ctrl-C ends the writes early.
  */
 export default class CheckPerf extends ClientCommand<typeof FLAGS> {
   static override summary = 'Tests whether a cluster keeps up with a rate of writes';
@@ -35,7 +35,7 @@ export default class CheckPerf extends ClientCommand<typeof FLAGS> {
       compacts: flags['auto-compact'],
       defragments: flags['auto-defrag'],
     };
-    // The flag is declared as a duration, so its value is a number.
+    // `--command-timeout` is declared as a duration, so its value is a number of milliseconds.
     const timeoutMillis = Number(this.parsedArguments.flags['command-timeout']);
     await this.withSession((session) =>
       checkPerformance(session, this.terminal, options, timeoutMillis),

@@ -140,7 +140,10 @@ function groupingOf({ flags, given }: ParsedArguments<typeof FLAGS>): (typeof GR
   throw badArguments(`--${prefixOnly} cannot be used with --by ${by}`);
 }
 
-/** Returns the UTF-8 bytes of a text as one character each, the form in which keys are compared. */
+/**
+ * Returns a string with one character for each UTF-8 byte of a text. `diskUsage` holds keys in that
+ * form, so the prefix and the separator must have it too.
+ */
 function latin1(text: string): string {
   return Buffer.from(text).toString('latin1');
 }

@@ -20,7 +20,10 @@ interface Place {
   readonly last: number;
 }
 
-/** `dump-db scan-keys` (etcd: tools/etcd-dump-db/scan.go). */
+/**
+ * `dump-db scan-keys` (etcd: tools/etcd-dump-db/scan.go). It reads a database file page by page
+ * instead of following its tree, so it also finds the rows that survive in a damaged file.
+ */
 export default class ScanKeys extends DumpCommand {
   static override summary = 'Searches the pages of a file for the changes from a revision on';
   static override formats = ['simple', 'json'] as const;

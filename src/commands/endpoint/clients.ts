@@ -23,7 +23,10 @@ const FLAGS = {
 const MIN_INTERVAL_MILLIS = 100;
 const MAX_INTERVAL_MILLIS = 3_600_000;
 
-/** `endpoint clients`, which only etcdkit has: shows who uses a member. */
+/**
+ * `endpoint clients`, which only etcdkit has: lists the clients that are connected to each member,
+ * with their rates of requests.
+ */
 export default class EndpointClients extends ClientCommand<typeof FLAGS> {
   static override summary = 'Lists the clients of each member, the busiest first';
   static override description =

@@ -54,7 +54,8 @@ export default class LeaseKeepAlive extends ClientCommand<typeof FLAGS> {
         this.terminal.out(printer.leaseKeepAlive(response));
       }
       // The loop above ends when the lease is gone, but also when no server has answered in time.
-      // One more request tells which: only the cluster can say that the lease is gone.
+      // To tell these cases apart, try one more renewal. The lease counts as gone only if the
+      // cluster answers that it does not know the lease.
       try {
         const response = await client.lease.keepAliveOnce(id, session.deadline());
         this.terminal.out(printer.leaseKeepAlive(response));

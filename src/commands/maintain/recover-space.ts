@@ -17,14 +17,18 @@ import { withSource } from '../../tools/sources/open/open-source.js';
 /** Number of path segments by which keys are grouped, as in `data du`. */
 const PREFIX_DEPTH = 2;
 const SHOWN_PREFIXES = 5;
-/** What to do if the keys alone fill the database, as said before and after the steps. */
+/**
+ * The advice for a database that its current values alone fill, so that no compaction can help.
+ * `before` is printed with the plan, and `after` in the error once the plan has been carried out.
+ */
 const REMEDY = {
   before: 'Delete keys first, or raise --quota-backend-bytes.',
   after: 'delete keys or raise --quota-backend-bytes, then run the command again',
 };
 /**
- * The same for a standby. Deleting keys at its source would not help, because a full standby copies
- * nothing from the source, not even deletions.
+ * The same advice for a standby, which is a cluster that copies the keys of another (`serve
+ * --follow`). Deleting keys at its source would not help, because a full standby copies nothing
+ * from the source, not even deletions.
  */
 const STANDBY_REMEDY = {
   before: 'This cluster follows another, and must hold its keys. Raise --quota-backend-bytes.',

@@ -37,8 +37,9 @@ started, its name, its peer URLs, its client URLs, and whether it is a learner.`
 
   protected override async execute({ flags }: ParsedArguments<typeof FLAGS>): Promise<void> {
     if (flags.consistency !== 'l' && flags.consistency !== 's') {
-      // The message always says "l", whatever was given. That is a mistake in etcdctl, which prints
-      // the default of `get --consistency` here, and it is kept for the same output.
+      // The message always says "l", whatever was given. etcdctl prints the default of `get
+      // --consistency` here by mistake, and this command copies the mistake so that its output is
+      // the same.
       throw new CommandFailure(ExitCode.BadFeature, 'unknown consistency flag "l"');
     }
     await this.withClient('before-setup', async ({ client, printer, options }) => {

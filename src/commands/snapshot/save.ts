@@ -21,7 +21,10 @@ import {
 } from '../../tools/files/snapshots/snapshot-download.js';
 import { SnapshotFile, SnapshotSaveError } from '../../tools/files/snapshots/snapshot-save.js';
 
-/** The file name that stands for standard output. etcdctl would create a file of that name. */
+/**
+ * The file name that stands for standard output. This differs from etcdctl, which would create a
+ * file named `-`.
+ */
 const STDOUT = '-';
 
 /** `snapshot save` (etcd: etcdctl/ctlv3/command/snapshot_command.go). */
@@ -159,7 +162,10 @@ function savedText(where: string, version: string): string {
   return version === '' ? saved : `${saved}Server version ${version}\n`;
 }
 
-/** After the arguments have been checked, etcdctl exits with 5 for every error. */
+/**
+ * Gives an error the exit code 5 (`Interrupted`), because etcdctl uses that code for every error of
+ * this command once its arguments have been checked.
+ */
 function interrupted(error: unknown): CommandFailure {
   const failure = withSnapshotHint(callFailure(error));
   return new CommandFailure(ExitCode.Interrupted, failure.message, {

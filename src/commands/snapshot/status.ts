@@ -67,7 +67,8 @@ keys, its size, and its storage version.`;
     const onProgress = (read: number, total: number) => progress.update(read, total);
     try {
       const status = await snapshotStatus(nodeFs, path, showsProgress ? { onProgress } : {});
-      // etcdctl has this command only before 3.6, so print what those releases print.
+      // In etcd 3.6 this command was removed from etcdctl, and only etcdutl still has it. So under
+      // the name `etcdctl`, print the status as the releases before 3.6 do.
       return this.invocation.program === 'etcdctl' ? summaryBefore36(status) : status;
     } catch (error) {
       if (error instanceof BboltError) {

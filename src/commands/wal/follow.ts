@@ -46,8 +46,9 @@ export default class WalFollow extends DatabaseCommand<typeof FLAGS> {
     const path = singleArgument(keys.rest, 'wal follow requires exactly one argument');
     this.requireFormat();
     /**
-     * Whether the entries that arrive now were written just now, so that they get the present time.
-     * With `--start-index` that holds only once the end of the log has been reached.
+     * Whether the entries that are being read have only just been written. Such an entry is printed
+     * with the present time in the field `time`. With `--start-index`, older entries come first, so
+     * this becomes true only once the end of the log has been reached.
      */
     let isNew = !given.has('start-index');
     let isDamaged = false;

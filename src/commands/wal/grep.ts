@@ -63,7 +63,10 @@ const EXIT_NOTHING = 1;
 /** Exit code after an error, as for grep. */
 const EXIT_TROUBLE = 2;
 
-/** What the command line asks for. The objects and the period are resolved once the log is open. */
+/**
+ * What the command line asks for. Only once the log is open can the `selection` of Kubernetes
+ * objects be turned into keys, and the `period` into indexes of entries.
+ */
 interface GrepRequest extends Omit<LogQuery, 'span'> {
   readonly selection: Selection | undefined;
   readonly period: Period;
@@ -140,7 +143,7 @@ function requestOf(
 
 /**
  * Searches an open log, and prints the entries that are found.
- * @throws CommandFailure if there are none, or if some may be missing
+ * @throws CommandFailure if no entry is found, or if a part of the log cannot be read
  */
 async function grep(
   log: MemberLog,
@@ -170,7 +173,10 @@ async function grep(
   throw new NothingFound(EXIT_NOTHING, objects && nothingSelected(objects, where).message);
 }
 
-/** @throws CommandFailure if a kind is unknown, SeveralRegistriesError */
+/**
+ * @throws CommandFailure if a kind of Kubernetes objects is unknown
+ * @throws SeveralRegistriesError
+ */
 async function selectedObjects(
   log: MemberLog,
   selection: Selection,
@@ -220,8 +226,9 @@ function outcomeKindOf(name: string): OutcomeKind {
 }
 
 /**
- * Returns a format that leaves out the operations of a transaction that do not match.
- * @throws CommandFailure if the search does not ask for writes
+ * For `--only-matching`: wraps the function that formats an entry, so that it leaves out the
+ * operations of a transaction that do not match.
+ * @throws CommandFailure if the search names no key, value or object that an operation could match
  */
 function onlyMatching(text: EntryText, search: EntrySearch): EntryText {
   const isWanted = writeFilter(search);

@@ -33,8 +33,9 @@ const KEY_BYTES = 512;
 const VALUE_BYTES = 512;
 const MEBIBYTE = 1024 * 1024;
 /**
- * After a signal, the puts in flight have this many ms to end. A put that is cancelled may still be
- * applied, even after the deletion of the keys.
+ * After a signal such as Ctrl-C, the puts in flight get this many ms to finish before they are
+ * cancelled. They are not cancelled at once, because the server may still apply a cancelled put
+ * after the test keys have been deleted, which would leave its key behind.
  */
 const LAST_PUTS_MILLIS = 5000;
 const MEMORY_METRIC = 'process_resident_memory_bytes';

@@ -70,7 +70,8 @@ async function putKeys(
   const started = nodeClock.monotonicMillis();
   const elapsed = (): number => (nodeClock.monotonicMillis() - started) / 1000;
   const pace = new Pace(nodeClock, { ...load, seconds: SECONDS }, abortedBySignals());
-  // A server that stops answering must not hold up the verdict.
+  // All puts get a deadline, so that the check still ends and reports its result if the server
+  // stops answering.
   const deadlineMillis = started + SECONDS * 1000 + timeoutMillis;
   const progress = new ProgressLine(terminal, nodeClock, 'checking');
   const timer = nodeClock.setPeriodic(100, () => {

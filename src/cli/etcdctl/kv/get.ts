@@ -91,7 +91,8 @@ export function rangeRequest(positionals: readonly string[], flags: GetFlags): R
     ...keyRange(key, end, flags),
     limit: flags.limit,
     revision: Math.max(0, flags.rev),
-    // A server returns keys in ascending order without being asked to sort.
+    // Ask for no sorting if the keys are wanted in ascending order, because a server returns them
+    // in that order anyway.
     sortOrder:
       sortTarget === SortTarget.KEY && sortOrder === SortOrder.ASCEND ? SortOrder.NONE : sortOrder,
     sortTarget,

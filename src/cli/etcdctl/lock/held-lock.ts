@@ -18,7 +18,10 @@ const EXPIRED = 'mutex: session is expired';
 
 export interface HeldLock {
   readonly lock: Lock;
-  /** Limits the waits for further requests, so that a lost lease or a signal ends them. */
+  /**
+   * Further requests are awaited through this object, so that the command does not hang in one
+   * after the lock's lease is lost or the user has pressed Ctrl-C.
+   */
   readonly work: LeasedWork;
 }
 

@@ -77,7 +77,8 @@ function watchForLoss(lock: Lock, until: AbortSignal, onLoss: () => void): Abort
     loss.abort();
   };
   void aborted(leaseLost).then(lose);
-  // If the watch on the key fails, a deletion would go unnoticed, so the lock counts as lost too.
+  // Watch the lock's key for its deletion. If that watch fails, a deletion would go unnoticed, so
+  // the lock counts as lost in that case too.
   isLostBefore(until, client, lock, lock.header?.revision ?? 0).then(lose, lose);
   return loss.signal;
 }

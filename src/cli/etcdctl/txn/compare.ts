@@ -33,8 +33,8 @@ const PROPERTIES: Readonly<Record<string, Property>> = {
 };
 
 /**
- * Matches a lease id as `lease grant` prints it: 16 hexadecimal digits, or fewer with at least one
- * letter.
+ * Matches a lease id that is taken as hexadecimal: one with 16 digits, as `lease grant` prints it,
+ * or one with at least one letter. Any other id is taken as decimal.
  */
 const HEXADECIMAL_ID = /^(?:[\da-f]{16}|\d*[a-f][\da-f]*)$/i;
 

@@ -56,8 +56,9 @@ export interface WatchArguments {
 }
 
 /**
- * Separates the keys of a watch from its exec command at `--`. etcdctl instead searches backwards
- * for the command's first word, which fails for `watch foo -- echo echo`.
+ * Splits the arguments at `--` into the keys to watch and the program to run for each event: `watch
+ * foo -- echo changed`. This differs from etcdctl, which searches backwards for the program's first
+ * word, and so misreads `watch foo -- echo echo`.
  * @throws WatchArgumentError
  */
 export function watchArguments(
@@ -81,7 +82,8 @@ export function watchArguments(
 }
 
 /**
- * Returns the options of the watch. If `keys` has three or more elements, only the first is used.
+ * Returns the options of the watch. `keys` is a key and an optional range end. With three or more
+ * elements, only the first is used, and there is no range end.
  * @throws WatchArgumentError
  */
 export function watchOptions(keys: readonly string[], flags: WatchFlags): WatchOptions {

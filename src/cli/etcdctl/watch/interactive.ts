@@ -27,7 +27,8 @@ export async function watchInteractively(
   environment: WatchEnvironment,
 ): Promise<never> {
   const reader = new LineReader(utf8Stream(terminal.stdin));
-  // Node 20 has no Promise.withResolvers.
+  // The watches run in the background. When one fails, it calls `fail`, which ends the wait for the
+  // next line below. (Node 20 has no Promise.withResolvers for this.)
   let fail: (error: unknown) => void = () => undefined;
   const failed = new Promise<never>((_resolve, reject) => {
     fail = reject;

@@ -9,7 +9,8 @@ import { blocksOf } from '../../output/output.js';
 import type { Printer } from '../../output/printer.js';
 
 /**
- * Prints the events of a watch and runs the exec command for each, until the watch ends.
+ * Prints the events of the command `watch` until the watch ends. If the user has named a program
+ * after `--` (the exec command), it is run for each event.
  * @throws CommandFailure if the exec command fails
  */
 export async function showWatch(

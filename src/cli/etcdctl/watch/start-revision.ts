@@ -33,7 +33,7 @@ export async function firstRevisionAfter(
   const decoding = await decodeOptions(flags);
   const times = await TimeReport.of(source, { onNotice: noticesOn(terminal), decoding }, since);
   // If the time cannot be narrowed down to one revision, begin with the earliest that it may be.
-  // Showing a change too many is better than missing one.
+  // Showing one change too many is better than missing one.
   const { low } = times.around(since, '--since');
   const { compacted } = await source.revisions();
   if (low >= compacted) return low + 1;

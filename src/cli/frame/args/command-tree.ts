@@ -50,11 +50,16 @@ export class UnknownCommandError extends Error {
 
 /**
  * Finds the command of a command line by cobra's rules: flags may precede the command words, a
- * unique prefix of a word is enough, and an exact match wins over a prefix. A flag is assumed to
- * take a value unless one of the words found so far declares it. This applies even to `--help`.
- * Therefore `etcdctl --prefix get k` searches for a command `k`. If a command takes arguments and
- * also has subcommands, like etcd-dump-logs, a word is a subcommand only if it comes first and
- * further arguments follow it: `etcd-dump-logs completion` reads the directory `completion`.
+ * unique prefix of a word is enough, and an exact match wins over a prefix.
+ *
+ * While the command is not found yet, its flags are unknown. So a flag is assumed to take the next
+ * word as its value, unless the program or a group found so far declares it as a switch. This
+ * applies even to `--help`. In `etcdctl --prefix get k`, `get` is therefore taken for the value of
+ * `--prefix`, and the command that is searched for is `k`.
+ *
+ * If a command takes arguments and also has subcommands, like etcd-dump-logs, a word is a
+ * subcommand only if it comes first and further arguments follow it: `etcd-dump-logs completion`
+ * reads the directory `completion`.
  * @throws UnknownCommandError if a word names no command where one is required
  */
 export function findCommand(root: CommandNode, argv: readonly string[]): FoundCommand {

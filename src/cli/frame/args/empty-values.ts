@@ -21,9 +21,9 @@ export function isOwnCommand({ isOwn, programs }: CommandDeclaration): boolean {
 
 /**
  * A script whose variable is not set passes an empty value, as in `--to "$DIR"`. A command would
- * take that for "off", "the default", "all keys" or "the current directory". So etcdkit's own
- * commands refuse empty flags and arguments, while the commands of etcd's tools accept them as
- * those tools do. A flag declares an exception with `mayBeEmpty`, and a command with
+ * take the empty value for "off", "the default", "all keys" or "the current directory". So
+ * etcdkit's own commands refuse empty flags and arguments, while the commands of etcd's tools
+ * accept them as those tools do. A flag declares an exception with `mayBeEmpty`, and a command with
  * `argumentMayBeEmpty`.
  * @param flags the flags of the command itself; global flags behave as in etcdctl
  * @throws CommandFailure if a flag or an argument is empty where that has no meaning

@@ -34,7 +34,8 @@ export interface ParsedArguments<Declared extends Flags = NoFlags> {
   readonly switches: ReadonlySet<string>;
   /**
    * Names of the flags that were given twice, so that a later value replaced an earlier one. Only
-   * flags that take one string, or that declare `ifRepeated`, are listed.
+   * flags that take one string, or whose declaration says in `ifRepeated` whether to warn or to
+   * refuse, are listed.
    */
   readonly replaced: ReadonlySet<string>;
   readonly positionals: readonly string[];
@@ -118,9 +119,10 @@ class Parser {
   }
 
   /**
-   * For a flag whose value is optional, decides whether the next word is that value. It is, unless
-   * it is one of this command's flags: a value may begin with a dash too. So `--prefix -wjson` and
-   * `--prefix --yes` have no value, but `--prefix -old` has the value `-old`.
+   * For a flag whose value is optional, decides whether the next word is that value. The next word
+   * is the value unless it is one of this command's flags. A leading dash alone does not decide,
+   * because a value may begin with a dash too. So `--prefix -wjson` and `--prefix --yes` have no
+   * value, but `--prefix -old` has the value `-old`.
    */
   #hasValue(): boolean {
     const [word] = this.#rest[0]?.split('=') ?? [];
@@ -128,8 +130,9 @@ class Parser {
     if (word.startsWith('--')) return this.#flags.find(word.slice(2)) === undefined;
     const [first, ...others] = [...word.slice(1)].map((it) => this.#flags.findShort(it)?.flag);
     if (!word.startsWith('-') || first === undefined) return true;
-    // The word begins like a short flag. A switch may be followed by more short flags, and any
-    // other flag by one of its allowed values.
+    // The word begins with a dash and the letter of a short flag. If that flag is a switch, the
+    // word counts as flags only if all further letters are short flags too. Otherwise it counts as
+    // a flag only if nothing or one of the flag's allowed values follows, as in `-wjson`.
     if (first.type === 'boolean') return others.includes(undefined);
     return others.length > 0 && !first.options?.includes(word.slice(2));
   }

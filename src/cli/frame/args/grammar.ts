@@ -1,5 +1,7 @@
 /**
- * What etcdkit's commands for keys have in common:
+ * etcdkit's own commands for keys, such as `diff`, `grep` and `revert`, share one form of command
+ * line. This file declares common flags for it, and works out which keys a line selects. WHEN
+ * stands for flags such as `--rev` and `--since`:
  *
  *     VERB [KEY] [--prefix] [--from SOURCE] [--to TARGET] [WHEN] [--dry-run] [--yes]
  */

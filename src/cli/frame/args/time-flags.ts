@@ -1,4 +1,7 @@
-/** Declares and reads the flags whose value is a time: `--time`, `--since` and `--until`. */
+/**
+ * Declares and reads the flags whose value is a time: `--time`, `--since` and `--until`. This file
+ * also has the general check for flags that exclude each other.
+ */
 
 import { valueFlag } from '../../../base/flags/declaration.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
@@ -14,8 +17,8 @@ export function timeFlag(description: string) {
 }
 
 /**
- * Declares `--since`. It also answers to `--since-time`, which is kubectl's flag for a timestamp,
- * as opposed to an age such as `10m`.
+ * Declares `--since`. It also accepts the name `--since-time`, because kubectl uses that name for a
+ * timestamp, and `--since` only for an age such as `10m`. Here both names take both forms.
  */
 export function sinceFlag(description: string) {
   return { ...timeFlag(description), aliases: ['since-time'] };

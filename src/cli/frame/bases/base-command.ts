@@ -76,15 +76,17 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
    */
   static changesCluster: boolean | { readonly unless: string } | undefined;
   /**
-   * Set by commands such as `verify`, for which a missing file or a server that does not answer is
-   * a finding. They exit with 1 then, as for any other finding. Other commands of etcdkit exit with
-   * 6 for a missing file, and with 2 for a failed connection.
+   * Set by commands that check something, such as `verify`. For them, a missing file or a server
+   * that does not answer is just one way in which the check can fail, so they exit with 1, as for
+   * any failed check. Other commands of etcdkit exit with 6 for a missing file, and with 2 for a
+   * failed connection.
    */
   static givesVerdict: boolean | undefined;
 
   /**
    * What git, kubectl, restic, redis-cli, Consul and etcd v2 call the command, as phrases (see
-   * `guess/phrase.ts`). A phrase never runs the command: it leads to an error with the right line.
+   * `guess/phrase.ts`). Typing such a phrase never runs the command: the error only suggests the
+   * right line, such as `etcdkit del a` for `etcdkit rm a`.
    */
   static knownAs: readonly string[] | undefined;
   /** The values of `-w` that help shows and {@link requireFormat} accepts. */
@@ -108,7 +110,10 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
     this.invocation = invocation;
   }
 
-  /** Called by oclif. The program adds the {@link Invocation} to oclif's configuration. */
+  /**
+   * Called by oclif to create and run a command. oclif passes only its configuration, so
+   * `program/oclif-program.ts` has attached the {@link Invocation} to that object.
+   */
   static override async run<Created extends Command>(
     this: new (
       argv: string[],
@@ -128,12 +133,16 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
     return (command as BaseCommand<never>)._run();
   }
 
-  /** oclif's own `init` parses the command line of the process by oclif's rules. */
+  /**
+   * Replaces oclif's `init`, which would parse the command line of the process by oclif's rules.
+   */
   protected override async init(): Promise<void> {
     this.parsed = true;
   }
 
-  /** The program reports the error and chooses the exit code. */
+  /**
+   * Replaces oclif's error handling: `program/main.ts` prints the error and chooses the exit code.
+   */
   protected override async catch(error: Error): Promise<never> {
     throw error;
   }
@@ -172,8 +181,9 @@ export abstract class BaseCommand<Declared extends Flags = NoFlags> extends Comm
     try {
       await this.execute(input as unknown as ParsedArguments<Declared>);
     } catch (error) {
-      // The commands of etcd's tools keep etcd's exit codes, unless etcdkit's flag `--from` is
-      // used.
+      // etcdkit's own commands exit with 2 for a failed connection and with 6 for a missing file,
+      // instead of 1. The commands of etcd's tools keep etcd's exit codes, unless etcdkit's flag
+      // `--from` is used.
       if (command.givesVerdict || (!isOwn && !input.given.has('from'))) throw error;
       throw (await import('./command-rules.js')).withDocumentedCode(error);
     }
@@ -252,7 +262,8 @@ function withGlobalFlags(
       name in global &&
       batch.given.has(name) &&
       !input.given.has(name) &&
-      // A command with its own context is meant for another cluster.
+      // A command with its own `--context` is meant for another cluster, so it does not inherit the
+      // batch's endpoints, certificates and login.
       !(input.given.has('context') && CLUSTER_FLAGS.includes(name)) &&
       // A command with its own `--user` does not inherit the password or token of the batch.
       !(input.given.has('user') && ['password', 'auth-jwt-token'].includes(name)),

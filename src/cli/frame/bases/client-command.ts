@@ -40,8 +40,9 @@ export interface ClientContext {
 export abstract class ClientCommand<
   Declared extends Flags = NoFlags,
 > extends BaseCommand<Declared> {
-  // oclif collects inherited static properties for its manifest, but stops at the first class that
-  // declares none. This class therefore has to declare a static property.
+  // The build stores each command's static properties in oclif.manifest.json. To find the inherited
+  // ones, oclif walks up the base classes, but stops at the first class that declares none. This
+  // class therefore has to declare at least one.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl'];
 
   /**
@@ -50,7 +51,8 @@ export abstract class ClientCommand<
    */
   protected readonly ownVariables: readonly string[] = [];
   /**
-   * Name of the client in log lines; undefined if the command expects errors and does not log them.
+   * The name under which the client logs failed requests on stderr. A command that reports such
+   * failures itself sets it to undefined, which turns that log off.
    */
   protected readonly loggerName: string | undefined = 'etcd-client';
   /** The output formats that this command supports in addition to etcdctl's. */
@@ -91,8 +93,9 @@ export abstract class ClientCommand<
   }
 
   /**
-   * Returns the keys that decrypt Kubernetes' encrypted values, if the context names a file with
-   * them, or if the connection comes from a static pod, beside which such a file can be found.
+   * Returns the keys that decrypt Kubernetes' encrypted values, or undefined if none are known.
+   * They come from the file that the context names. With `--kubeadm` or `--static-pod`, they may
+   * also come from the file that the API server on this node uses.
    */
   async #decryptionKeys(session: Session): Promise<DecryptionKeys | undefined> {
     const { kubeadm, 'static-pod': path } = session.flags;
@@ -114,7 +117,8 @@ export abstract class ClientCommand<
 
   /**
    * Runs `work` with a client that uses all endpoints.
-   * @param from another cluster, as `--from` names it
+   * @param from the value of `--from`: endpoints or `context:NAME` to connect to instead. Empty for
+   *   the cluster of the global flags.
    */
   protected async withClient(
     rule: DeadlineRule,
@@ -122,7 +126,7 @@ export abstract class ClientCommand<
     from = '',
   ): Promise<void> {
     const started = nodeClock.monotonicMillis();
-    // The flag is declared as a duration, so its value is a number.
+    // `--command-timeout` is declared as a duration, so its value is a number of milliseconds.
     const timeout = Number(this.parsedArguments.flags['command-timeout']);
     await this.withSession(async (own, printer) => {
       this.checkFormat(printer.format);

@@ -57,8 +57,9 @@ export function checkReplaced(
 ): void {
   for (const name of names) {
     const flag = flags[name];
-    // etcd's own flags behave as in etcd's tools. A flag that etcdkit has added to one of etcd's
-    // commands is recognized by `mayBeEmpty: false`.
+    // A flag that etcd's tools have too is not checked, because they silently keep the last value.
+    // In one of etcd's commands, only the flags that etcdkit has added declare `mayBeEmpty: false`,
+    // so that property tells the two kinds apart.
     if (flag === undefined || !(isOwn || flag.mayBeEmpty === false)) continue;
     const text = `--${name} is given more than once`;
     if (flag.ifRepeated === 'refuse') throw badArguments(`${text}, but takes one value`);

@@ -10,13 +10,15 @@ import { BaseCommand } from './base-command.js';
 
 /** Base of the commands that work on files and need no server. */
 export abstract class OfflineCommand<Declared extends Flags> extends BaseCommand<Declared> {
-  // oclif collects inherited static properties for its manifest, but stops at the first class that
-  // declares none. This class therefore has to declare a static property.
+  // The build stores each command's static properties in oclif.manifest.json. To find the inherited
+  // ones, oclif walks up the base classes, but stops at the first class that declares none. This
+  // class therefore has to declare at least one.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
 
   protected override init(): Promise<void> {
-    // Reading files means computing many checksums. The faster native code is loaded only if there
-    // turns out to be enough work for it.
+    // Reading files means computing many checksums. Register the faster native implementation of
+    // CRC-32C. It is loaded only once enough bytes have been checksummed to be worth the time of
+    // loading it.
     offerNativeCrc32c(loadNativeCrc32c);
     return super.init();
   }

@@ -15,7 +15,10 @@ import { undoneBySignals } from '../terminal/interruption.js';
 import { consoleLine, ToolLogger } from '../terminal/tool-log.js';
 import { OfflineCommand } from './offline-command.js';
 
-/** Values of ETCD_VERIFY for which a restored directory is checked, as in etcd. */
+/**
+ * The variable ETCD_VERIFY turns on etcd's extra consistency checks. With one of these values, the
+ * restored directory is checked, as in etcd.
+ */
 const DIRECTORY_CHECKS = ['all', 'storage_wal'];
 
 /** Returns the directory to create: that of `--data-dir`, or `NAME.etcd` as in etcd. */
@@ -28,12 +31,13 @@ export function dataDirectoryOf(flags: RestoreFlags): string {
  * snapshot, take the same flags for it, and give the same warnings about the restored data.
  */
 export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS> {
-  // oclif collects inherited static properties for its manifest, but stops at the first class that
-  // declares none. This class therefore has to declare a static property.
+  // The build stores each command's static properties in oclif.manifest.json. To find the inherited
+  // ones, oclif walks up the base classes, but stops at the first class that declares none. This
+  // class therefore has to declare at least one.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdctl', 'etcdutl'];
 
   /**
-   * Returns the format of the directory.
+   * Checks the flags, and returns whether the new data directory gets etcd's or etcdkit's format.
    * @throws CommandFailure if the flags contradict each other, or the format is unknown
    */
   protected checkFlags(flags: RestoreFlags): RestoreFormat {
@@ -60,7 +64,8 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
   /**
    * Creates the data directory of the member that the flags name.
    * @param path the snapshot
-   * @param isDisposable whether the snapshot may be moved
+   * @param isDisposable whether the snapshot is a temporary file, which may be moved into the new
+   *   directory instead of being copied
    */
   protected async restore(
     path: string,
@@ -115,8 +120,8 @@ export abstract class RestoreCommand extends OfflineCommand<typeof RESTORE_FLAGS
   /**
    * Prepares a snapshot that was built from a backup and the changes stored after it. Those changes
    * can make the database too large for the cluster's quota, in which case earlier revisions are
-   * dropped. They do not include changes of users and roles, so the user is warned if those may
-   * have been different at the restored revision.
+   * dropped. The stored changes cover only keys, not users and roles, so a warning is printed if
+   * the users and roles may have been different at the restored revision.
    */
   protected async prepareBackup(backup: RecoveredSnapshot): Promise<void> {
     const { fitQuota } = await import('../../../tools/backup/restore/fit-quota.js');

@@ -31,8 +31,9 @@ import { ClientCommand } from './client-command.js';
  */
 export abstract class SourceCommand<Declared extends Flags> extends ClientCommand<Declared> {
   protected override init(): Promise<void> {
-    // Reading files means computing many checksums. The faster native code is loaded only if there
-    // turns out to be enough work for it.
+    // Reading files means computing many checksums. Register the faster native implementation of
+    // CRC-32C. It is loaded only once enough bytes have been checksummed to be worth the time of
+    // loading it.
     offerNativeCrc32c(loadNativeCrc32c);
     return super.init();
   }
@@ -49,7 +50,8 @@ export abstract class SourceCommand<Declared extends Flags> extends ClientComman
    * Runs a question of `tools/read`, such as a search or a listing, on some sources. Prints the
    * answer, and a notice if the answer may be incomplete.
    * @param requests the sources. An undefined item stands for the cluster of `--endpoints`. If that
-   *   cluster's context names backups or a data directory, they supply its compacted history.
+   *   cluster's context names backups or a data directory, the revisions that the cluster has
+   *   compacted are read from there.
    */
   protected answer<Part, Summary>(
     requests: readonly [KeysRequest | undefined, ...KeysRequests],

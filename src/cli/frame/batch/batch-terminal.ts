@@ -83,7 +83,7 @@ export class BatchTerminal implements Terminal {
     );
   }
 
-  /** This is an arrow function because `top` calls it on an object derived from this one. */
+  /** An arrow function, so that it also works for callers that take it out of the object. */
   readonly out = (content: string | Uint8Array): void => {
     if (this.interruption?.aborted) return;
     const output = this.#output.getStore();

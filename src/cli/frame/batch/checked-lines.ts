@@ -53,7 +53,8 @@ export async function* checkedLines(
     let count = 0;
     for await (const lines of readLines(path, terminal)) count = check(lines, count, 0, checkLine);
   } else if (!isTyped) {
-    // Node gives standard input this class if it is a file, which has no pauses to wait for.
+    // After `batch < FILE`, standard input is a ReadStream of `node:fs`. Unlike a pipe, such a file
+    // surely ends, so reading ahead needs no time limit.
     const isRedirectedFile = path === '-' && terminal.stdin instanceof ReadStream;
     yield* pipedLines(groups, isRedirectedFile, printsResults, checkLine);
     return;
@@ -82,7 +83,8 @@ async function* pipedLines(
     ahead.push(arrived.value);
     for (const line of arrived.value) length += line.length + 1;
     next = groups.next();
-    // The promise is awaited below, unless the batch ends before it needs further lines.
+    // Avoid an unhandled rejection if the batch ends before it needs further lines. Otherwise the
+    // promise is awaited below, which reports the error.
     next.catch(() => {});
     if (length > MAX_AHEAD_LENGTH || (!isRedirectedFile && nodeClock.monotonicMillis() > deadline))
       break;

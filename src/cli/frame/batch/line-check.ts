@@ -27,7 +27,8 @@ export function commandWordsOf(text: string): string[] {
  */
 export function lineCheck({ program, commands, terminal }: Invocation): (text: string) => void {
   const tree = programTree(program, commands);
-  // A plugin may answer to any word, and parses its command line by its own rules.
+  // With plugins, unknown commands and flags cannot be refused in advance: a plugin may handle any
+  // word as a command, and parses its command line by its own rules.
   const hasPlugins = (terminal.environment.ETCDKIT_PLUGINS ?? '') !== '';
   const flagsById = new Map<string, Flags>();
 

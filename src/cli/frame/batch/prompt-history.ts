@@ -12,7 +12,10 @@ import { userDirectory } from '../../../base/platform/files/user-files.js';
 import { replaceFile } from '../../../base/platform/files/whole-file.js';
 import type { Terminal } from '../terminal/terminal.js';
 
-/** Number of lines that are recalled. The file is cut back to them when it has twice as many. */
+/**
+ * Number of lines that are recalled. When the file has grown to more than twice this number, only
+ * this many of its newest lines are kept.
+ */
 const MAX_LINES = 1_000;
 const MAX_LINE_LENGTH = 4_096;
 

@@ -9,8 +9,8 @@
 import { argumentBytes, argumentText } from '../../../base/argument-bytes.js';
 
 /**
- * Replaces each quoted part of a word before the word is searched for shell syntax, because quoted
- * text has no special meaning. It is Unicode's object replacement character.
+ * The placeholder that stands for each quoted part of a word while the word is searched for shell
+ * syntax, because quoted text has no special meaning. It is Unicode's object replacement character.
  */
 const QUOTED = '\ufffc';
 

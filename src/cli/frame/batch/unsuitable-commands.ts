@@ -18,7 +18,7 @@ const ENDLESS: ReadonlySet<string> = new Set([
   'watch',
 ]);
 
-/** The flags with which one of these commands ends by itself. */
+/** The flags that make a command of {@link ENDLESS} end by itself, so that it is allowed. */
 const ENDING_FLAGS: Readonly<Record<string, RegExp>> = {
   'lease:keep-alive': /^--once(=|$)/,
   'make-mirror': /^--(once|verify)(=|$)/,

@@ -1,6 +1,7 @@
 /**
  * Some of etcd's tools, such as etcd-dump-logs, print their messages with Go's `log` package, which
- * puts the time before each line. Under their names, this program does the same.
+ * puts the time before each line. etcdkit does the same when it is started under the name of such a
+ * tool.
  */
 
 import { localTime } from '../terminal/tool-log.js';

@@ -93,9 +93,9 @@ export function goFlagUsage(
 }
 
 /**
- * Returns the usage that is printed after an invalid request line of a txn. The space before the
- * command comes from cobra, which prints the name of the parent command first. That name is empty
- * here.
+ * Returns the usage that `txn` prints after a request, such as `put key value`, with an invalid
+ * flag. As in etcdctl, the usage line is indented by three spaces instead of two: cobra prints the
+ * name of the parent command and a space first, and that name is empty for these requests.
  */
 export function commandUsage(usage: string, flags: Flags): string {
   const [name] = usage.split(' ', 1);

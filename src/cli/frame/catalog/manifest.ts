@@ -70,8 +70,8 @@ export function declaredFlags(flags: ManifestCommand['flags']): Flags {
         aliases: flag.aliases ?? [],
         inherited: helpGroup === INHERITED_GROUP,
         hidden,
-        // The manifest has no field for this. A flag whose value is optional has an empty
-        // `helpValue`.
+        // `mayBeSwitch` says that a flag's value is optional. The manifest has no field for that,
+        // but such a flag is recognized by its empty `helpValue`.
         mayBeSwitch: flag.helpValue === '',
       };
       if (flag.type === 'boolean') return [name, boolFlag(description, extras)];

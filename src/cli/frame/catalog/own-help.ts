@@ -200,7 +200,7 @@ function exampleList(examples: readonly string[], width: number): string {
         .map((part) => `  # ${part}\n`)
         .join('');
     if (line.length + 2 <= width) return `  ${line}\n`;
-    // A quoted text stays whole, and so does a flag with its value.
+    // Never break the line within a quoted text, or between a flag and its value.
     const words = line.match(/(?:--\S+ (?![-|]))?(?:'[^']*'|"[^"]*"|\S)+/g) ?? [];
     return `  ${fillLines(words, width - 6).join(' \\\n    ')}\n`;
   });

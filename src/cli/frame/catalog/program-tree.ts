@@ -28,9 +28,10 @@ export function programTree(program: ProgramName, commands: ManifestCommands): C
 }
 
 /**
- * Builds a partial tree that contains every command whose name equals or starts with one of the
- * words. Building the whole tree would take longer than running most commands. Unknown words are
- * not errors in this tree: searching it for them finds no command.
+ * Builds only the part of the tree that one command line can reach, for the start without oclif
+ * (`program/shortcut.ts`): the commands whose name equals or starts with one of the line's words.
+ * Building the whole tree would take longer than running most commands. Searching this tree for an
+ * unknown word finds no command, but throws no error.
  * @param ids the sorted ids of the program's commands
  */
 export function treeOfWords(

@@ -53,7 +53,10 @@ export interface ProgramDescription {
   readonly listsGlobalFlags?: boolean;
   /** Whether help pages omit the description. */
   readonly helpIsUsage?: boolean;
-  /** The etcdkit command or group that this program runs; undefined if the program has several. */
+  /**
+   * Set if the whole program is one command or group of etcdkit: `etcd-dump-db hash` runs `etcdkit
+   * dump-db hash`, so the root of etcd-dump-db is `dump-db`.
+   */
   readonly root?: string;
   /** Whether the command line follows the rules of Go's `flag` package, not those of cobra. */
   readonly hasGoFlags?: boolean;
@@ -68,7 +71,8 @@ export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
     summary: 'etcd, etcdctl and etcdutl in one program.',
     globalFlags: { ...GLOBAL_FLAGS, ...CONTEXT_FLAGS },
   },
-  // This entry is used only for etcd's subcommands. The server parses its own command line.
+  // This entry is used only for `etcd gateway` and `etcd grpc-proxy`. The server parses its own
+  // command line.
   etcd: {
     summary: 'Runs a cluster member or a proxy.',
     globalFlags: {},
@@ -110,8 +114,8 @@ export const PROGRAMS: Readonly<Record<ProgramName, ProgramDescription>> = {
 };
 
 /**
- * Returns the flags that a command has in a program. Under the names of etcd's programs, it lacks
- * those in its `etcdkitFlags`.
+ * Returns the flags that a command has in a program. Under the names of etcd's programs, the
+ * command lacks the flags that only etcdkit has, which it lists in `etcdkitFlags`.
  */
 export function flagsIn<Flag>(
   program: ProgramName,

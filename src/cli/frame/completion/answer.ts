@@ -26,8 +26,9 @@ const NO_FILES = { value: 4, name: 'ShellCompDirectiveNoFileComp' };
 const DEFAULT_DIRECTIVE = 'ShellCompDirectiveDefault';
 
 /**
- * Matches words that no shell expands or executes. Cobra's scripts insert words without quotes, and
- * pass the line to `eval` when the next word is completed.
+ * Matches words that no shell expands or executes. Only such words are offered to cobra's scripts,
+ * which insert a word without quotes and pass the line to `eval` when the next word is completed. A
+ * key such as `$(reboot)` would otherwise be run.
  */
 const NEEDS_NO_QUOTES = /^[\p{L}\p{N}_:./-][\p{L}\p{N}_@%+=:,./-]*$/u;
 

@@ -122,7 +122,8 @@ export function continueBashLine(
   if (!whole.subarray(0, kept.length).equals(kept)) return undefined;
   const rest = argumentText(whole.subarray(kept.length));
   const quoted = [...rest].map((rune) => quoteRune(rune, quote)).join('');
-  // Readline removes the open quotation mark if the replacement starts with one.
+  // If the replacement starts with the same quotation mark that the user has opened, bash's line
+  // editor removes the user's mark. So write that mark once more.
   const isDoubled = (quote === "'" || quote === '"') && quoted.startsWith(quote);
   return `${isDoubled ? quote : ''}${quoted}${isOnly ? quote.slice(-1) : ''}`;
 }

@@ -52,11 +52,14 @@ export interface CompletionRequest {
 }
 
 /**
- * Placeholder for the current word. It is unambiguous, because arguments cannot contain a zero
- * byte.
+ * Stands for the word at the cursor while the line is parsed. No typed word can be mistaken for it,
+ * because arguments cannot contain a zero byte.
  */
 const CURSOR = '\0';
-/** The command that takes the server's flags. The manifest does not list these flags. */
+/**
+ * The id of the command that takes the server's flags. Unlike the flags of other commands, these
+ * are not in oclif's manifest, and are loaded from the server's own table.
+ */
 const SERVER = 'serve';
 
 /**

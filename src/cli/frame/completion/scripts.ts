@@ -25,10 +25,11 @@ function functionName(program: ProgramName): string {
 }
 
 /*
- * The scripts run the program that is being completed, if it can be found under the typed name, and
- * never evaluate what is on the command line. Bash passes the line as it is, because its own list
- * of words contains the quotes and is split at `=` and `:`; the program then returns quoted text.
- * The other shells remove and add the quotes themselves.
+ * To get the candidates, a script runs the program under the name that the user has typed, such as
+ * `./etcdkit`. It never evaluates the rest of the command line. The script for bash passes the
+ * whole line as one text, because bash's own list of words still contains the quotes and is split
+ * at `=` and `:`. The program then splits the line, and returns quoted text. The other shells
+ * remove and add the quotes themselves.
  */
 const SCRIPTS: Readonly<Record<Shell, (program: ProgramName, request: string) => string>> = {
   bash: (program) => `# bash completion for ${program}

@@ -35,8 +35,8 @@ interface CommandLine {
 }
 
 /**
- * Sets the flags that neither the command line nor a variable has set from the context that
- * `--context NAME` or `--endpoints context:NAME` names.
+ * Reads the context that `--context NAME` or `--endpoints context:NAME` names, and copies its
+ * settings into the flags. A flag that the command line or a variable has set keeps its value.
  * @throws CommandFailure
  */
 export async function applyContext(
@@ -83,8 +83,9 @@ export async function applyContext(
 
 /**
  * Returns the flags with which to open a second cluster that is named `context:NAME`, as in `--to
- * context:staging`. They keep the timeouts and limits of the command. Its endpoints, certificates
- * and login belong to the first cluster, and are reset, so that the context supplies them.
+ * context:staging`. The result keeps the timeouts and limits of the command. The command's
+ * endpoints, certificates and login belong to the first cluster, and are reset, so that the context
+ * supplies them.
  * @param own the values of the command's flags
  */
 export function contextTarget(

@@ -1,7 +1,8 @@
 /**
  * With `--discovery-endpoints`, the members of a new cluster find each other by registering in
- * another etcd cluster. The member's code may not import the client, so it only declares the
- * interface {@link DiscoveryStore}. This file implements it, and `serve` passes it in.
+ * another etcd cluster. The server's code for that (`member/`) is a lower layer and may not import
+ * `client/`, so it only declares the interface {@link DiscoveryStore}. This file implements it, and
+ * `serve` passes it in.
  */
 
 import { prefixEnd } from '../../../base/key-range.js';

@@ -27,7 +27,8 @@ export class ReadOnlyGuard implements CallGuard {
 
   check(path: string, request: Uint8Array | undefined): void {
     if (READS.has(path) || OWN_READS.includes(path)) return;
-    // Some methods read or write depending on the request: a transaction, for example.
+    // Some methods read or write depending on the request: a transaction, for example, may contain
+    // only reads. `IS_READ` has a test of the request for each of them.
     if (request === undefined || !IS_READ.get(path)?.(asBuffer(request))) throw this.refusal();
   }
 

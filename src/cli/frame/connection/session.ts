@@ -158,7 +158,8 @@ export class Session {
     if (place === '') return this;
     const name = contextNameIn(place);
     if (name !== undefined) return this.#ofContext(name);
-    // `--into` takes whatever `--endpoints` does, such as a host without a port.
+    // The flag `--into` of `backup restore` always names a cluster, and accepts whatever
+    // `--endpoints` does, such as a host without a port. Other flags need HOST:PORT or a URL.
     if (flag !== '--into' && !namesCluster(place)) {
       throw badArguments(`${flag} needs an endpoint (HOST:PORT) or context:NAME, not ${place}`);
     }
@@ -203,7 +204,8 @@ export class Session {
   }
 
   /**
-   * Like {@link client}, with connections that `connector` makes.
+   * Like {@link client}, but `connector` makes the connections. `conformance` uses this to talk to
+   * a server through the library grpc-js instead of etcdkit's own HTTP/2.
    * @throws CommandFailure
    */
   async clientThrough(connector: Connector): Promise<Client> {
@@ -220,7 +222,8 @@ export class Session {
   }
 
   /**
-   * Creates a client for another cluster, with the time and size limits of this session.
+   * Creates a client for another cluster, the destination of `make-mirror`, with the time and size
+   * limits of this session.
    * @param access TLS settings and credentials for that cluster
    * @throws CommandFailure if the login fails
    */
@@ -233,7 +236,8 @@ export class Session {
       throw badArguments(`${endpoint} has its own certificates and user, and excludes --dest-*`);
     }
     const { tls: _tls, user: _user, password: _password, token: _token, ...limits } = this.#shared;
-    // A read-only context protects its own endpoints also when they are named as the destination.
+    // If this session's context is read-only and the destination is one of its own endpoints, the
+    // new client must refuse writes too.
     const guard = this.endpoints.includes(endpoint) ? limits.guard : undefined;
     try {
       return await this.#open({ ...limits, ...access, guard, endpoints: [endpoint] });
@@ -344,7 +348,8 @@ function clientLogger(terminal: Terminal, name: string | undefined): Logger {
 
 /**
  * Looks up the endpoints in DNS if `--discovery-srv` is given. If none is found, those of
- * `--endpoints` are used. `serverName` is the name that the servers' certificates must then have.
+ * `--endpoints` are used. With `--insecure-discovery=false`, `serverName` is the domain, which the
+ * servers' certificates must name.
  */
 async function discover(
   flags: GlobalValues,

@@ -1,15 +1,18 @@
 import { Client, type InternalClientOptions } from '../../../client/client.js';
 import { promptInterruption } from '../terminal/interruption.js';
 
-/** The clients of a batch: commands with the same settings use one connection and one login. */
+/**
+ * The clients of the command `batch`, which runs many commands in one process. Commands with the
+ * same settings use one connection and one login.
+ */
 export class SharedClients {
   readonly #clients = new Map<string, Client>();
   readonly #logins = new Map<Client, Promise<void>>();
 
   /** Returns the client with these settings, and creates it if no earlier command has done so. */
   get(options: InternalClientOptions): Client {
-    // Ctrl-C at the prompt closes the clients to end a command. That command must not get a new
-    // one.
+    // At the interactive prompt of `batch`, Ctrl-C ends a command by closing its clients. The
+    // interrupted command must not get a new client and go on.
     promptInterruption()?.throwIfAborted();
     // Leave the environment and the logger out of the cache key: all commands of a batch have the
     // same environment, and every logger writes to whichever command is currently running.

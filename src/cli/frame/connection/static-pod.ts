@@ -33,11 +33,15 @@ const RANCHER_CONFIGS = ['server/db/etcd/config', 'db/etcd/config', 'etcd/config
  */
 const RANCHER_KEYS = '../../cred/encryption-config.json';
 /**
- * The files to look for in a directory, in order of preference. The API server's manifest is among
- * them because a node whose etcd runs elsewhere has no manifest of etcd.
+ * The files to look for in a directory, in order of preference. A node whose etcd runs on other
+ * machines has no manifest of etcd, but its API server's manifest also names etcd's endpoints and
+ * certificates.
  */
 const MANIFESTS = ['etcd.yaml', 'etcd-pod.yaml', ...API_SERVERS, ...RANCHER_CONFIGS];
-/** The client certificate that kubeadm puts beside etcd's own. */
+/**
+ * The name, without `.crt` or `.key`, of the client certificate that kubeadm puts beside etcd's
+ * server certificate.
+ */
 const KUBEADM_CLIENT = 'healthcheck-client';
 
 /**
@@ -90,8 +94,8 @@ async function encryptionFileAt(path: string): Promise<string | undefined> {
   const beside = (name: string): string => join(dirname(first), name);
   if (basename(first) === 'config' && isFile(beside(RANCHER_KEYS))) return beside(RANCHER_KEYS);
   const own = basename(first).startsWith('etcd') ? [] : [first];
-  // Only regular files are read. If `--static-pod` names a pipe, it was emptied when the endpoints
-  // were looked up.
+  // Only regular files are read. `--static-pod` may name a pipe, which can be read only once, and
+  // `applyStaticPod` has already read it to find the endpoints.
   for (const manifest of [...own, ...API_SERVERS.map(beside)].filter(isFile)) {
     for (const { file } of await settingsOf(await read(manifest), read)) {
       const found = file('encryption-provider-config');

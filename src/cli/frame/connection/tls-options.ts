@@ -23,8 +23,8 @@ type TlsFlags = Pick<
 >;
 
 /**
- * Returns the TLS options that the flags ask for, or undefined if the flags do not ask for TLS. The
- * client still uses plaintext if the scheme of the first endpoint says so.
+ * Returns the TLS options that the flags ask for, or undefined if the flags do not ask for TLS.
+ * Even with these options, the client uses no TLS if the first endpoint begins with `http://`.
  * @param discoveryName with `--insecure-discovery=false`, the domain that the server's certificate
  *   must name
  * @throws CommandFailure

@@ -25,7 +25,10 @@ interface FailedLine {
   readonly width: number;
 }
 
-/** How many other commands are named for a flag that the typed command lacks. */
+/**
+ * If the typed command lacks a flag, the advice names the commands that have it, unless there are
+ * more than this many.
+ */
 const MAX_OWNERS = 6;
 
 /**

@@ -87,7 +87,8 @@ export async function correctionsOf(
     .filter(({ command }, at) => best.findIndex((other) => other.command === command) === at)
     .slice(0, MAX_CORRECTIONS)
     .map((chosen) => {
-      // If the command's own name leads to the same line, the phrase has not rewritten anything.
+      // If the command's real name matches too and gives the same suggested line, then the phrase
+      // has changed nothing, and the correction does not count as rewritten.
       const isPlain = candidates.some(
         ({ isOwnName, line }) => isOwnName && haveSameWords(line, chosen.line),
       );
@@ -105,15 +106,16 @@ function allFlags(command: ManifestCommand, ofServer: Flags): Flags {
 }
 
 /**
- * Returns all names of a command. The biases settle close contests: the command's own name beats a
- * declared phrase, and both beat the names that are merely derived from the command's words.
+ * Returns all names of a command. Each name gets a small bias, which is added to its points and
+ * decides between nearly equal matches: the command's real name beats a phrase of its `knownAs`,
+ * and both beat the derived names, such as `list member` for `member list`.
  */
 function namesOf(command: ManifestCommand): Name[] {
   const words = command.id.split(':');
   const name = (text: string, bias: number, isOwnName = false): Name => {
     const phrase = parsePhrase(text);
-    // A phrase that says what the arguments mean is more specific than one that only passes them
-    // on, so it wins a tie.
+    // A phrase that names its arguments, such as `rename KEY NEW_KEY`, is more specific than one
+    // that accepts any, such as `rename`, so it wins a tie.
     return { command, phrase, isOwnName, bias: bias + (phrase.meant === undefined ? 0 : 0.5) };
   };
   const declared = (command.knownAs ?? []).map((text) => name(text, 0));
@@ -159,7 +161,8 @@ function candidateOf(
   }
 
   // If a flag or an argument has no counterpart, point to the help instead of offering a line
-  // without it. Leaving it out could turn a cautious line into a harmful one.
+  // without it. Leaving out a flag such as `--dry-run` could turn a cautious line into a harmful
+  // one.
   const allowed = phrase.meant === undefined ? maxArguments(command) : 0;
   const hasSurplusArguments = match.rest.length > allowed && !(isOwnName && commandWords > 0);
   if (unknownFlags.length > 0 || hasSurplusArguments) {

@@ -52,7 +52,10 @@ interface MatchRules {
   readonly vocabulary: ReadonlySet<string>;
 }
 
-/** A quick test that rules out most phrases: one word of the line must be the phrase's first. */
+/**
+ * A quick test that rules out most phrases: some word of the line must match the phrase's first
+ * word.
+ */
 export function mayMatch({ words }: Phrase, argv: readonly string[], rules: MatchRules): boolean {
   const [first] = words;
   return (
@@ -106,7 +109,8 @@ function matchFlags(match: GrowingMatch, phrase: Phrase, line: TypedLine): boole
 
 /**
  * Records a typed word as the value of a placeholder. Returns false if the word has another form
- * than the placeholder demands, or if it is missing although the phrase is recognized by it.
+ * than the placeholder demands, or if the word is missing although the placeholder is required and
+ * demands a special form, such as a number.
  * @param word undefined if the user has typed none
  */
 function bindPlaceholder(

@@ -21,8 +21,10 @@ export function helpLine(command: ManifestCommand): string {
 }
 
 /**
- * Returns the corrected line, quoted for a shell. A required argument that the user has not given
- * appears as a placeholder in capitals: `etcdkit put greeting VALUE`.
+ * Returns the corrected line, quoted for a shell. `phrase` is the name of the command that has
+ * matched the typed line, such as `rmdir FOLDER => FOLDER --prefix` (see `phrase.ts`). A required
+ * argument that the user has not given appears as a placeholder in capitals: `etcdkit put greeting
+ * VALUE`.
  */
 export function meantLine(
   command: ManifestCommand,
@@ -111,7 +113,8 @@ function flagText({ name, spelling, value }: MeantFlag): string {
   if (value === undefined) return spelling;
   if (SECRET_FLAGS.test(name)) return `${spelling} ${name.toUpperCase().replace(/.*-/, '')}`;
   const shown = shellWord(LOGIN_FLAGS.test(name) ? withoutPassword(value) : value);
-  // A switch takes a value only after `=`.
+  // Write `--flag=value` where a separate word might be misread: after a switch, which takes `true`
+  // or `false` only in that form; after `--prefix`, whose value is optional; and for the value `-`.
   const needsEquals = /^(-|(true|false|[01tf])$)/i.test(value) || name === 'prefix';
   return `${spelling}${needsEquals && spelling.startsWith('--') ? '=' : ' '}${shown}`;
 }

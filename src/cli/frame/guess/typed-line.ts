@@ -17,7 +17,10 @@ export interface MeantFlag {
   readonly value: string | undefined;
 }
 
-/** A mistyped command line, as one command and one of its phrases would understand it. */
+/**
+ * A mistyped command line, as one command would understand it under one of its names. Such a name
+ * is called a phrase, and may include flags, as in `apply -f=FILE` (see `phrase.ts`).
+ */
 export interface TypedLine {
   readonly words: string[];
   readonly flags: MeantFlag[];
@@ -89,7 +92,8 @@ class TypedLineReader {
       const hasValue = reading.takesValue && attached === undefined;
       reading.record(hasValue ? rest.shift() : attached);
     } else if (/^-\d+$/.test(word) && this.#flags.limit !== undefined) {
-      // `-5`, as in `git log -5`.
+      // Read `-5`, as in `git log -5`, as `--max-count 5`, which is then translated into `--limit
+      // 5`.
       rest.unshift('--max-count', word.slice(1));
     } else if (isShortGroup) this.#readShortGroup(word, rest);
     else this.#line.unknownFlags.push(spelling);
@@ -151,7 +155,8 @@ class TypedLineReader {
     const distanceTo = (name: string): number =>
       typingErrors(typed, name) ??
       (typed.length >= MIN_ABBREVIATION && name.startsWith(typed) ? name.length : Infinity);
-    // The command's own flags are declared after the global ones, and win among equals.
+    // If two flags are equally close to the typed name, prefer the command's own flag to a global
+    // one. The own flags are declared last, so the list is reversed before it is sorted.
     const names = Object.keys(this.#flags).filter((name) => distanceTo(name) < Infinity);
     const [name] = names.reverse().sort((left, right) => distanceTo(left) - distanceTo(right));
     return name === undefined ? undefined : this.#reading(name, `--${name}`);
@@ -169,7 +174,8 @@ class TypedLineReader {
 }
 
 function correctedValue(flag: Flag, value: string | undefined): string | undefined {
-  // kubectl's --dry-run=client
+  // kubectl writes `--dry-run=client` or `--dry-run=server`. Our flag is a switch, so drop the
+  // value.
   if (flag.kind === 'bool' && (value === 'client' || value === 'server')) return undefined;
   if (flag.kind === 'duration' && /^[1-9]\d*$/.test(value ?? '')) return `${value}s`;
   return value;

@@ -18,8 +18,8 @@ export function endBySignals(target: SignalledProcess): void {
   if (target.pid !== 1) return;
   for (const signal of ENDING_SIGNALS) {
     target.on(signal, () => {
-      // Exit only if this is the signal's sole listener, apart from one that removes temporary
-      // files.
+      // Exit only if the command has no listener of its own for this signal. The listener that
+      // merely removes temporary files (`cleaningListeners`) does not count as one.
       if (target.listenerCount(signal) - cleaningListeners() === 1) target.exit(EXIT_BY_SIGNAL);
     });
   }

@@ -51,7 +51,8 @@ export async function runCommandLine(
   batch?: BatchContext,
 ): Promise<number> {
   const { program } = dispatcher;
-  // Require a second argument: a lone `__complete` can be a directory name for etcd-dump-logs.
+  // Shells ask for tab completions with the hidden commands `__complete...`. Require a second
+  // argument, because a lone `__complete` can be the name of a directory for etcd-dump-logs.
   if (argv[0]?.startsWith('__complete') && argv.length > 1) {
     const { answerCompletion } = await import('../completion/answer.js');
     return answerCompletion(program, argv, dispatcher.commands, terminal);
@@ -125,9 +126,10 @@ async function runFound(
   if (program !== 'etcdkit' || (terminal !== processTerminal && !terminal.keyboard)) {
     return dispatcher.run(id, argv, invocation);
   }
-  // Nor is it for commands that run until they are interrupted, such as `watch`, whose silence is
-  // normal. Full-screen commands and plugins write to the screen directly, so the notice could not
-  // be erased before their output.
+  // The notice is also left out for the commands that `batch` refuses (`unsuitability`). Most of
+  // them run until they are interrupted, such as `watch`, so their silence is normal. And it is
+  // left out for full-screen commands and plugins, which write to the screen directly, so the
+  // notice could not be erased before their output.
   const isWanted = () =>
     unsuitability(id, argv) === undefined &&
     !OWNING_THE_SCREEN.includes(id) &&

@@ -36,7 +36,10 @@ export async function runWithOclif(
   exitAfterFlush(await runCommandLine(dispatcher, argv, processTerminal));
 }
 
-/** oclif ignores most errors of hooks. Here they end the command, so a hook can forbid it. */
+/**
+ * oclif ignores most errors of hooks. With this subclass, such an error ends the command, so that a
+ * plugin's hook can forbid a command by throwing.
+ */
 class StrictConfig extends Config {
   override async runHook<Event extends keyof Hooks>(
     event: Event,
@@ -52,7 +55,8 @@ class StrictConfig extends Config {
 }
 
 async function loadConfig(pluginNames: string): Promise<Config> {
-  // Otherwise NODE_ENV decides whether oclif looks for TypeScript sources.
+  // Always load the built JavaScript. Without this setting, oclif would look for TypeScript sources
+  // for some values of NODE_ENV.
   settings.enableAutoTranspile = false;
   const root = join(fileURLToPath(import.meta.url), '../../..');
   const pjson = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -69,7 +73,8 @@ async function loadConfig(pluginNames: string): Promise<Config> {
 /**
  * oclif sorts the commands of a plugin with `localeCompare`, whose first call loads the tables of
  * all locales. That takes a tenth of the start of a command. The build writes our own manifest in
- * that order already, so the comparison is turned off while oclif reads it. Nothing else runs then.
+ * that order already, so the comparison is turned off while oclif reads it. No other code of the
+ * program runs during that time, so none sees the replaced method.
  */
 async function withoutSorting(loadManifest: () => Promise<void>): Promise<void> {
   const { localeCompare } = String.prototype;
@@ -116,10 +121,12 @@ class OclifDispatcher implements Dispatcher {
   async run(id: string, words: readonly string[], invocation: Invocation): Promise<void> {
     const argv = [...words];
     const command = this.#config.findCommand(id, { must: true });
-    // A plain oclif command expects the program to handle the help flags.
+    // A plugin's command that extends oclif's `Command` instead of our `BaseCommand` has no
+    // `programs`. It does not handle `--help` itself, so that is done here.
     if (command.programs === undefined && asksForHelp(argv)) throw new HelpRequested();
-    // oclif passes only the configuration to a command. The commands of a batch run at the same
-    // time, so each gets its own view of the configuration.
+    // oclif passes only its configuration to a command, so the invocation is attached to that. The
+    // commands of a batch may run at the same time, so each gets an object of its own that inherits
+    // from the shared configuration.
     const config: Config = Object.assign(Object.create(this.#config), { invocation });
     let error: Error | undefined;
     try {

@@ -10,7 +10,8 @@ import { reportFailure } from './failure-report.js';
 /**
  * Reports why a command line did not run to its end, if the program was started as `etcdkit`. It
  * prints the help page if that was asked for, and otherwise the error and the line that was
- * probably meant. Under the names of etcd's programs, `main.ts` reports as those do.
+ * probably meant. Under the names of etcd's programs, `main.ts` prints the errors and help pages in
+ * their original form instead.
  * @returns the exit code
  */
 export async function reportOwn(

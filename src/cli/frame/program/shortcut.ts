@@ -21,7 +21,8 @@ type CommandClass = new (
  * Runs a command that has `hasShortcut` without oclif, then ends the process.
  * @param classes the classes of these commands, by id
  * @param ids the ids of all commands of the program
- * @returns false, at once, if the command line names another command
+ * @returns false, without running anything, if the command line names a command that is not in
+ *   `classes`. The caller then loads oclif.
  */
 export async function runShortcut(
   classes: Readonly<Record<string, CommandClass>>,

@@ -1,6 +1,12 @@
 /**
  * The first code that runs in the process, called by the files in `bin/`. It guesses the command,
- * and loads the program in the fastest way that can run it. src/cli/DESIGN.md explains the ways.
+ * and loads the program in the fastest way that can run it. There are three ways:
+ * - A frequent command such as `get` runs from a small bundle without oclif (`shortcut.ts`).
+ * - Any other command runs through oclif. Like the first way, this one uses `CodeLoader`, which
+ *   keeps V8's compiled code in a file between runs: the compile cache.
+ * - With plugins or source maps, oclif is loaded by Node's own loader, without that cache.
+ *
+ * src/cli/DESIGN.md has the details.
  */
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
@@ -15,7 +21,11 @@ import { wantsDebug } from './debug-flag.js';
 import { endBySignals } from './first-process.js';
 import type * as oclifProgram from './oclif-program.js';
 
-/** The build takes these from oclif's manifest, which is too large to read before the shortcut. */
+/**
+ * The ids of each program's commands, and of the commands that can run without oclif. The build
+ * fills in both constants from oclif's manifest, because reading that large file would slow the
+ * start.
+ */
 declare const COMMAND_IDS: Readonly<Record<ProgramName, readonly string[]>>;
 declare const SHORTCUT_IDS: readonly string[];
 
@@ -38,8 +48,9 @@ const SELDOM_USED = [
 /** The files in which the build puts code that several commands import. */
 const SHARED_CHUNK = /-chunk-\w+\.cjs$/;
 /**
- * A command that runs for longer than this loads all that it has imported, because an update of the
- * package may remove those files.
+ * A shared chunk is loaded only when it is first used, to save time at the start. After this time,
+ * the remaining chunks are loaded anyway, because an update of the package may remove their files
+ * while a long command is still running.
  */
 const DEFERRAL_MILLIS = 10_000;
 
@@ -57,13 +68,11 @@ interface Shortcut {
  */
 let isServer = false;
 
-/**
- * Runs the program under one of its names, then ends the process. DESIGN.md explains the three
- * ways of loading it.
- */
+/** Runs the program under one of its names, then ends the process. */
 export async function start(program: ProgramName): Promise<void> {
-  // Exit with 13, as an ES module would, if the event loop becomes empty before the command has
-  // ended. Otherwise the exit code of the command replaces this one.
+  // If the command waits for a promise that nothing will ever settle, the event loop becomes empty
+  // and Node.js exits. That must not look like a success, so preset 13, Node's code for an
+  // unsettled top-level await. A command that ends normally replaces this code.
   process.exitCode = 13;
   endBySignals(process);
   honourNohup();
@@ -113,7 +122,8 @@ export function loadServer(): typeof serverProgram {
   honourNohup();
   const entry = join(__dirname, 'server.cjs');
   if (process.sourceMapsEnabled) return require(entry);
-  // Damaged code would keep a member from starting, or make it store wrong data.
+  // Protect the server's compile cache with a checksum. Damaged code from that file could keep a
+  // member from starting, or make it store wrong data.
   const { createHash }: typeof import('node:crypto') = createRequire(entry)('node:crypto');
   const checksum = (bytes: Buffer): Buffer => createHash('sha256').update(bytes).digest();
   const loader = new CodeLoader(entry, dirname(__dirname), [], [], checksum);
@@ -123,8 +133,9 @@ export function loadServer(): typeof serverProgram {
 }
 
 /**
- * Guesses the id of the command, to choose what to load. This file is not in the compile
- * cache, so the exact rules would take too long to compile here. A wrong guess only costs time.
+ * Guesses the id of the command, to choose what to load. This file is not in the compile cache, and
+ * is compiled anew at each start, so including the exact search of `args/command-tree.ts` would
+ * slow every command. A wrong guess only costs time.
  */
 function likelyCommand(ids: readonly string[], argv: readonly string[]): string {
   const all = `\n${ids.join('\n')}\n`;

@@ -81,8 +81,9 @@ function listen(signals: Signals, handle: NodeJS.SignalsListener): (some?: Signa
 }
 
 /**
- * Calls `abort` for the first signal. A second one ends the process at once, except for
- * SIGHUP, which both the shell and the system send when a terminal is closed.
+ * Calls `abort` for the first signal. A second SIGINT or SIGTERM ends the process at once. A second
+ * SIGHUP does not, because closing a terminal sends that signal twice: once from the shell and once
+ * from the system.
  */
 function onFirstSignal(signals: Signals, abort: NodeJS.SignalsListener): () => void {
   const stopListening = listen(signals, (name) => {

@@ -4,7 +4,7 @@ import { CommandFailure, ExitCode } from '../../exit.js';
 const NEWLINE = 0x0a;
 /** Maximum length of a line. This is far above etcd's default request size limit. */
 const MAX_LINE_BYTES = 256 * 1024 * 1024;
-/** The largest message of gRPC. */
+/** Maximum number of bytes that `readRest` accepts. No gRPC message can be larger. */
 const MAX_REST_BYTES = 2 ** 31 - 1;
 
 /**

@@ -34,7 +34,10 @@ export interface RunOptions {
    * `inherit` if the program reads the stdin of this process; by default the program has no stdin.
    */
   readonly stdin?: 'ignore' | 'inherit' | undefined;
-  /** Whether to pass on SIGTERM, SIGHUP and SIGQUIT. Default: false. */
+  /**
+   * Whether SIGTERM, SIGHUP and SIGQUIT to this process are passed on to the program. Default:
+   * false.
+   */
   readonly passesTermination?: boolean | undefined;
   /**
    * Lets the caller stop the program. When `signal` is aborted, the program and all its descendants
@@ -57,8 +60,8 @@ export async function runProgram(
 ): Promise<ProgramFailure | undefined> {
   if (isKnownMissing(program, environment))
     return startFailure(program, errnoError('ENOENT', 'spawn', program));
-  // Start forwarding before the program starts. A signal may arrive as soon as the program runs,
-  // which can be before `execa` has returned.
+  // Start passing signals on to the program before it is started. A signal may arrive as soon as
+  // the program runs, which can be before `execa` has returned.
   const stopForwarding = passesTermination
     ? forwardEndingSignals({ kill: (signal) => child.kill(signal) })
     : undefined;
@@ -70,7 +73,7 @@ export async function runProgram(
     stdout: 'inherit',
     stderr: 'inherit',
     reject: false,
-    // As in Go, the child keeps running if this process is killed.
+    // As with etcdctl, the program keeps running if this process is killed.
     cleanup: false,
     detached: stop !== undefined && HAS_PROCESS_GROUPS,
   });

@@ -92,8 +92,9 @@ function use(name: StreamName): NodeJS.WriteStream {
 
 /**
  * After the user has closed the terminal's window, writes to it fail with EIO. That error would end
- * the process in the middle of a command's clean-up. So it is turned into the signal SIGHUP, and is
- * ignored if the command handles that signal.
+ * the process in the middle of a command's clean-up. So the error is passed to the listeners of
+ * SIGHUP, the signal for a closed terminal. If there is such a listener, it decides what happens,
+ * and the failed write is ignored.
  */
 function outliveHangUp(stream: NodeJS.WriteStream): void {
   const write = stream._write.bind(stream);
@@ -187,7 +188,8 @@ export function exitAfterFlush(exitCode: number): void {
 
 function flush(stream: NodeJS.WriteStream, done: () => void): void {
   stream.write('', (error) => {
-    // The callback gets the error of a failed write before the error event is emitted.
+    // Handle a failed write here: this callback runs before the stream emits its `error` event, and
+    // the process would otherwise exit with the command's own code first.
     if (error) exitForStreamError(error);
     done();
   });

@@ -63,7 +63,8 @@ export function readOnlyCommand(argv: readonly string[]): ReadOnlyCommand {
 
 /**
  * Sorts the words of the command line into the server's flags and {@link READ_ONLY_FLAGS}. The
- * latter are rewritten as `--name=value`, because the server's syntax also allows a single dash.
+ * latter are rewritten as `--name=value`, because users may write a server's flags with a single
+ * dash, which `parseArguments` would not understand.
  * @throws CommandFailure
  */
 function separateFlags(argv: readonly string[]): { flags: string[]; ofSource: string[] } {

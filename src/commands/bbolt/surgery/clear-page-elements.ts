@@ -15,7 +15,11 @@ const FLAGS = {
   ),
 };
 
-/** `bbolt surgery clear-page-elements`. */
+/**
+ * `bbolt surgery clear-page-elements`: writes a copy of a damaged database file in which some
+ * elements of one page are removed. It stands in for the same command of bbolt, etcd's storage
+ * engine.
+ */
 export default class BboltClearPageElements extends SurgeryCommand<typeof FLAGS> {
   static override summary = 'Removes some elements of a branch or leaf page';
   static override usage = 'bbolt surgery clear-page-elements [options] <bbolt-file>';

@@ -6,7 +6,10 @@ import { clearElements } from '../../../tools/files/surgery/edit-pages.js';
 
 const FLAGS = { ...OUTPUT_FLAG, pageId: valueFlag('uint', '0', 'number of the page to empty') };
 
-/** `bbolt surgery clear-page`. */
+/**
+ * `bbolt surgery clear-page`: writes a copy of a damaged database file in which one page of its
+ * tree is empty. It stands in for the same command of bbolt, etcd's storage engine.
+ */
 export default class BboltClearPage extends SurgeryCommand<typeof FLAGS> {
   static override summary = 'Empties a branch or leaf page';
   static override usage = 'bbolt surgery clear-page [options] <bbolt-file>';

@@ -15,7 +15,10 @@ const FLAGS = {
   'to-page': valueFlag('uint', '0', 'number of the page to overwrite'),
 };
 
-/** `bbolt surgery copy-page`. */
+/**
+ * `bbolt surgery copy-page`: writes a copy of a damaged database file in which one page is
+ * overwritten by another. It stands in for the same command of bbolt, etcd's storage engine.
+ */
 export default class BboltCopyPage extends SurgeryCommand<typeof FLAGS> {
   static override summary = 'Overwrites one page with another';
   static override usage = 'bbolt surgery copy-page [options] <bbolt-file>';

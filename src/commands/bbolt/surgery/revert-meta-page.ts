@@ -2,7 +2,11 @@ import { OUTPUT_FLAG, SurgeryCommand } from '../../../cli/files/bbolt/surgery-co
 import type { ParsedArguments } from '../../../cli/frame/args/flag-set.js';
 import { revertMetaPage } from '../../../tools/files/surgery/edit-pages.js';
 
-/** `bbolt surgery revert-meta-page`. */
+/**
+ * `bbolt surgery revert-meta-page`: writes a copy of a database file without its last transaction.
+ * Commits alternate between two meta pages, so the older one still points to the tree as it was
+ * before that transaction. It stands in for the same command of bbolt, etcd's storage engine.
+ */
 export default class BboltRevertMetaPage extends SurgeryCommand<typeof OUTPUT_FLAG> {
   static override summary = 'Undoes the last transaction by going back to the older meta page';
   static override usage = 'bbolt surgery revert-meta-page [options] <bbolt-file>';

@@ -2,7 +2,11 @@ import { OUTPUT_FLAG, SurgeryCommand } from '../../../../cli/files/bbolt/surgery
 import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
 import { abandonFreelist } from '../../../../tools/files/surgery/edit-pages.js';
 
-/** `bbolt surgery freelist abandon`. */
+/**
+ * `bbolt surgery freelist abandon`: writes a copy of a database file without its stored list of
+ * free pages. That helps if the list is wrong, because the next start then finds the free pages by
+ * scanning the file. It stands in for the same command of bbolt, etcd's storage engine.
+ */
 export default class BboltAbandonFreelist extends SurgeryCommand<typeof OUTPUT_FLAG> {
   static override summary =
     'Drops the list of free pages, so that the next start works it out again';

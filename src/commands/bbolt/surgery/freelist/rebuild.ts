@@ -7,7 +7,11 @@ import {
 import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
 import { rebuildFreelist } from '../../../../tools/files/surgery/rebuild-freelist.js';
 
-/** `bbolt surgery freelist rebuild`. */
+/**
+ * `bbolt surgery freelist rebuild`: writes a copy of a database file with a new list of its free
+ * pages, if the file has no such list. It stands in for the same command of bbolt, etcd's storage
+ * engine.
+ */
 export default class BboltRebuildFreelist extends SurgeryCommand<typeof OUTPUT_FLAG> {
   static override summary = 'Finds the free pages and stores a new list of them';
   static override usage = 'bbolt surgery freelist rebuild [options] <bbolt-file>';

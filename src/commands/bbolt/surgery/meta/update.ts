@@ -23,7 +23,11 @@ const FLAGS = {
   'meta-page': valueFlag('uint', '0', 'which meta page to change: 0 or 1'),
 };
 
-/** `bbolt surgery meta update`. */
+/**
+ * `bbolt surgery meta update`: writes a copy of a database file in which a meta page is changed.
+ * The two meta pages at the start of the file say where its tree and its list of free pages are. It
+ * stands in for the same command of bbolt, etcd's storage engine.
+ */
 export default class BboltUpdateMeta extends SurgeryCommand<typeof FLAGS> {
   static override summary = 'Changes what a meta page says about the file';
   static override description =

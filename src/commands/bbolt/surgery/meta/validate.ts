@@ -5,7 +5,11 @@ import { surgeryFailure } from '../../../../cli/files/bbolt/surgery-command.js';
 import type { ParsedArguments } from '../../../../cli/frame/args/flag-set.js';
 import { metaFaults } from '../../../../tools/files/surgery/edit-meta.js';
 
-/** `bbolt surgery meta validate`. */
+/**
+ * `bbolt surgery meta validate`: checks the two meta pages at the start of a database file, which
+ * say where its tree and its list of free pages are. It stands in for the same command of bbolt,
+ * etcd's storage engine.
+ */
 export default class BboltValidateMeta extends BboltCommand {
   static override summary = 'Says for each meta page whether it is intact';
   static override usage = 'bbolt surgery meta validate <bbolt-file>';
