@@ -13,8 +13,8 @@ import { backupFailure } from './backup-failure.js';
 
 /**
  * Returns the client with which the backup follower watches the cluster. If there are several
- * endpoints, the client is connected to just one, which `MemberChoice` picks. The follower calls
- * `chooseMember` to pick again, for example when its member is cut off from the others.
+ * endpoints, the client is connected to just one, which `MemberChoice` picks. The backup follower
+ * calls `chooseMember` to pick again, for example when its member is cut off from the others.
  * @throws CommandFailure, RpcError, ToolError
  */
 export async function followerClient(

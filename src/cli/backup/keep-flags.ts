@@ -16,7 +16,8 @@ export const KEEP_FLAGS = {
 };
 
 /**
- * Returns undefined if all backups are kept.
+ * Parses the flags into the rules that say which backups stay. Returns undefined if neither flag is
+ * given, which keeps all backups.
  * @throws ToolError
  */
 export async function retentionOf(

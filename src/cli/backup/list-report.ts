@@ -29,7 +29,9 @@ export function storeWarnings(store: BackupStore, inventory: Inventory): string[
   ].filter((warning) => warning !== undefined);
 }
 
-/** Returns an object for each backup: its manifest, and what the rest of the store says about it. */
+/**
+ * Returns an object for each backup: its manifest, and what the rest of the store says about it.
+ */
 export function backupsJson({ entries, chains }: Inventory): object[] {
   const byName = chainsByName(chains);
   const changes = historyChanges(chains);
@@ -98,7 +100,7 @@ function lastCheckText(manifest: Manifest, chain: Chain | undefined, now: number
   if (chain?.restorable === undefined) return 'archived';
   const passed: string[] = [];
   if (drilledAt !== undefined) passed.push(`drilled ${ageText(drilledAt, now)} ago`);
-  // A drill includes a check, which is not mentioned separately.
+  // A drill also verifies the backup, and records the same time for both. Show only the drill then.
   if (verifiedAt !== undefined && verifiedAt !== drilledAt) {
     passed.push(`verified ${ageText(verifiedAt, now)} ago`);
   }

@@ -38,6 +38,7 @@ import { selectionToPutBack } from './restore-flags.js';
  * the flags to it, and prints the differences and the result.
  */
 
+/** The character that begins the line of a key in the list of differences. */
 const SIGNS: Readonly<Record<KeyKind, string>> = {
   added: '+',
   changed: '~',
@@ -84,7 +85,8 @@ export async function putBackKeys(options: PutBackOptions): Promise<void> {
         name: selection ? name : 'the backup',
         scope: range,
         onProgress,
-        // Unpacking has compared the file with the hash in its manifest.
+        // A backup with a manifest was compared with the SHA-256 in that manifest when it was
+        // unpacked. Only a snapshot without one still needs its own hash checked.
         checksHash: snapshot.manifest === undefined,
       });
       if (selection !== undefined) {
@@ -129,8 +131,8 @@ async function putBackRange(
 
 /**
  * Writes the keys of a plan, and prints what became of them. If the range has Kubernetes objects,
- * these are written last: the result for the plain keys is printed before them, and the final
- * report is that of the objects.
+ * they are written after the plain keys. The result for the plain keys is then printed in between,
+ * and the final report covers the objects.
  */
 async function writeAndReport(
   plan: KeyPlan,
@@ -170,7 +172,7 @@ async function writeAndReport(
  * Without a flag, that depends on where the backup is from. If the backup's own cluster lacks the
  * lease, the lease has ended, and its keys were meant to go with it. Another cluster has never had
  * the lease, so it is granted there.
- * @param clusterId 0 if it is unknown, because a proxy has left it out
+ * @param clusterId the id of the running cluster; 0 if a proxy has left it out of its response
  */
 function lostLeaseHandling(
   { snapshot: { manifest }, flags, given }: PutBackOptions,

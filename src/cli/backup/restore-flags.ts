@@ -88,9 +88,10 @@ export type BackupRestoreFlags = FlagValues<typeof BACKUP_RESTORE_FLAGS>;
 type Input = ParsedArguments<typeof BACKUP_RESTORE_FLAGS>;
 
 /**
- * Brings the two spellings of the command into one form. The result has the location of the backups
- * as its only argument, the key as the value of `--prefix`, and the value of `--to` in `--into`
- * (for a cluster) or in `--data-dir`.
+ * The command can be spelled in several ways: the backups are named by an argument or by `--from`,
+ * and the target by `--to`, `--into` or `--data-dir`. This brings all spellings into one form. The
+ * result has the location of the backups as its only argument, the key as the value of `--prefix`,
+ * and the value of `--to` in `--into` (for a cluster) or in `--data-dir`.
  * @throws CommandFailure
  */
 export function resolvedInput(input: Input): Input {

@@ -45,7 +45,7 @@ export function spansText(
     const before = spans[at - 1];
     const gap = before === undefined ? '' : gapText(before, span);
     if (!hasKeys) return [[...cells(span), gap]];
-    // A span gets a line for each key that it needs.
+    // If parts of a span need different decryption keys, each part gets a line of its own.
     return keySpans(span, nowMillis).map((part, n) => [
       ...cells(part),
       n === 0 ? gap : '',

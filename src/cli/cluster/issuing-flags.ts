@@ -3,7 +3,7 @@ import type { AuthorityFiles, IssuingOptions } from '../../tools/cluster/certifi
 import { badArguments } from '../exit.js';
 import type { ParsedArguments } from '../frame/args/flag-set.js';
 
-/** The longest term of a certificate: a hundred years. */
+/** The longest period of validity of a certificate: a hundred years. */
 const MAX_DAYS = 36_500;
 
 /** The flags of the commands that issue certificates. */
@@ -22,8 +22,9 @@ export const ISSUING_FLAGS = {
 /** @throws CommandFailure */
 export function issuingOptions(input: ParsedArguments<typeof ISSUING_FLAGS>): IssuingOptions {
   const { flags, given } = input;
-  // Every command accepts these flags for its TLS connections. This one makes no connection, so the
-  // user has probably meant them to name the authority, and ignoring them would be a surprise.
+  // Every command accepts `--cacert`, `--cert` and `--key` for its TLS connections. A command that
+  // issues certificates makes no connection, so the user has probably meant these flags to name the
+  // certificate authority. Ignoring them would be a surprise.
   const mistaken = ['cacert', 'cert', 'key'].find((name) => given.has(name));
   if (mistaken !== undefined) {
     throw badArguments(`--${mistaken} is for connections, and this command makes none`, {

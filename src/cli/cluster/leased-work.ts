@@ -20,7 +20,10 @@ export class LeasedWork {
   readonly #lease: Lease;
   readonly #limitMillis: number;
 
-  /** @param limitMillis how long to wait for an answer after a signal, and for the last request */
+  /**
+   * @param limitMillis how long {@link wait} goes on after a signal such as Ctrl-C, and how long
+   *   {@link finish} waits
+   */
   constructor(client: Client, lease: Lease, limitMillis: number) {
     this.#client = client;
     this.#lease = lease;
@@ -56,7 +59,7 @@ export class LeasedWork {
   }
 
   /**
-   * Waits for the last request of the command.
+   * Waits for the request with which the command gives up its key before it ends.
    * @throws CallError if there is no answer in time
    */
   finish<Result>(request: Promise<Result>): Promise<Result> {

@@ -20,8 +20,9 @@ export const TRACKING_FLAGS = {
 export type TrackingFlags = FlagValues<typeof TRACKING_FLAGS>;
 
 /**
- * Whether one of etcdkit's own flags is set. They select the mirror that tracks its position in the
- * source (`tracked-mirror.ts`). Without them, the command behaves like that of etcdctl.
+ * Whether one of etcdkit's own flags is set. Any of them selects the implementation that keeps
+ * track of the revision up to which it has copied the source (`tracked-mirror.ts`). Without them,
+ * the command behaves like that of etcdctl.
  */
 export function isTracked(flags: TrackingFlags): boolean {
   const { checkpoint, once, verify } = flags;

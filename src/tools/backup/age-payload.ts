@@ -3,8 +3,9 @@ import { TAG_BYTES } from './file-key.js';
 
 /*
  * Decrypts the payload of an age file, which is all that follows the header
- * (https://age-encryption.org/v1). The library age-encryption checks the header and finds the file's
- * key. It could decrypt the payload too, but does so in JavaScript, several times slower than Node.js.
+ * (https://age-encryption.org/v1). The library age-encryption checks the header and finds the
+ * file's key. It could decrypt the payload too, but does so in JavaScript, several times slower
+ * than Node.js.
  */
 
 /** The payload begins with a random nonce, from which the key of its chunks is derived. */
@@ -31,7 +32,8 @@ export async function* decryptedPayload(
       key = new Uint8Array(hkdfSync('sha256', fileKey, nonce, 'payload', 32));
       unread = unread.subarray(NONCE_BYTES);
     }
-    // The last chunk is sealed differently, so a full chunk waits until a byte follows it.
+    // The last chunk of a file has a different nonce (see `openChunk`). So a full chunk is
+    // decrypted only once a further byte has shown that it is not the last.
     while (unread.length > SEALED_CHUNK_BYTES) {
       yield openChunk(key, unread.subarray(0, SEALED_CHUNK_BYTES), position++, false);
       unread = unread.subarray(SEALED_CHUNK_BYTES);

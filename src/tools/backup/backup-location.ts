@@ -55,7 +55,8 @@ export async function backupTargets(
     return [await fileTarget(object, index)];
   const store = await openStore(location);
   const inventory = await readInventory(store, { index }).catch(async (error: unknown) => {
-    // Credentials may allow reading one object, but no listing.
+    // The listing has failed. The location may still name a single object, and the credentials may
+    // allow reading that object but not listing the bucket.
     const mayBeObject = object !== undefined && error instanceof StoreError;
     if (mayBeObject && (await isReadable(object).catch(() => false))) return undefined;
     throw error;

@@ -14,7 +14,10 @@ const METRIC_PREFIX = 'etcdkit_backup_';
 /** Number of recent backups that are searched for the last drill. */
 const MAX_MANIFESTS = 100;
 
-/** Creates gauges without labels. A gauge has no value until `with()` is used. */
+/**
+ * Creates gauges, which here have no labels. `with()` returns the gauge to set. Until it is first
+ * called, the gauge has no value and is not exported.
+ */
 export interface GaugeRegistry {
   labelledGauge(name: string, help: string): { with(): Gauge };
 }
@@ -56,7 +59,9 @@ export class OutcomeGauges {
     const gauges = this.#gauges;
     gauges.last_timestamp_seconds.with().set(endedAt / 1000);
     gauges.last_succeeded.with().set(isSuccess ? 1 : 0);
-    // This gauge is 0 before the first success, so that alerts on its age fire.
+    // Calling `with()` after a failure too makes this gauge appear, with the value 0 until the
+    // first success. An alert on the age of the last success then fires, which it would not for a
+    // missing gauge.
     const lastSuccess = gauges.last_success_timestamp_seconds.with();
     if (isSuccess) lastSuccess.set(endedAt / 1000);
     if (durationMillis !== undefined) {

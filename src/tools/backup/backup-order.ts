@@ -62,9 +62,9 @@ export function inOrderOfMaking<T extends Named>(backups: readonly T[], nowMilli
 }
 
 /**
- * Stands in for `made_after` in a manifest of an earlier release, which lacks the field. Returns
- * the backups of the same cluster that are dated in the future but have a lower revision than
- * `manifest`, and so must have been made before it.
+ * Stands in for `made_after` in a manifest of an earlier etcdkit release, which lacks the field.
+ * Returns the backups of the same cluster that are dated in the future but have a lower revision
+ * than `manifest`, and so must have been made before it.
  */
 function overtaken(manifest: Manifest, future: readonly Manifest[]): string[] {
   if (future.includes(manifest)) return [];

@@ -78,7 +78,7 @@ export interface CatalogOptions {
 
 /**
  * Returns all backups in the order in which they were made, including those whose manifest is
- * damaged, missing or refused.
+ * damaged or missing, or is not handed out by the store.
  * @throws StoreError, also if the store denies access to every one of the manifests
  */
 export async function readCatalog(

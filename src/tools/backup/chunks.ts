@@ -39,8 +39,8 @@ export async function peek(
 }
 
 /**
- * Yields the results of `work` in the order of the items. Up to `limit` items are fetched and worked
- * on ahead, also while the consumer is busy. `work` is called in the order of the items.
+ * Yields the results of `work` in the order of the items. Up to `limit` items are fetched and
+ * worked on ahead, also while the consumer is busy. `work` is called in the order of the items.
  */
 export async function* inParallel<Item, Result>(
   items: AsyncGenerator<Item>,
@@ -51,7 +51,8 @@ export async function* inParallel<Item, Result>(
     const working = items
       .next()
       .then(async (next) => (next.done === true ? undefined : { result: await work(next.value) }));
-    // A failure is thrown when its turn comes, if the iteration gets that far.
+    // Prevents an unhandled rejection. The loop below still throws the error when it reaches this
+    // item.
     working.catch(() => {});
     return working;
   };

@@ -22,7 +22,9 @@ const CLAIM_FILE = /^\.(.+)\.claim$/;
 /** Number of names that {@link claimName} tries. Names are timestamps, a millisecond apart. */
 const MAX_NAMES = 1000;
 
-/** Age at which an unfinished file or a claim counts as left behind by a process that was killed. */
+/**
+ * Age at which an unfinished file or a claim counts as left behind by a process that was killed.
+ */
 export const ABANDONED_MILLIS = 24 * 60 * 60 * 1000;
 
 /** A file of a store, hidden or not. */

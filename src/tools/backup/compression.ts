@@ -7,6 +7,11 @@ import { parallelTasks } from '../../base/platform/process/thread-pool.js';
 import { inParallel } from './chunks.js';
 import type { Compression } from './compression-kind.js';
 
+/*
+ * Compresses snapshots and segments with gzip or zstd, and decompresses gzip. `unpacking/zstd.ts`
+ * decompresses zstd.
+ */
+
 /** Number of bytes that are compressed at once. */
 export const BLOCK_BYTES = 1024 * 1024;
 /** Number of bytes that zlib returns at once when it decompresses. */
@@ -19,7 +24,10 @@ type Compress = (block: Uint8Array) => Promise<Uint8Array>;
 
 const compress = promisify<Uint8Array, ZlibOptions, Buffer>(gzip);
 
-/** Incompressible data grows a little. With room for that, zlib finishes in one call. */
+/**
+ * Compresses one block. The output buffer is a little larger than the block, because incompressible
+ * data grows. zlib can then always finish in one call.
+ */
 const gzipBlock: Compress = (block) =>
   compress(block, { level: GZIP_LEVEL, chunkSize: block.length + 4096 });
 
@@ -29,8 +37,8 @@ async function compressor(compression: Compression): Promise<Compress> {
 }
 
 /**
- * Compresses blocks of the data on several threads. Each block becomes a gzip member or a zstd frame.
- * A file may have several of these, so `gunzip` and `zstd` read the result like any other.
+ * Compresses blocks of the data on several threads. Each block becomes a gzip member or a zstd
+ * frame. A file may have several of these, so `gunzip` and `zstd` read the result like any other.
  * @param chunks each is copied before the next is requested, so they may share their memory
  */
 export async function* compressed(
@@ -38,7 +46,8 @@ export async function* compressed(
   compression: Compression,
 ): AsyncGenerator<Uint8Array> {
   const compressBlock = await compressor(compression);
-  // New memory for each block would make V8 collect the whole heap again and again.
+  // The buffers of finished blocks are reused. Allocating a new one for each block would make V8
+  // run a full garbage collection again and again.
   const unused: Buffer[] = [];
   const memory = (): Buffer => unused.pop() ?? Buffer.allocUnsafeSlow(BLOCK_BYTES);
   yield* inParallel(blocksOf(chunks, memory), parallelTasks(), async (block) => {

@@ -63,11 +63,12 @@ export class ContentHash {
 
 /**
  * Returns a fingerprint that is equal for two backups if they can share one file, that is, if they
- * have the same content and are encrypted for the same readers. Returns undefined if the backup is
- * encrypted and there is no `secret`.
+ * have the same content and are encrypted for the same public keys or passphrase. Returns undefined
+ * if the backup is encrypted and there is no `secret`.
  *
  * Anybody can read the fingerprint in the manifest. For an encrypted backup it therefore depends on
- * a secret. Otherwise an attacker could use it to confirm a guess of the data.
+ * a secret of this machine (`machine-secret.ts`). Otherwise an attacker could use it to confirm a
+ * guess of the data.
  */
 export function fingerprintOf(
   content: string,

@@ -24,11 +24,12 @@ import {
 } from './store.js';
 
 /**
- * Matches the names of files that are being written. These are hidden and have a random part.
- * `SnapshotFile` adds a second `.part`.
+ * Matches the names of files that are being written. These are hidden and have a random part. The
+ * temporary file of a snapshot ends with `.part.part`, because its writer adds a `.part` of its
+ * own.
  */
 const UNPUBLISHED = /^\..+\.[0-9a-f]{16}\.part(?:\.part)?$/;
-/** How often a directory is read while files vanish from it. */
+/** The most times that one listing reads the directory; see {@link DirectoryStore.entries}. */
 const MAX_LISTINGS = 4;
 /** The first read of a file is small, because most files of a store are small. */
 const FIRST_READ_BYTES = 32 * 1024;

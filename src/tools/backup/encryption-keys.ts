@@ -36,8 +36,9 @@ export interface DecryptionKeys {
   readonly identities: readonly string[];
   readonly passphrase: string | undefined;
   /**
-   * The passphrase file read as plain UTF-8, if that differs from its text, as with a byte order
-   * mark. Backups of release 0.1.0 are encrypted with this form.
+   * The bytes of the passphrase file taken as plain UTF-8, so that a byte order mark, for example,
+   * is part of the passphrase. This field is set only if it differs from `passphrase`. etcdkit
+   * 0.1.0 read the file in this way, so its backups need this form.
    */
   readonly rawPassphrase?: string | undefined;
 }
@@ -96,7 +97,7 @@ export function isSshRecipient(text: string): boolean {
 
 /**
  * Returns a recipient in the form that the age library takes.
- * @internal users do not have the library's types
+ * @internal left out of the published declarations, because users lack the library's types
  */
 export async function ageRecipient(text: string): Promise<string | Recipient> {
   return isSshRecipient(text) ? (await import('./ssh-key.js')).sshRecipient(text) : text;
@@ -104,7 +105,7 @@ export async function ageRecipient(text: string): Promise<string | Recipient> {
 
 /**
  * Returns an identity in the form that the age library takes.
- * @internal users do not have the library's types
+ * @internal left out of the published declarations, because users lack the library's types
  */
 export async function ageIdentity(text: string): Promise<string | Identity> {
   if (SSH_IDENTITY.test(text)) return (await import('./ssh-key.js')).sshIdentity(text);

@@ -14,8 +14,9 @@ import {
 /*
  * Encrypts and decrypts backup files as streams, in the format of `age`
  * (https://age-encryption.org/v1). Such a file begins with a text header, which has the file's own
- * key once for each recipient. The errors tell a wrong key from a damaged file, because users must
- * react very differently to the two.
+ * random key, encrypted once for each *recipient* (public key). The private key of a recipient is
+ * called an *identity*. The errors tell a wrong key from a damaged file, because users must react
+ * very differently to the two.
  */
 
 /** The last line of the header. It has a hash of the lines before it. */
@@ -114,7 +115,9 @@ async function decrypterFor(
   return decrypter;
 }
 
-/** Parsing the identities costs more than decrypting a small file, so it is done once for all files. */
+/**
+ * Parsing the identities costs more than decrypting a small file, so it is done once for all files.
+ */
 function decrypterOfIdentities(identities: readonly string[]): Promise<Decrypter> {
   const create = async (): Promise<Decrypter> => {
     const decrypter = new (await import('age-encryption')).Decrypter();

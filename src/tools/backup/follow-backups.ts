@@ -22,7 +22,9 @@ import { StoreError } from './store.js';
 
 /** A warning is not repeated while it is among this many of the latest warnings. */
 const REMEMBERED_WARNINGS = 16;
-/** How long the work may go on after the signal. Kubernetes kills a pod 30 s after SIGTERM. */
+/**
+ * How long the work may go on after the signal to stop. Kubernetes kills a pod 30 s after SIGTERM.
+ */
 const STOP_MILLIS = 25_000;
 
 export interface FollowJob
@@ -57,7 +59,8 @@ export async function followBackups(job: FollowJob): Promise<void> {
     }
   };
   // Old backups are removed in the background, because storing changes must not wait for that. One
-  // pruning runs at a time. `due` is the latest backup for which another one is waiting to start.
+  // pruning runs at a time. While a further pruning waits for its turn, `due` is the manifest of
+  // the latest full backup, which that pruning will use.
   let pruning = Promise.resolve();
   let due: Manifest | undefined;
   const prune = (latest: Manifest): void => {
@@ -151,7 +154,9 @@ export function requireAllRevisions(standby: FollowStatus | undefined): void {
   throw new ToolError('failed', message, { hint });
 }
 
-/** Waits for work, but after the signal only for {@link STOP_MILLIS}. Returns whether it has ended. */
+/**
+ * Waits for work, but after the signal only for {@link STOP_MILLIS}. Returns whether it has ended.
+ */
 async function endsInTime(work: Promise<void>, { clock, signal }: FollowJob): Promise<boolean> {
   const ended = new AbortController();
   const timeUp = async (): Promise<boolean> => {

@@ -16,14 +16,15 @@ import type { BackupStore } from './store.js';
 /** Retention keeps the backups on both sides of this many of the latest changes of history. */
 const KEPT_CHANGES = 5;
 /**
- * An idle cluster has many backups at one revision. This many are searched for one with a lower
- * revision, whose position in the Raft log can be compared.
+ * To notice a restore, a new backup's Raft index is compared with that of an earlier backup with a
+ * lower revision (see `kindOfChange`). An idle cluster has many backups at one revision, so this
+ * many of the latest are searched for such a backup.
  */
 const MAX_IDLE_BACKUPS = 16;
 
 /** Two backups of which the later one does not continue the earlier one. */
 export interface HistoryChange {
-  /** The last sound backup before the change. */
+  /** The last backup before the change that is not known to be damaged. */
   readonly before: Manifest;
   /** The last revision that can be restored from `before` and its stored changes. */
   readonly lastRevision: number;
@@ -48,7 +49,9 @@ export function historiesOf(chains: readonly Chain[]): Chain[][] {
   return compareAll(chains).histories;
 }
 
-/** Goes through the backups in order, and compares each with the history that it should continue. */
+/**
+ * Goes through the backups in order, and compares each with the history that it should continue.
+ */
 function compareAll(chains: readonly Chain[]): { changes: HistoryChange[]; histories: Chain[][] } {
   const changes: HistoryChange[] = [];
   const historyOfCluster = new Map<string, Chain[]>();
@@ -119,8 +122,9 @@ function kindOfChange(
 ): HistoryChange['kind'] | undefined {
   const { manifest: before, segments } = history.at(-1) as Chain;
   if (before.clusterId !== after.clusterId) return 'other-cluster';
-  // A manifest without `made_after` is from an earlier release, which did not compare a new backup
-  // with the stored changes. So compare it here with the last segment written before it began.
+  // A manifest without `made_after` is from an earlier etcdkit release, which did not compare a new
+  // backup with the stored changes. So compare it here with the last segment written before it
+  // began.
   const started = Date.parse(after.startedAt);
   const stored = after.made_after
     ? undefined
@@ -181,10 +185,10 @@ export interface NewestState {
  * the cluster still continues it.
  *
  * Revisions alone are not enough: a small cluster that has lost its data can pass its old revision
- * before the next backup. So the member is asked for its HashKV at the revision of the stored
- * backup. That works only if the cluster was never compacted.
- * @param left a backup whose stored changes the backup follower has found the cluster not to
- *   continue
+ * before the next backup. So the member is asked for its HashKV (etcd's hash of the key history) at
+ * the revision of the stored backup. That works only if the cluster was never compacted.
+ * @param left the name of a backup, if the backup follower has already found that the cluster does
+ *   not continue the changes stored after it
  */
 export async function newestState(
   histories: readonly (readonly Chain[])[],

@@ -17,7 +17,7 @@ import type { BackupStore, StoredFile } from './store.js';
  * restored is summed up as spans (`spans.ts`). `DESIGN.md` has an example.
  */
 
-/** The store is listed at most this often; see {@link readInventory}. */
+/** The store is listed at most this many times; see {@link readInventory}. */
 const MAX_LISTINGS = 4;
 
 /** What a store has, and what can be restored from it. */
@@ -43,7 +43,7 @@ interface InventoryOptions extends Omit<CatalogOptions, 'files'> {
 }
 
 /**
- * Lists a store and reads its manifests. Needs no key.
+ * Lists a store and reads its manifests. Needs no decryption key.
  * @throws StoreError
  */
 export async function readInventory(

@@ -15,9 +15,10 @@ import { type BackupStore, isFileRefusal, readStored } from './store.js';
  * machine that has only a public key cannot try to decrypt them. So a manifest has an id for each
  * key of its backup.
  *
- * The id of a recipient is a hash of that public key. A hash of a passphrase would help an attacker
- * to guess the passphrase, so its id is random. To give one passphrase the same id each time, a new
- * backup takes over the id of an earlier backup that the passphrase opens.
+ * The id of a public key (a *recipient*, in the terms of the format `age`) is a hash of that key. A
+ * hash of a passphrase would help an attacker to guess the passphrase, so its id is random. To give
+ * one passphrase the same id each time, a new backup takes over the id of an earlier backup that
+ * the passphrase opens.
  */
 
 const ID_CHARACTERS = 16;
@@ -58,8 +59,10 @@ export class KeyTrial {
   }
 
   /**
-   * Returns the first item whose backup the keys are not known to fail on. If there is none,
-   * returns the first item, so that the caller's attempt with it reports the wrong key.
+   * Chooses among candidates, such as plans for a restore, each of which has a backup. Returns the
+   * first item whose backup the user's keys open, or that cannot be tried because its file is
+   * damaged or not handed out. If there is none, returns the first item, so that the caller's
+   * attempt with it reports the wrong key.
    * @throws StoreError if the store itself fails
    */
   async preferred<T>(items: readonly T[], of: (item: T) => Manifest): Promise<T | undefined> {
@@ -96,8 +99,9 @@ export class OwnKeys {
   }
 
   /**
-   * Whether a backup is proven to be for exactly these keys. That cannot be proven for recipients
-   * if the manifest has no ids.
+   * Whether a backup is proven to be encrypted for exactly these keys. A passphrase can be tried on
+   * the backup. Public keys can only be compared with the ids in the manifest, so the result is
+   * false if it has none.
    * @throws StoreError
    */
   async match(manifest: Manifest): Promise<boolean> {

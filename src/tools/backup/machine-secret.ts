@@ -25,8 +25,8 @@ export function machineSecretPath(
 /**
  * Returns the random secret that a file holds, and creates the file if it is missing or too short.
  * With the secret, this machine recognizes encrypted backups with the same content; see
- * fingerprintOf. Returns undefined if there is no path or the file cannot be used. In that case,
- * the only consequence is that unchanged data is stored again.
+ * `fingerprintOf` in `content-hash.ts`. Returns undefined if there is no path or the file cannot be
+ * used. In that case, the only consequence is that unchanged data is stored again.
  */
 export async function machineSecret(
   fs: Fs,

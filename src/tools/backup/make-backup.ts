@@ -26,7 +26,10 @@ import { v2Warning } from './v2-keys.js';
  * its manifest, writes the metrics, warns of anything unusual, and applies the retention.
  */
 
-/** A new backup is compared with this many of the latest, each of which costs a request. */
+/**
+ * A new backup is compared with this many of the latest backups, to notice a loss of data or a
+ * restore. The number is limited because reading each manifest may cost a request.
+ */
 const COMPARED_BACKUPS = 32;
 
 /** What a backup tells its user. */
@@ -46,7 +49,9 @@ export interface BackupJob {
    * stored after this backup. The new backup then begins a new history.
    */
   readonly leftBackup?: string | undefined;
-  /** Says where the secret of this machine is kept. */
+  /**
+   * The environment variables, which say where this machine's secret is kept (`machine-secret.ts`).
+   */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Chooses the member to back up. */
   readonly source: () => Promise<SnapshotSource>;
@@ -166,10 +171,10 @@ async function backUpIfDue(
   job: BackupJob,
 ): Promise<{ manifest: Manifest; earlier?: readonly Chain[] }> {
   const { store, keys, environment, due, signal, onProgress, onEvent } = job;
-  // The store is read before the member is chosen. The member is then known to be up to date as of
-  // a later moment, so it must have every revision that the listing shows. If it does not, the
-  // cluster has lost data. In the other order, a backup follower could store newer revisions in
-  // between.
+  // The order matters here: the store is listed first, and then the member is chosen and proves to
+  // be up to date. The member must therefore have every revision that the listing shows, or else
+  // the cluster has lost data. In the other order, a backup follower could store newer revisions in
+  // between, and a healthy cluster would seem to have lost them.
   const [listed] = await Promise.allSettled([readInventory(store, { limit: COMPARED_BACKUPS })]);
   const source = await job.source();
   if (listed.status === 'rejected' && !isFileRefusal(listed.reason)) throw listed.reason;

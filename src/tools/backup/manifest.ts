@@ -37,7 +37,7 @@ export interface Verification {
   readonly drillMillis?: number | undefined;
   /** What the last check found wrong with the stored changes. */
   readonly changes_problem?: string | undefined;
-  /** The file of changes that has this problem. */
+  /** The name of the segment in which `changes_problem` was found. */
   readonly damaged_file?: string | undefined;
 }
 
@@ -70,8 +70,8 @@ export interface Manifest {
   readonly raftTerm: number;
   readonly raftIndex: number;
   /**
-   * HashKV at `revision`. Encrypted backups have none, because anybody could use it to check a
-   * guess at the data.
+   * The result of etcd's HashKV call (a hash of the key history) at `revision`. Encrypted backups
+   * have none, because anybody could use it to check a guess at the data.
    */
   readonly hashKv?: number | undefined;
   /** Number of existing keys. */
@@ -80,8 +80,9 @@ export interface Manifest {
   readonly snapshotBytes: number;
   readonly file: BackupFile;
   /**
-   * Fingerprint of the data; see fingerprintOf. Two backups of a cluster have the same fingerprint
-   * if the data did not change between them. Undefined if no fingerprint could be computed.
+   * Fingerprint of the data; see `fingerprintOf` in `content-hash.ts`. Two backups of a cluster
+   * have the same fingerprint if the data did not change between them. Undefined if no fingerprint
+   * could be computed.
    */
   readonly content?: string | undefined;
   /**
@@ -93,7 +94,7 @@ export interface Manifest {
   readonly diverged_from?: string | undefined;
   /**
    * The backups that existed when this one began, although their names are later. Empty unless a
-   * clock was wrong. Earlier releases wrote neither this field nor those below.
+   * clock was wrong. Earlier etcdkit releases wrote neither this field nor those below.
    */
   readonly made_after?: readonly string[] | undefined;
   /** Grows with each change of users, roles and passwords. */
@@ -103,7 +104,7 @@ export interface Manifest {
   readonly quota_bytes?: number | undefined;
   /** How the backup is encrypted. Its stored changes are encrypted in the same way. */
   readonly key_kind?: 'passphrase' | 'recipients' | undefined;
-  /** Any of these keys opens the backup; see `key-ids.ts`. */
+  /** The ids of the encryption keys, any one of which opens the backup; see `key-ids.ts`. */
   readonly key_ids?: readonly string[] | undefined;
   /** A hash of the names and peer URLs of the voting members. */
   readonly members_digest?: string | undefined;
@@ -168,7 +169,7 @@ export function keyKindOf(keys: EncryptionKeys | undefined): Manifest['key_kind'
 
 /**
  * Says which encryption key a backup needs: its ids, `none`, or "unknown" for a backup of an
- * earlier release, which recorded no ids.
+ * earlier etcdkit release, which recorded no ids.
  */
 export function keyText({ key_ids, key_kind, file }: Manifest): string {
   if (!file.encodings.includes('age')) return 'none';

@@ -47,7 +47,7 @@ export async function noBackups(location: string, store: BackupStore): Promise<N
 async function nearby(location: string, store: BackupStore): Promise<readonly string[]> {
   if (store.nearby === undefined) return subdirectories(location);
   return store.nearby().catch((error: unknown) => {
-    // The access key may be limited to one prefix.
+    // The credentials may allow listing only the store's own prefix. Then nothing is suggested.
     if (error instanceof StoreError) return [];
     throw error;
   });

@@ -43,7 +43,8 @@ export async function openStore(location: string): Promise<BackupStore> {
     });
   }
   if (isUrl(location)) {
-    // The query of another tool's URL may be a signature.
+    // The message leaves out the URL's user, password and query, because the query may hold a
+    // secret too, such as a signature.
     const shown = location.replace(/\/\/.*@/, '//***@').replace(/\?.*/s, '');
     const message = `backups are kept in a directory or at s3://BUCKET/PREFIX, az://CONTAINER/PREFIX or gs://BUCKET/PREFIX, not at ${shown}`;
     throw new StoreLocationError(message);
@@ -87,7 +88,8 @@ export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Pr
 }
 
 /**
- * The warnings that were already given. They are about settings of this process, so they are few.
+ * The warnings that were already given. The set needs no size limit, because the warnings are about
+ * settings of this process, and so are few.
  */
 const given = new Set<string>();
 

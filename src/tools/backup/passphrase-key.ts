@@ -4,9 +4,13 @@ import type { Identity, Recipient, Stanza } from 'age-encryption';
 import { sealFileKey, TAG_BYTES, unpaddedBase64, unsealFileKey } from './file-key.js';
 
 /*
- * The passphrase part of the age format (https://age-encryption.org/v1). The library age-encryption
- * computes the key in JavaScript, which blocks the thread for a second or more; a server would lose
- * its leadership. Node.js computes it on another thread.
+ * Encryption with a passphrase in the format `age` (https://age-encryption.org/v1). A key is
+ * derived from the passphrase with scrypt, and encrypts the random key of the file. The result is
+ * stored in an entry of the header, a *stanza* (see `file-key.ts`).
+ *
+ * The library age-encryption can do this too, but runs scrypt in JavaScript. That blocks the thread
+ * for a second or more, and a server that makes its own backups would lose its leadership. Node.js
+ * runs scrypt on another thread.
  */
 
 const KIND = 'scrypt';

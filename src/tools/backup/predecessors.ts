@@ -28,7 +28,7 @@ interface NewBackup {
 
 /**
  * Returns the ids that the cluster of a new backup had before, for {@link Manifest.succeeds}. Every
- * backup repeats them, because the first backup after the restore may be pruned.
+ * later backup lists these ids again, because the first backup after the restore may be pruned.
  * @param earlier the latest backups of the store, oldest first
  */
 export async function predecessorsOf(
@@ -52,8 +52,9 @@ export async function predecessorsOf(
 }
 
 /**
- * Whether the new backup is of a cluster that was restored from some state of `cluster`. The
- * samples of rows decide if they can. Otherwise weaker evidence is tried.
+ * Whether the new backup is of a cluster that was restored from some state of `cluster`. Each
+ * manifest describes a few rows of its backup (its *sample*; see `row-sample.ts`), and these rows
+ * are looked up in the new snapshot. If that gives no clear answer, weaker evidence is tried.
  */
 async function hasDataOf(
   { manifest, fs, snapshot, source, secret }: NewBackup,
@@ -65,8 +66,9 @@ async function hasDataOf(
   if (matches.some(isMostlyEqual)) return true;
   const isRefuted = matches.some((at) => at.hasOtherRow || at.sampled >= SAMPLED_ROWS / 2);
   if (isRefuted) return false;
-  // The samples are too small to decide. Earlier releases wrote none, a cluster may have had no
-  // keys at its backups, or the few sampled keys may all have been overwritten and compacted.
+  // The samples are too small to decide. Earlier etcdkit releases wrote none, a cluster may have
+  // had no keys at its backups, or the few sampled keys may all have been overwritten and
+  // compacted.
   if (looksRestoredFrom(manifest, cluster)) return true;
   const lastChanges = cluster.flatMap(({ segments }) => segments).slice(-SAMPLED_ROWS);
   if (await hasSegmentEnd(fs, snapshot, lastChanges)) return true;

@@ -25,17 +25,20 @@ import {
 } from './store.js';
 
 /*
- * Removes what `retention.ts` has judged to go. `backup prune` calls `pruneStore`, and every new
- * backup ends with `removeExpired`.
+ * Removes the backups that `retention.ts` has decided not to keep. `backup prune` calls
+ * `pruneStore`, and every new backup ends with `removeExpired`.
  *
  * `pruneStore` also removes replaced segments. A backup follower merges many small segments (files
  * of stored changes) into a large one, and then removes the small ones. They are left over if the
- * follower was killed, or has no right to delete.
+ * backup follower was killed, or has no right to delete.
  */
 
 /** What became of a backup. */
 export interface Pruned extends Omit<Verdict, 'action'> {
-  /** `locked`: it should go, but the store protects it, or some of its files. */
+  /**
+   * `locked`: the backup should be removed, but the store protects some or all of its files from
+   * that.
+   */
   readonly action: Verdict['action'] | 'locked';
   /**
    * Whether the backup has stored changes, and the backup follower that stored them ran without
@@ -61,8 +64,8 @@ export type PruneSummary = Readonly<
 >;
 
 /**
- * Removes the backups that a retention does not keep, and what other programs have left behind.
- * Returns undefined if the store has no backups.
+ * Removes the backups that a retention does not keep, as well as replaced segments and the
+ * unfinished files of killed processes. Returns undefined if the store has no backups.
  * @throws StoreError
  */
 export async function pruneStore(
@@ -92,7 +95,7 @@ export async function pruneStore(
  * thrown at the end.
  * @param inventory must be read without a bucket's cache of manifests (`manifest-index.ts`),
  *   because the cache hides that the store now refuses to hand out a manifest
- * @param latest see {@link judgeBackups}
+ * @param latest the backup that was just made, if any
  * @throws StoreError, unless a file is only locked
  */
 async function* pruneBackups(
@@ -215,9 +218,10 @@ export function replacedSegments({ manifest, restorable, stored }: Chain): Segme
   return stored.filter((segment) => {
     if (used.has(segment)) return false;
     if (isEmptySegment(segment)) return segment.end.revision <= end.revision;
-    // The segment at the end of the chain always stays. A listing that runs at the same time may
-    // miss both a merged segment and the small ones. With the last segment in place it then sees a
-    // gap, and is repeated (see `readInventory`).
+    // The segment at the end of the chain always stays. Another program that lists the store
+    // meanwhile may miss both a merged segment and the small ones that it replaces. With the last
+    // segment in place, that program sees a gap and lists the store again (see `readInventory`),
+    // instead of taking the chain to end earlier.
     return segment.end.revision < end.revision && segments.some((at) => contains(at, segment));
   });
 }
@@ -227,7 +231,8 @@ function contains(outer: Segment, inner: Segment): boolean {
   return (
     outer.firstRevision <= inner.firstRevision &&
     outer.end.revision >= inner.end.revision &&
-    // Equal lengths do not count: two programs might each remove a different one of the two.
+    // A segment does not count as containing another with the same revisions. Otherwise two
+    // programs that prune at once might each remove a different one, and both would be lost.
     length(outer) > length(inner)
   );
 }

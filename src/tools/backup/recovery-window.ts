@@ -12,7 +12,10 @@ import { type Chain, completeMillis, lastMillis } from './segments/chain.js';
  * leap, and is blamed on a wrong clock.
  */
 const LEAP_MILLIS = 30 * DAY;
-/** Only this many leaps are blamed on the clock. More of them mean that backups are made rarely. */
+/**
+ * Only this many leaps are blamed on the clock. If there are more, backups are probably just made
+ * that rarely, and the further leaps count as time that has really passed.
+ */
 const MAX_LEAPS = 3;
 
 /**
@@ -38,8 +41,8 @@ export function chainsWithin(
 
 /**
  * A backup follower records its `--keep-within` beside each backup that it extends. Returns the
- * longest such window that is still in force, or 0. A window is in force while one of the backups
- * that record it lies within it.
+ * longest such window that is still in force, or 0. For example, a window of 14 days is in force as
+ * long as a backup that records it is needed for the states of the last 14 days.
  */
 export function recordedWindow(chains: readonly Chain[], nowMillis: number): number {
   const given = [...new Set(chains.map(({ windowMillis }) => windowMillis))];

@@ -15,7 +15,8 @@ import { clustersOf } from './succession.js';
  * The user can give two kinds of retention. The window (`--keep-within 14d`) keeps every state of a
  * period, and so needs full backups together with their stored changes. A rule (`--keep 1d:7`)
  * keeps single full backups, here the last one of each of seven days. In addition, some backups are
- * protected whatever the user says; see `protectionOf`.
+ * protected whatever the user says; see `protectionOf`. A backup is *sound* if no check has found
+ * it damaged.
  */
 
 /** The window of a store that has stored changes, if the user has not given one. */
@@ -55,7 +56,8 @@ export interface Verdict {
 /**
  * Parses the values of `--keep` and `--keep-within`. Of several windows the longest counts. Returns
  * undefined if all backups are kept.
- * @param flag the name of the first flag, for messages
+ * @param flag the name of the flag that `keep` comes from, for messages. The server calls it
+ *   `--backup-keep`
  * @throws ToolError
  */
 export function parseRetention(
@@ -174,7 +176,9 @@ export function judgeBackups(inventory: Backups, retention: Retention, made?: Ma
 
 /** The period of which every state is kept. */
 interface KeptWindow {
-  /** Whether this run was given `--keep-within`. Otherwise the window is a recorded or default one. */
+  /**
+   * Whether this run was given `--keep-within`. Otherwise the window is a recorded or default one.
+   */
   readonly isGiven: boolean;
   /** The length for messages, such as `14d`. */
   readonly length: string;
@@ -186,7 +190,8 @@ interface KeptWindow {
 
 /**
  * Works out the window. Without `--keep-within`, the window that a backup follower has recorded in
- * the store still applies, so that `backup run --keep` does not remove what the follower must keep.
+ * the store still applies, so that `backup run --keep` does not remove what the backup follower
+ * must keep.
  * @param sound the sound backups of one cluster, oldest first
  */
 function keptWindow(

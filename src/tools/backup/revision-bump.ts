@@ -7,7 +7,10 @@ import type { RecoveredSnapshot } from './restore/recovered-snapshot.js';
  * much.
  */
 
-/** Bumps are multiples of this, so that members that are restored one by one get the same bump. */
+/**
+ * Bumps are rounded up to a multiple of this. The bump grows with the age of the backup, and
+ * without rounding, members that are restored minutes apart would get different revisions.
+ */
 const STEP = 1_000_000_000;
 /**
  * Upper bound on a cluster's sustained writes per second. etcd's documentation assumes the same

@@ -35,7 +35,7 @@ export class RowSample {
   readonly #secret: Uint8Array | undefined;
   readonly #entries: string[] = [];
 
-  /** @param secret see machineSecret */
+  /** @param secret the secret of this machine (`machine-secret.ts`), if there is one */
   constructor(isEncrypted: boolean, secret: Uint8Array | undefined) {
     this.#isEncrypted = isEncrypted;
     this.#secret = isEncrypted ? secret : undefined;

@@ -105,8 +105,8 @@ export async function runBackup(options: RunBackupOptions): Promise<Manifest> {
     const succeeds = await predecessorsOf(backup, earlier);
     const manifest = succeeds.length === 0 ? described : { ...described, succeeds };
     await writeManifest(store, manifest);
-    // If the release fails, the claim expires later. A leftover claim does not affect a complete
-    // backup.
+    // The claim is the hidden file that has reserved the name (`claims.ts`). A failure to remove it
+    // is ignored: it does not affect a complete backup, and a later backup cleans it up.
     await claimed.release().catch(() => {});
     return manifest;
   } catch (error) {

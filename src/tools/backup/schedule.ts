@@ -30,7 +30,9 @@ const INTERVAL = /^@every(?:\s+|$)/;
 
 type Times = Pick<Schedule, 'last' | 'next'>;
 
-/** Times at which something is due, as in a crontab. Times are milliseconds since the Unix epoch. */
+/**
+ * Times at which something is due, as in a crontab. Times are milliseconds since the Unix epoch.
+ */
 export class Schedule {
   readonly #times: Times;
 
@@ -255,8 +257,9 @@ function plainField(word: string, field: Field): string {
   if (items.length === 0 || plain.includes(undefined)) {
     return plain.map((item, at) => item ?? items[at]).join() || word;
   }
-  // `*` is more than a list of all values: if the day and the weekday are both lists, one of them
-  // has to match; if one is `*`, the other one has to.
+  // `*` must not be written out as a list of all values, because cron treats the two differently.
+  // If the day of the month and the weekday are both lists, a date needs to match only one of them.
+  // If one is `*`, the date must match the other.
   return plain.includes('*') ? '*' : plain.join();
 }
 

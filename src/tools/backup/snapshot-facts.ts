@@ -26,7 +26,10 @@ import { type RowSample, SAMPLED_ROWS } from './row-sample.js';
  * bucket `key` has one for each revision of each key.
  */
 
-/** A row of the bucket `key` has an element in its page, and a revision as its key. */
+/**
+ * The least space that a row of the bucket `key` takes in the file: its header in the page (an
+ * *element*), and its key, which is a revision.
+ */
 const MIN_ROW_BYTES = ELEMENT_BYTES + REVISION_KEY_BYTES;
 
 /**
@@ -66,7 +69,10 @@ export interface FactsOptions {
    * Is given all rows while they are read, so that the file need not be read again for this hash.
    */
   readonly content?: ContentHash | undefined;
-  /** Is given the current rows of a few of the keys that exist. */
+  /**
+   * Is given the current rows of a few of the keys that exist, for the manifest's sample
+   * (`row-sample.ts`).
+   */
   readonly sample?: RowSample | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -156,6 +162,8 @@ async function readKeys(
       const keyAt = places[index] as number;
       const main = mainRevisionOf(bytes, keyAt);
       if (main > compactRevision || live.has(row)) continue;
+      // If no key exists, etcd hashes all rows up to the compacted revision too, except for
+      // deletions at exactly that revision.
       const isLastTombstone =
         main === compactRevision && isTombstoneKey(bytes, keyAt, places[index + 1]);
       if (keys === 0 && !isLastTombstone) continue;

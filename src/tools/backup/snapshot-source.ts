@@ -33,7 +33,11 @@ export interface SnapshotSource {
   readonly hasV2Keys?: boolean | undefined;
   /** What the user must know about a backup from this member. */
   readonly warning?: string | undefined;
-  /** Returns HashKV at a revision, or undefined if the member was compacted or cannot tell cheaply. */
+  /**
+   * Returns the member's HashKV (etcd's hash of the key history) at a revision. Returns undefined
+   * if the member was ever compacted, its database is too large to be hashed quickly, or the call
+   * fails.
+   */
   uncompactedHash?(revision: number): Promise<number | undefined>;
   /** Yields the member's database as a bbolt file, followed by its SHA-256 (32 bytes). */
   snapshot(signal: AbortSignal | undefined): AsyncIterable<SnapshotPart>;

@@ -12,8 +12,9 @@ import { type Chain, completeMillis, firstRevisionOf, lastMillis } from './segme
  */
 
 /**
- * A backup follower that was paused for this long makes a new full backup. So a longer period
- * without recorded times within one chain cannot be a pause, and must be a jump of the clock.
+ * A backup follower makes a new full backup after a pause of more than an hour
+ * (`segments/backup-choice.ts`). So a period of more than this length without recorded times within
+ * one chain cannot be a pause, and must be a jump of the clock.
  */
 const JUMP_MILLIS = 2 * HOUR;
 
@@ -145,7 +146,8 @@ export function coveredTimes(history: readonly Chain[]): Coverage[] {
     const untilMillis = lastMillis(chain);
     const untimed = [
       ...chain.untimed,
-      // A snapshot lacks the changes that were made while it was stored.
+      // A snapshot lacks the changes that were made while it was being stored. Until segments cover
+      // that period, it is unknown which revision the cluster had at which time in it.
       { fromMillis: chain.untilMillis, untilMillis },
       ...repeats.filter(({ first }) => first > at),
     ];
@@ -155,16 +157,17 @@ export function coveredTimes(history: readonly Chain[]): Coverage[] {
 
 /**
  * Returns the periods that occur twice, because a clock was set back. If the clock goes from 12:00
- * back to 11:00, then 11:30 stands for two states. It is taken to mean the second one, even if the
- * later backups have lost the changes of that time. `first` is the index of the first backup after
- * the clock was set back.
+ * back to 11:00, then 11:30 stands for two states. It is taken to mean the state after the clock
+ * was set back, even if the store no longer has that state. `first` is the index of the first
+ * backup after the clock was set back.
  */
 function repeatedPeriods(history: readonly Chain[]): (Period & { readonly first: number })[] {
   const dates = history.map(({ manifest }) => completeMillis(manifest));
   return dates.flatMap((fromMillis, first) => {
     const before = dates[first - 1] ?? fromMillis;
     if (!isInFuture(before, fromMillis)) return [];
-    // A single backup with an early date says nothing about the time after it.
+    // The clock counts as set back only if the next backup is dated early too. A single backup with
+    // an early date may just be misdated.
     if ((dates[first + 1] ?? before) >= before) return [];
     const later = history.slice(first);
     const jumps = later.flatMap(({ untimed }) =>

@@ -32,8 +32,8 @@ export interface StoreSnapshotOptions {
   /** Called from time to time with the bytes fetched and the total. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   /**
-   * The result of machineSecret. Without it, an encrypted backup is stored again even if the data
-   * has not changed.
+   * The secret of this machine (`machine-secret.ts`). Without it, an encrypted backup is stored
+   * again even if the data has not changed.
    */
   readonly secret?: Uint8Array | undefined;
   /**
@@ -59,7 +59,8 @@ export interface Download {
  *
  * The download must be quick, because the member cannot reuse old pages of its database meanwhile.
  * So it only writes to the temporary file. Packing reads that file while it grows. The hash and the
- * pages are checked side by side after the download. Nothing is published before all checks have passed.
+ * pages are checked side by side after the download. Nothing is published before all checks have
+ * passed.
  * @throws SnapshotSaveError, StoreError, and the errors of the source
  * @throws what snapshotFacts throws if the snapshot is damaged
  */
@@ -79,12 +80,14 @@ export async function storeSnapshot(
     return writeAll(stored, packed(blocksOf(download), keys, compression));
   };
   try {
-    // If the member is still at the revision of the latest backup, the upload may be needless. It
-    // then waits until the content of both has been compared.
+    // If the member is still at the revision of the latest backup, the upload may be needless. The
+    // upload is then put off until the snapshot's content has been compared with that of the latest
+    // backup.
     const isChanged = latest === undefined || (source.revision ?? 0) > latest.revision;
     let packing = isChanged ? steps.start(pack()) : undefined;
     await steps.start(fetchSnapshot(download, options, steps.signal));
-    // The check of the pages uses one core, so the hash gets another one for free.
+    // The hash of a large snapshot is checked on a worker thread, so it does not delay the check of
+    // the pages, which uses only one core.
     const hashing = steps.start(checkHash(download));
     const rows = new ContentHash();
     const sample = new RowSample(keys !== undefined, secret);

@@ -9,7 +9,10 @@ export interface StoredFile {
   readonly bytes: number;
   /** Set for a manifest in a bucket: a tag that changes whenever the content does. */
   readonly version?: string | undefined;
-  /** Set if the file is in a tier from which it must be restored before it can be read. */
+  /**
+   * Set if the file is in an archive storage class, such as Glacier, from which it must be restored
+   * before it can be read.
+   */
   readonly isArchived?: true | undefined;
 }
 
@@ -37,7 +40,7 @@ export interface Claim {
  * {@link StoreError}.
  */
 export interface BackupStore {
-  /** Whether each file costs a request. */
+  /** Whether each access to a file is a request over the network, as with a bucket. */
   readonly isRemote?: boolean;
   /**
    * Prepares the store for new backups, and removes what killed processes left there. Throws if the

@@ -13,8 +13,8 @@ import { type Chain, lastMillis } from './segments/chain.js';
  */
 
 /**
- * A cluster with more than twice the keys of another, plus this many, does not look restored from
- * it.
+ * For {@link looksRestoredFrom}: a cluster that was restored from one with N keys is expected to
+ * have at most 2 × N keys plus this many.
  */
 const MORE_KEYS = 100;
 
@@ -57,24 +57,27 @@ export function clustersWarning(chains: readonly Chain[]): string | undefined {
 function succeeds(first: Manifest, cluster: readonly Chain[]): boolean {
   const last = cluster.at(-1) as Chain;
   const startedMillis = Date.parse(first.startedAt);
-  // The times of a backup that is dated after a later one come from a wrong clock.
+  // A backup that existed before `first`, but is dated after it, was made with a wrong clock. Its
+  // times do not show that the old cluster has gone on.
   const isMisdated = ({ manifest }: Chain): boolean =>
     first.made_after?.includes(manifest.name) === true &&
     isInFuture(Date.parse(manifest.startedAt), startedMillis);
-  // Only two chains can still grow: the last one, and the last one that has segments. Earlier
-  // chains are not looked at, because their times may come from a clock that was ahead.
+  // If the old cluster has gone on storing, that shows in its last chain, or in its last chain that
+  // has segments. Earlier chains are not looked at, because their times may come from a clock that
+  // was ahead.
   const ends = [last, cluster.findLast(({ segments }) => segments.length > 0) ?? last];
   if (ends.some((chain) => lastMillis(chain) > startedMillis && !isMisdated(chain))) return false;
-  // A manifest without a sample of rows is from an earlier release, which recorded no predecessors.
+  // A manifest without `row_sample` is from an earlier etcdkit release, which recorded no
+  // predecessors.
   if (first.row_sample === undefined) return looksRestoredFrom(first, cluster);
   return first.succeeds?.includes(clusterIdOf(last)) === true;
 }
 
 /**
  * Whether the numbers in a manifest suggest that its cluster was restored from an older cluster.
- * This is used where there are no rows to compare. A cluster with more revisions than Raft entries
- * was restored, because a restore starts the log again. Its revision and its number of keys must
- * also be plausible for the older cluster.
+ * This is used where the data of the two clusters cannot be compared (`row-sample.ts`). A cluster
+ * with more revisions than Raft entries was restored, because a restore starts the log again. Its
+ * revision and its number of keys must also be plausible for the older cluster.
  */
 export function looksRestoredFrom(first: Manifest, cluster: readonly Chain[]): boolean {
   const [oldest, latest] = [cluster[0], cluster.at(-1)] as [Chain, Chain];

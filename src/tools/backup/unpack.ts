@@ -13,12 +13,20 @@ import { type BackupStore, StoreError } from './store.js';
 import { withoutLayers } from './unpacking/layers.js';
 import { MAX_UNPACKED_BYTES, UnpackRefusal } from './unpacking/refusal.js';
 
+/*
+ * Turns a file in a store back into a plain snapshot, for restores and for `backup verify`. To
+ * *unpack* is to decrypt and decompress.
+ */
+
 export interface UnpackOptions {
   readonly fs: Fs;
   readonly store: BackupStore;
   /** Name of the file in the store. */
   readonly file: string;
-  /** Undefined if the file is a snapshot without a manifest, which may be packed in any way. */
+  /**
+   * Undefined if the file is a snapshot without a manifest, which another tool may have compressed
+   * or encrypted in any way.
+   */
   readonly manifest: Manifest | undefined;
   /** Only needed if the backup is encrypted. */
   readonly keys?: DecryptionKeys | undefined;
@@ -74,7 +82,8 @@ export async function unpackBackup(options: UnpackOptions): Promise<void> {
     }
     await appender.finish();
   } catch (error) {
-    // Damage can look like a wrong key or an unsupported form, so check the file's hash.
+    // Damage can look like a wrong key or an unsupported format. So compare the file with the hash
+    // in its manifest, which reports the damage if there is any.
     if (error instanceof BackupKeyError || error instanceof UnpackRefusal) await checkFile(options);
     if (!isZlibError(error)) throw error;
     throw new BackupDamage(`it cannot be decompressed: ${error.message}`, { cause: error });

@@ -22,7 +22,7 @@ export interface VerifyBackupOptions extends Omit<UnpackOptions, 'path'> {
   /** Called if a part of the checks is not possible. */
   readonly onWarning?: ((warning: string) => void) | undefined;
   /**
-   * Restores the snapshot at `path` and tests a member on it; see drillSnapshot.
+   * Restores the snapshot at `path` and tests a member on it; see `drill.ts`.
    * @throws DrillFailure if a member cannot serve the snapshot
    */
   readonly drill?: ((path: string, facts: SnapshotFacts) => Promise<void>) | undefined;
@@ -72,7 +72,8 @@ function compare(facts: SnapshotFacts, manifest: Manifest): void {
     // Snapshots of etcd 3.4 do not contain the term, so the manifest has the term that the member
     // reported.
     if (fact === 'raftTerm' && facts.raftTerm === 0) continue;
-    // The manifest of an encrypted backup has no hash, and that of an earlier release fewer facts.
+    // A fact may be missing: the manifest of an encrypted backup has no HashKV, and one of an
+    // earlier etcdkit release lacks some fields.
     if (manifest[fact] === undefined) continue;
     const found = `${FACT_NAMES[fact]} ${facts[fact]}`;
     throw new BackupDamage(`it has the ${found}, and the manifest says ${manifest[fact]}`);

@@ -4,9 +4,13 @@ import type { Identity, Stanza } from 'age-encryption';
 import { TAG_BYTES, unsealFileKey } from './file-key.js';
 
 /*
- * The usual identity of age, `AGE-SECRET-KEY-1...`. The library age-encryption has it too, but imports
- * the private key anew for each file. That is most of the time that a small file takes, and a question
- * about the past opens hundreds of them.
+ * Decrypts the key of a file with the usual kind of private key of the format `age`,
+ * `AGE-SECRET-KEY-1...`. `age` calls a private key an *identity*, and the entry in a file's header
+ * for one public key a *stanza* (see `file-key.ts`).
+ *
+ * The library age-encryption can do this too, but imports the private key anew for each file. For a
+ * small file that is most of the time, and a command such as `history` may open hundreds of
+ * segments.
  */
 
 const STANZA = 'X25519';
@@ -33,7 +37,8 @@ export function x25519Identity(text: string): Identity {
     if (args.length !== 2 || !hasSizes) throw new Error('invalid X25519 stanza');
     const jwk = { kty: 'OKP', crv: 'X25519', x: share.toString('base64url') };
     const publicKey = createPublicKey({ key: jwk, format: 'jwk' });
-    // OpenSSL refuses a share that makes the secret all zeros, as the format demands.
+    // The format demands that a shared secret of all zeros is refused. OpenSSL does that here, by
+    // throwing.
     const secret = diffieHellman({ privateKey, publicKey });
     const salt = Buffer.concat([share, recipient]);
     return unsealFileKey(new Uint8Array(hkdfSync('sha256', secret, salt, LABEL, KEY_BYTES)), body);

@@ -7,19 +7,21 @@ import { errorMessage } from '../../base/errors.js';
 import { ToolError } from '../../base/tool-error.js';
 
 /*
- * Node.js has zstd since release 22.15. Before that, an optional native package compresses and
- * decompresses whole frames on the thread pool, and a WebAssembly decoder reads everything else.
+ * Chooses an implementation of zstd, and gives all of them the same interface. Node.js has zstd
+ * since release 22.15. Before that, an optional native package compresses and decompresses whole
+ * frames on the thread pool, and a WebAssembly decoder reads everything else.
  */
 
 /** The fastest of the usual levels. Level 3 takes a third more time. */
 const LEVEL = 1;
-/** zstd's numbers of the parameters. */
+/** The numbers by which zstd identifies the parameters for the level and for adding a checksum. */
 const LEVEL_PARAMETER = 100;
 const CHECKSUM_PARAMETER = 201;
 /** The offset in a frame of the byte whose flag says that the frame ends with a checksum. */
 const DESCRIPTOR_AT = 4;
 const CHECKSUM_FLAG = 4;
 const OUTPUT_BYTES = 1024 * 1024;
+/** The WebAssembly decoder has failed if it returns this many times without making progress. */
 const MAX_IDLE_STEPS = 16;
 
 type FrameFunction = (bytes: Uint8Array) => Promise<Uint8Array>;
@@ -49,7 +51,7 @@ function loadNative(): NativeZstd {
 
 /**
  * Returns a function that compresses a block to a frame.
- * @throws ToolError if there is none
+ * @throws ToolError if this installation has no implementation that compresses
  */
 export function zstdCompressor(): FrameFunction {
   if (nodeZstd !== undefined) {
@@ -70,7 +72,10 @@ export function zstdCompressor(): FrameFunction {
 
 let hasher: Promise<XXHashAPI> | undefined;
 
-/** The native package cannot write a checksum. It is the lower half of the content's XXH64. */
+/**
+ * Adds a checksum to a frame, because the native package cannot write one. The checksum of zstd is
+ * the lower four bytes of the XXH64 hash of the uncompressed content.
+ */
 async function withChecksum(frame: Uint8Array, content: Uint8Array): Promise<Uint8Array> {
   hasher ??= import('xxhash-wasm').then((library) => library.default());
   const checksum = Buffer.alloc(8);
@@ -80,7 +85,10 @@ async function withChecksum(frame: Uint8Array, content: Uint8Array): Promise<Uin
   return checked;
 }
 
-/** Returns a function that decompresses a whole frame on another thread, if there is one. */
+/**
+ * Returns a function that decompresses a whole frame on another thread; undefined if this
+ * installation has no such implementation.
+ */
 export function frameDecompressor(): FrameFunction | undefined {
   if (nodeZstd !== undefined) {
     const decompress = promisify(nodeZstd.zstdDecompress);
@@ -90,7 +98,8 @@ export function frameDecompressor(): FrameFunction | undefined {
     const decoder = new (loadNative().Decoder)();
     return (frame) => decoder.decode(frame);
   } catch {
-    // A stream decompressor gives the same results.
+    // The native package is missing. The caller then uses {@link streamDecompressor}, which gives
+    // the same results.
     return undefined;
   }
 }
@@ -129,7 +138,9 @@ async function wasmStream(): Promise<StreamDecompressor> {
   const decoder = new (await import('zstddec/stream')).ZSTDDecoder();
   await withoutFetch(() => decoder.init());
   const waiting: Uint8Array[] = [];
-  /** How often the library has returned since it took its last input or gave its last output. */
+  /**
+   * How many times the library has returned since it took its last input or gave its last output.
+   */
   let idleSteps = 0;
   // The library pulls its input from a synchronous iterator, and takes an empty one for the end of
   // the file. So `push` stops calling it as soon as it has taken the last part that has arrived.

@@ -45,7 +45,10 @@ export interface Plan {
   /** Additional information that is printed before the steps. */
   readonly text?: string | undefined;
   readonly json?: object | undefined;
-  /** Why the steps do not reach the goal of the command, which then fails after the last one. */
+  /**
+   * Set if the steps cannot reach the goal of the command, and says why. The command then carries
+   * them out all the same, and fails afterwards with this message.
+   */
   readonly shortfall?: string | undefined;
 }
 

@@ -17,7 +17,8 @@ import { StoreError } from '../store.js';
 import type { AzureCredentials } from './azure-credentials.js';
 
 /**
- * How often the status of a copy is polled. With growing pauses, that takes up to half a minute.
+ * How many times the status of a pending copy is read again before the copy is aborted. The pauses
+ * between the reads grow, and together take up to half a minute.
  */
 const MAX_COPY_CHECKS = 9;
 /** The codes with which the service says that a blob exists. */
@@ -112,7 +113,8 @@ export class AzureBucket implements Bucket {
         await send(lastPart);
         await this.#run(request, (blob) => blob.commitBlockList(blocks));
       },
-      // Azure has no request that removes blocks.
+      // Azure has no request that removes the blocks of an unfinished upload. They expire after a
+      // week.
       abort: async () => {},
     };
   }

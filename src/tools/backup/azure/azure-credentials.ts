@@ -101,7 +101,8 @@ function applicationSource(location: AzureLocation, options: BucketOptions): Sou
   }
   const settings = {
     httpClient: identityClient(transportFor(location, options), false),
-    // Otherwise the SDK asks Azure's public cloud about any other authority.
+    // If AZURE_AUTHORITY_HOST names a login service that the SDK does not know, the SDK would
+    // otherwise ask Azure's public cloud to confirm that service.
     disableInstanceDiscovery: true,
     ...(authorityHost && { authorityHost }),
   };
@@ -145,7 +146,11 @@ async function loginSource(
   return tokenSource(location, 'az login', undefined, (sdk) => new sdk.AzureCliCredential());
 }
 
-/** @param create is called for each token, because a credential would return a refused one again */
+/**
+ * Returns a source that gets access tokens from a credential object of the SDK.
+ * @param create makes that object. It is called anew for each token, because the object caches its
+ *   token, and would hand it out again even after the service has refused it
+ */
 function tokenSource(
   location: AzureLocation,
   title: string,
@@ -171,7 +176,8 @@ function tokenSource(
 /**
  * Returns the HTTP client with which the SDK fetches tokens. Plain HTTP is refused unless the token
  * is for a managed identity, because only the machine's metadata service is reached that way.
- * Without this check, a variable could make the SDK ask that service for a region.
+ * Without this check, an environment variable could make the SDK ask the metadata service for the
+ * machine's region, although the bucket's URL does not allow that with `instance-role=true`.
  */
 function identityClient(transport: HttpTransport, isManaged: boolean): HttpClient {
   const client: HttpClient = {

@@ -9,13 +9,18 @@ import {
 import { loadOptionalSdk } from '../bucket/optional-sdk.js';
 import { StoreLocationError } from '../store.js';
 
+/*
+ * Works out the container, the storage account and the endpoint of an `az://` URL, from the URL
+ * itself and from the `AZURE_STORAGE_*` variables.
+ */
+
 const RULES: BucketUrlRules = {
   scheme: 'az',
   noun: 'container',
   names: /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/,
   options: ['account'],
 };
-/** The name of an account becomes part of a host name. */
+/** Valid names of storage accounts. The name is checked because it becomes part of a host name. */
 const ACCOUNT = /^[a-z0-9]{3,24}$/;
 /** The host of an account's service, in any of Azure's clouds. */
 const ACCOUNT_HOST = /^([a-z0-9]+)\.blob\.core\./;
@@ -92,7 +97,8 @@ export function connectionOf(environment: Environment): Connection | undefined {
       signature,
     };
   } catch {
-    // The SDK's error may have the text, and with it the key.
+    // The SDK's error is not passed on, because it may quote the connection string with its secret
+    // key.
     const parts = 'AccountName and AccountKey, or BlobEndpoint and SharedAccessSignature';
     throw new StoreLocationError(`AZURE_STORAGE_CONNECTION_STRING is invalid: it needs ${parts}`);
   }

@@ -56,7 +56,7 @@ export function noResult(status: number): IncompleteAnswer {
 export interface Explanation {
   /** The code of the error, such as `NoSuchKey`; empty if the service names none. */
   readonly code: string;
-  /** For users. */
+  /** The explanation that is shown to users. */
   readonly reason: string;
   /** Whether the object does not exist. */
   readonly isMissing: boolean;
@@ -104,8 +104,8 @@ export function unlessMissing(error: unknown): undefined {
 
 /**
  * Handles a failed removal. Some services refuse to remove a locked object with the same code as
- * for a missing permission. Pruning must tell the two apart, because a lock is no failure: the
- * backup goes in a later run.
+ * for a missing permission. Pruning must tell the two apart, because a lock is no failure: a later
+ * run removes the backup, once the lock has ended.
  * @param isProtected asks the service for the object's retention and holds
  * @throws the error, marked as a lock if the object is protected
  */
@@ -191,7 +191,7 @@ export function isWholeElement(xml: string): boolean {
   return xml.endsWith(`</${name}>`) || /^<[^<>]*\/>$/.test(xml);
 }
 
-/** @throws IncompleteAnswer if the body is longer than any result */
+/** @throws IncompleteAnswer if the body is longer than {@link MAX_ANSWER_BYTES} */
 export async function limitedText(body: Readable | Uint8Array): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;

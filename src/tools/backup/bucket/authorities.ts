@@ -11,8 +11,8 @@ export async function trustedAuthorities(
   location: string,
   { environment, readText, onWarning }: BucketOptions,
 ): Promise<string[] | undefined> {
-  // Such variables often name files that no longer exist, so an unreadable file is no error. That
-  // is safe: without the file, fewer servers are trusted, never more.
+  // These environment variables often name files that no longer exist, so an unreadable file is no
+  // error. That is safe: without the file, fewer servers are trusted, never more.
   const certificatesIn = async (path: string | undefined): Promise<string[]> => {
     if (!path) return [];
     const text = await readText(path).catch((error: unknown) => {

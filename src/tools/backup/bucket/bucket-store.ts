@@ -99,7 +99,11 @@ export class BucketStore implements BackupStore, ClaimFiles {
     }
   }
 
-  /** Returns the URLs of the prefixes in this prefix, or else in the closest parent that has some. */
+  /**
+   * Suggests places that the user may have meant if this one has no backups. Returns the URLs of
+   * the prefixes ("folders") directly below the store's prefix. If there are none, it goes up to
+   * the closest parent that has other prefixes, and returns those.
+   */
   async nearby(): Promise<readonly string[]> {
     const { title, prefix } = this.#location;
     for (let parent = prefix, level = 0; level <= MAX_PARENTS; level++) {
@@ -182,7 +186,8 @@ function entriesOf(page: Page, prefix: string): StoreEntry[] {
   return page.objects.flatMap(({ key, bytes, ageMillis, version, isArchived }) => {
     const name = key.slice(prefix.length);
     if (name === '' || name.includes('/')) return [];
-    // Only manifests are cached, so only they need a version (see `manifest-index.ts`).
+    // An object's version serves to tell whether a cached copy of it is current. Only manifests are
+    // cached (`manifest-index.ts`), so it is left out for other files.
     const isManifest = name === manifestFile(backupOf(name) ?? '');
     return {
       name,

@@ -3,7 +3,8 @@ import { ServiceError } from './answers.js';
 import type { Bucket, ObjectRequest, PartUpload } from './bucket.js';
 
 /**
- * Some services require parts of equal size. The smallest size that all services accept is 5 MiB.
+ * The size of every part of an upload but the last. It is fixed because some services require parts
+ * of equal size, and it must be at least 5 MiB for all services to accept it.
  */
 const PART_BYTES = 8 * 1024 * 1024;
 /** The highest number of parts that services accept. This limits a file to 78 GiB. */
@@ -69,7 +70,8 @@ export class BucketUpload implements UnpublishedFile {
     if (this.#isDone || this.#upload === undefined) return;
     this.#isDone = true;
     await this.#sending.catch(() => {});
-    // If the service cannot be reached, it or BucketStore.prepare removes the parts later.
+    // A failure to abort is ignored. The parts that were sent are then removed later, either by the
+    // service itself or by `BucketStore.prepare`.
     await this.#upload.abort().catch(unlessRefused);
   }
 

@@ -29,7 +29,10 @@ export interface BucketOptions {
   readonly transport?: HttpTransport | undefined;
   /** How long an upload is retried after a lost connection. */
   readonly uploadRetryMillis?: number | undefined;
-  /** Age at which unfinished uploads and claims count as left behind by killed processes. */
+  /**
+   * Age at which unfinished uploads, and the files that reserve the name of a backup
+   * (`../claims.ts`), count as left behind by killed processes.
+   */
   readonly abandonedMillis?: number | undefined;
   /** The most objects in one page of a listing. */
   readonly pageSize?: number | undefined;
@@ -63,7 +66,7 @@ export interface Page {
     /** Changes with the content. */
     readonly version: string | undefined;
     readonly isArchived?: boolean;
-    /** By the service's clock. */
+    /** The age of the object, measured by the service's clock and not by this machine's. */
     readonly ageMillis: number | undefined;
   }[];
   /** Each ends with a slash. */
@@ -125,7 +128,10 @@ export interface Bucket {
   pause(failures: number): Promise<void>;
 }
 
-/** MD5 is the only checksum of uploads that all services accept. FIPS mode does not have it. */
+/**
+ * MD5 is the only checksum of uploads that all services accept. Returns undefined if Node.js runs
+ * in FIPS mode, which forbids MD5.
+ */
 export function newChecksum(): Hash | undefined {
   return getFips() === 1 ? undefined : createHash('md5');
 }

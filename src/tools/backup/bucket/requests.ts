@@ -47,7 +47,7 @@ export function transportFor(location: BucketLocation, options: BucketOptions): 
 /**
  * Runs calls of a cloud's SDK with current credentials, and repeats them after temporary failures.
  * The SDKs' own retries are off, because they are limited by number, not by time, and do not cover
- * answers without a result.
+ * responses that have a success status but lack the expected body.
  */
 export class Requests<Credentials extends Expiring, Client> {
   readonly #service: Service<Credentials, Client>;
@@ -77,7 +77,7 @@ export class Requests<Credentials extends Expiring, Client> {
   }
 
   /**
-   * @param call makes one attempt. It may throw IncompleteAnswer to get another
+   * @param call makes one attempt. It may throw IncompleteAnswer to have the attempt repeated
    * @throws ServiceError if the service refuses the request; StoreError if there are no credentials
    *   or there is no complete answer; the signal's reason if the signal is aborted
    */
@@ -99,7 +99,9 @@ export class Requests<Credentials extends Expiring, Client> {
           this.#service.explain(answer, credentials, key),
         );
         if (error instanceof ServiceError && !error.isTemporary) {
-          // A lasting refusal gets one more attempt, and only if there are new credentials.
+          // The refusal is not temporary, so repeating the same request is useless. But if the
+          // credentials were refused and their source now gives different ones, try once more with
+          // those.
           if (!mayRenew || !error.concernsCredentials) throw error;
           mayRenew = false;
           if (await unlessAborted(this.#credentials.replace(credentials), signal)) continue;

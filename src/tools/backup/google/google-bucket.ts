@@ -26,7 +26,10 @@ import type { GoogleCredentials } from './google-credentials.js';
 import type { GoogleLocation } from './google-location.js';
 
 const PRECONDITION_FAILED = 412;
-/** A copy between kinds of storage takes one request for each few hundred megabytes. */
+/**
+ * The most requests for one copy. Google copies an object to another storage class in steps, each
+ * of which takes a request and covers a few hundred megabytes.
+ */
 const MAX_COPY_STEPS = 1000;
 
 /** A bucket in Google Cloud Storage. The service removes unfinished uploads after a week. */
@@ -140,7 +143,8 @@ export class GoogleBucket implements Bucket {
         });
         await this.#requireIntact(key, stored, md5);
       },
-      // The service confirms this with the status 499, which the caller ignores like any refusal.
+      // Google confirms a cancelled upload with the status 499, so this rejects even on success.
+      // That does no harm: `BucketUpload.discard` ignores the service's errors.
       abort: () =>
         this.#requests.run({ key }, async ({ send }) => {
           await limitedText((await send({ url, method: 'DELETE', headers: {} })).body);

@@ -23,7 +23,7 @@ import type { GoogleLocation } from './google-location.js';
  * responses of Cloud Storage mean.
  */
 
-/** The service has stored a part of an upload, and waits for the next. */
+/** The HTTP status with which the service confirms one part of an upload and asks for the next. */
 export const RESUME_INCOMPLETE = 308;
 
 type Adapter = NonNullable<MethodOptions['adapter']>;
@@ -77,7 +77,10 @@ export function jsonIn<T extends object>(text: string): Partial<T> | undefined {
 }
 
 const LOCK_CODES = ['retentionPolicyNotMet', 'objectUnderActiveHold'];
-/** A missing bucket has the same code as a missing object, but this fixed sentence. */
+/**
+ * A missing bucket and a missing object both give the status 404. Only this sentence in the message
+ * tells them apart.
+ */
 const NO_BUCKET = /^The specified bucket does not exist/i;
 
 interface ErrorBody {
@@ -108,7 +111,8 @@ export function explainGoogle(
     reason: reason(),
     isMissing,
     isLocked: LOCK_CODES.includes(code),
-    // All of Google's classes of storage can be read at once.
+    // At Google, even an object in the archive storage class can be read without restoring it
+    // first.
     isArchived: false,
     isTemporary: TEMPORARY_STATUS.includes(status),
     concernsCredentials: isDenial,

@@ -19,7 +19,10 @@ import type { GoogleLocation } from './google-location.js';
 const SCOPE = 'https://www.googleapis.com/auth/cloud-platform';
 const METADATA_HOST = '169.254.169.254';
 const METADATA_TOKEN = '/computeMetadata/v1/instance/service-accounts/default/token';
-/** The kinds of credentials that make one request, to `token_uri`. */
+/**
+ * The types of credential files for which the SDK gets a token with a single request. That request
+ * can safely be redirected to the file's `token_uri`.
+ */
 const DIRECT_TYPES = ['service_account', 'authorized_user'];
 
 export interface GoogleCredentials extends Expiring {
@@ -107,12 +110,17 @@ function credentialsIn(text: string): CredentialsFile | undefined {
     const file = JSON.parse(text);
     return typeof file.type === 'string' ? file : undefined;
   } catch {
-    // The parser's message would show a part of the key.
+    // The error of `JSON.parse` is dropped, because its message may quote a part of the private
+    // key.
     return undefined;
   }
 }
 
-/** Whether the file exchanges the identity of a machine at Amazon, Azure or elsewhere for a token. */
+/**
+ * Whether the credentials in the file may need the machine's metadata service. That is so if they
+ * prove the identity of a machine at Amazon, Azure or elsewhere, and exchange the proof for a
+ * Google token.
+ */
 function needsMetadata(file: CredentialsFile): boolean {
   const { credential_source: source, source_credentials: inner } = file;
   if (source?.environment_id !== undefined) return true;

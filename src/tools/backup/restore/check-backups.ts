@@ -43,8 +43,9 @@ import { requireLatest, storedChains, type UnpackSettings } from './recovered-sn
 /*
  * The work of `backup verify`. It chooses the backups to check, checks the stored changes and the
  * snapshot of each, writes the results into the manifests, and finally judges whether the store
- * meets `--window` and `--max-age`. Results are yielded one by one, so that the command can print
- * them as they come.
+ * meets the *demand*: that every state of a period can be restored (`--window`), and that the
+ * newest state is recent enough (`--max-age`). Results are yielded one by one, so that the command
+ * can print them as they come.
  */
 
 export interface CheckOptions extends UnpackSettings, IndexCheckOptions {
@@ -75,8 +76,9 @@ export type BackupCheck = { readonly name: string } & (
       readonly until: string;
     }
   /**
-   * `unreadable`: the file is unchanged, but its contents cannot be checked without its key.
-   * `refused`: the store does not hand it out.
+   * `unreadable`: the file is encrypted, and its contents cannot be checked because the decryption
+   * key is missing or wrong. `refused`: the store does not hand out the file, for example because
+   * it is archived or permission is denied.
    */
   | {
       readonly part: 'snapshot' | 'changes';
@@ -414,7 +416,8 @@ async function checkSnapshot(
       member &&
       (async (snapshot: string, facts: SnapshotFacts) => {
         const { drillSnapshot } = await import('../drill.js');
-        // The drill disarms the alarms, which a real restore does not.
+        // The drill disarms any alarms in the snapshot, and so passes in spite of them. A real
+        // restore keeps the alarms, so warn about them here.
         const warnings = alarmWarnings(await storedAlarms(nodeFs, snapshot));
         if (warnings !== '') onNotice?.(warnings.trimEnd());
         if (chain === undefined || chain.end.revision === facts.revision) {

@@ -98,8 +98,8 @@ export async function restoreMember(
 }
 
 /**
- * Creates `NAME.etcd` in `parent` for each member of a cluster, or for none: an incomplete set might
- * later be completed from a different backup.
+ * Creates `NAME.etcd` in `parent` for each member of a cluster, or for none: an incomplete set
+ * might later be completed from a different backup.
  * @param initialCluster default: the members in the snapshot
  * @throws ToolError
  */

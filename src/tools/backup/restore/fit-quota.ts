@@ -99,7 +99,7 @@ async function* compactedBuckets(
   }
 }
 
-/** Returns the last rows of the keys that exist. */
+/** Returns the rows that a compaction keeps: the newest row of each key that is not deleted. */
 async function liveRows(fs: Fs, path: string): Promise<RowSet> {
   return readBboltFile(fs, path, async (file) => {
     const live = new RowSet(file.bytes);

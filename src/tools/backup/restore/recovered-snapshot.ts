@@ -129,7 +129,9 @@ async function recoverWithoutManifest(
   return { ...NO_MANIFEST, path };
 }
 
-/** Chooses among the backups that have the wanted state, unpacks one, and warns about the choice. */
+/**
+ * Chooses among the backups that have the wanted state, unpacks one, and warns about the choice.
+ */
 async function recoverFromChains(
   { store, isNamed = false }: BackupTarget,
   inventory: Inventory,
@@ -137,7 +139,8 @@ async function recoverFromChains(
   options: RecoverOptions,
 ): Promise<RecoveredSnapshot> {
   const { keys, state } = options;
-  // The name of a file alone means that full backup, without the changes that are stored after it.
+  // If the user names a backup's file, and no revision or time, that full backup is restored
+  // without the changes that are stored after it.
   const named = isNamed && isLatest(state) ? chains[0] : undefined;
   const wanted = named ? { revision: named.manifest.revision } : state;
   const first = await planRecovery(store, chains, wanted, keys);
@@ -155,8 +158,9 @@ async function recoverFromChains(
   for (const warning of choiceWarnings({ store, inventory, chosen, revision, state, isNamed })) {
     options.onNotice?.(`Warning: ${warning}`);
   }
-  // Consider all backups in the store, because clients have seen their revisions too. This includes
-  // backups made after an earlier restore.
+  // A restore can raise the revision above all that clients may have seen (`../revision-bump.ts`).
+  // For that it needs the highest revision in any backup of the store, including those of other
+  // histories.
   const known = furthestOf(inventory.chains) ?? chosen;
   return {
     path,
@@ -174,7 +178,9 @@ function chainOfPlan(chains: readonly Chain[], plan: RecoveryPlan): Chain | unde
   return chains.find(({ manifest }) => manifest === plan.manifest);
 }
 
-/** Unpacks a state. If a file is damaged or refused, tries other backups that have the same state. */
+/**
+ * Unpacks a state. If a file is damaged or refused, tries other backups that have the same state.
+ */
 async function unpackAny(
   store: BackupStore,
   first: RecoveryPlan,
@@ -191,8 +197,9 @@ async function unpackAny(
       }
       return { plan, path };
     } catch (error) {
-      // The first plan was chosen because the user's keys suit it best. So a wrong key ends the
-      // restore only there. A later plan may be a backup for somebody else, and is passed over.
+      // The first plan is the one that suits the user's decryption keys best, so if they do not
+      // open it, the restore fails. A later plan may well be a backup that is encrypted for
+      // somebody else, and is then just skipped.
       const isForOtherKey = error instanceof ToolError && error.cause instanceof BackupKeyError;
       if (!isLostFile(error) && !(isForOtherKey && plan !== first)) throw error;
       failures.push(error);
@@ -284,7 +291,9 @@ async function unpack(target: BackupTarget, options: UnpackOptions): Promise<str
   }
 }
 
-/** Names the file that did not fit. If that is a temporary file, says how to choose another disk. */
+/**
+ * Names the file that did not fit. If that is a temporary file, says how to choose another disk.
+ */
 function fullDiskError(cause: unknown, path: string, isKept: boolean): ToolError {
   const full = (isSystemError(cause) && cause.path) || path;
   const message = fileErrorText('write', full, cause);
@@ -293,7 +302,9 @@ function fullDiskError(cause: unknown, path: string, isKept: boolean): ToolError
   return new ToolError('io', message, { cause, hint });
 }
 
-/** If only the manifest of a backup is damaged or missing, says how to restore its snapshot alone. */
+/**
+ * If only the manifest of a backup is damaged or missing, says how to restore its snapshot alone.
+ */
 async function lostManifestHint(target: BackupTarget): Promise<string | undefined> {
   const { store, name, file, manifest } = target;
   if (!(manifest instanceof Error)) return undefined;

@@ -61,7 +61,8 @@ function* revisionWarnings({ store, inventory, chosen, revision }: Choice): Gene
 
 /**
  * The user wants the latest state, or that of a time. That state may be from after a loss of data,
- * may have been found by a wrong clock, or may be older than the newest that was once stored.
+ * may have been chosen by dates from a wrong clock, or may be older than the newest that was once
+ * stored.
  */
 function* timeWarnings({ store, inventory, chosen, revision, state }: Choice): Generator<string> {
   const { chains, entries } = inventory;

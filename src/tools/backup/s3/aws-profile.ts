@@ -62,9 +62,10 @@ export async function readProfiles(options: BucketOptions): Promise<AwsProfiles>
 }
 
 /**
- * Rewrites what Amazon's command line reads and the SDK would skip: names of profiles with spaces or
- * unusual characters, those in the configuration file without the word `profile`, and names of
- * options with capital letters or with a colon behind them.
+ * Rewrites the spellings that Amazon's command line accepts but the SDK would skip:
+ * - names of profiles with spaces or unusual characters
+ * - `[NAME]` instead of `[profile NAME]` in the configuration file
+ * - names of options with capital letters, or followed by `:` instead of `=`
  */
 function withPlainNames(text: string, isConfig: boolean): string {
   return text

@@ -19,7 +19,8 @@ let loaded: Sdk | undefined;
  * uses etcdkit as a library.
  */
 export function loadSdk(): Sdk {
-  // Otherwise the SDK prints a notice about the versions of Node.js that its later releases support.
+  // Without this variable, the SDK prints a notice about the versions of Node.js that its later
+  // releases support.
   Object.assign(nodeEnvironment, { AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true' });
   loaded ??= findSdk();
   return loaded;
@@ -42,7 +43,8 @@ const ignore = (): void => {};
 
 /** Settings for every client of the SDK, including those that fetch credentials. */
 export const SDK_SETTINGS = {
-  // In the mode `auto`, which users can configure, the SDK asks the metadata service for the region.
+  // The mode is fixed, because users can configure the mode `auto`, in which the SDK asks the
+  // machine's metadata service for the region.
   defaultsMode: 'standard',
   // Without a logger, the SDK prints warnings to stderr. Failures reach the user as errors.
   logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },

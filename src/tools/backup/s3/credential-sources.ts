@@ -26,13 +26,19 @@ const CREDENTIAL_SETTINGS = [
   'sso_start_url',
   'login_session',
 ];
-/** Limits for the services of the container and of the machine, which are on the local link. */
+/**
+ * Limits for the requests to the services that hand out the credentials of a container or a
+ * machine. They are short, because these services are local.
+ */
 const LOCAL_SERVICE = { timeout: 2000, maxRetries: 2 };
 
 export interface SourceOptions {
   readonly environment: Environment;
   readonly location: S3Location;
-  /** Carries the requests to STS and to the single sign-on services. */
+  /**
+   * Carries the requests to STS (the service that issues temporary keys for a role) and to the
+   * single sign-on services.
+   */
   readonly transport: HttpTransport;
 }
 
@@ -170,12 +176,16 @@ function requireMetadataService({ environment, location }: SourceOptions): void 
   throw noKeys(location, 'instance-role=true has no effect while AWS_EC2_METADATA_DISABLED is set');
 }
 
-/** Returns the settings of the clients that the providers make. */
+/**
+ * Returns the settings for the clients that the SDK creates by itself in order to fetch
+ * credentials.
+ */
 function serviceSettings({ location, transport }: SourceOptions) {
   return {
     logger: SDK_SETTINGS.logger,
     clientConfig: { ...SDK_SETTINGS, requestHandler: requestHandler(transport) },
-    // In `clientConfig`, the region would replace the one of single sign-on.
+    // The bucket's region is only a default here. If it were set in `clientConfig`, it would
+    // override the region that a profile gives for single sign-on.
     parentClientConfig: { region: location.region },
   };
 }

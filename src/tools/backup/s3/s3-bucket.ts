@@ -114,7 +114,8 @@ export class S3Bucket implements Bucket {
       if (!(error instanceof ServiceError)) throw error;
       const { status, code } = error;
       if (TAKEN_STATUS.includes(status)) return false;
-      // If the refusal has another cause, the plain request reports it.
+      // The service may not support the condition, so repeat the request without it. If the status
+      // had another cause, that second request fails too, and reports the cause.
       if (!UNSUPPORTED_STATUS.includes(status) && code !== 'NotImplemented') throw error;
       await this.#requests.run({ key }, (sdk) => sdk.putObject(input));
     }

@@ -14,7 +14,10 @@ import type { S3Location } from './s3-location.js';
  */
 
 const RETRIED_CODES = ['InternalError', 'RequestTimeout', 'SlowDown', 'OperationAborted'];
-/** Codes with the status 400 that new credentials may cure. The answer to HEAD has no code. */
+/**
+ * Codes with the status 400 that new credentials may cure. The empty code is included because the
+ * response to a HEAD request has no body, and so names no code.
+ */
 const CREDENTIAL_CODES = ['ExpiredToken', 'InvalidToken', 'TokenRefreshRequired', ''];
 
 /** The codes for a protected object: of Cloudflare R2, and of Google's interface for S3 clients. */

@@ -10,6 +10,11 @@ import {
 import { StoreLocationError } from '../store.js';
 import { loadSdk, SDK_SETTINGS } from './aws-sdk.js';
 
+/*
+ * Works out the region, the endpoint and the server-side encryption for an `s3://` URL, from the
+ * URL itself, the `AWS_*` variables and the user's AWS profile.
+ */
+
 const RULES: BucketUrlRules = {
   scheme: 's3',
   noun: 'bucket',
@@ -19,7 +24,7 @@ const RULES: BucketUrlRules = {
 const ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const;
 const IP_ADDRESS = /^[\d.]+$|^\[/;
 const DEFAULT_REGION = 'us-east-1';
-/** A region at Amazon becomes part of a host name. */
+/** Valid names of Amazon's regions. The name is checked because it becomes part of a host name. */
 const AMAZON_REGION = /^[a-z0-9-]+$/i;
 
 /** The bucket and the prefix of a store, and how to reach the service that has them. */
@@ -90,7 +95,10 @@ function configuredEndpoint(
   throw new StoreLocationError(`the AWS configuration has no [services ${missingServices}]`);
 }
 
-/** Asks the SDK, which knows the domain of each region. This sends no request. */
+/**
+ * Returns the URL of Amazon's S3 service in a region. It comes from the SDK, which knows the domain
+ * of each region. This sends no request.
+ */
 function amazonEndpoint(region: string, environment: Environment, profile: ProfileDefaults): URL {
   if (!AMAZON_REGION.test(region)) throw new StoreLocationError(`"${region}" is not a region`);
   const isOn = (setting: string | undefined): boolean => setting?.toLowerCase() === 'true';

@@ -1,8 +1,8 @@
 /**
- * The part of the backup follower (`backup follow`) that decides which full backup the next segments
- * extend, and when a new full backup is due. Segments may only be added to a backup if the cluster is
- * proved to continue that backup's history. Otherwise a restore would mix two histories, for example
- * from before and after a restore of the cluster.
+ * The part of the backup follower (`backup follow`) that decides which full backup the next
+ * segments extend, and when a new full backup is due. Segments may only be added to a backup if the
+ * cluster is proved to continue that backup's history. Otherwise a restore would mix two histories,
+ * for example from before and after a restore of the cluster.
  */
 import { errorMessage } from '../../../base/errors.js';
 import { FROM_KEY_END } from '../../../base/key-range.js';
@@ -36,25 +36,35 @@ const LONG_PAUSE_MILLIS = 60 * 60 * 1000;
 /** How often the store is searched for lost files, and for newer backups of other processes. */
 const SEARCH_MILLIS = 60_000;
 /**
- * Minimum total size at which segments trigger a new full backup. It applies even if the last full
- * backup is smaller.
+ * A new full backup is made when the segments together have become larger than the last one. But
+ * they must also exceed this size, so that a tiny backup is not replaced all the time.
  */
 const MIN_OUTGROWN_BYTES = 1024 * 1024;
 /**
- * Age at which a full backup is replaced. Old states are removed only by whole backups with their
- * segments, so without new backups the store would keep everything.
+ * Age of a full backup at which a new one is made. Old states are removed only by whole backups
+ * with their segments, so without new backups the store would keep everything.
  */
 const MAX_AGE_MILLIS = DAY;
 /**
  * Minimum interval at which the cluster's users and members are compared with those of the backup.
- * etcd writes an entry to its Raft log for each request about users, so these must be rare.
+ * etcd writes an entry to its Raft log for each request about users, so the comparisons must be
+ * rare.
  */
 const COMPARE_MILLIS = 5000;
-/** That interval for the users of etcd 3.4, where each comparison must read all users and roles. */
+/**
+ * The minimum interval for comparing the users of etcd 3.4, where each comparison must read all
+ * users and roles.
+ */
 const COSTLY_COMPARE_MILLIS = 60_000;
-/** Minimum interval of full backups for changed users or members. */
+/**
+ * Segments do not hold users or members, so a change of these is stored by a new full backup. This
+ * is the minimum interval between two such backups.
+ */
 const CHANGED_BACKUP_MILLIS = 60_000;
-/** Time limit of such a backup when the process stops. Kubernetes kills a pod after 30 s. */
+/**
+ * Time limit of the full backup that stores changed users or members when the process stops.
+ * Kubernetes kills a pod after 30 s.
+ */
 const LAST_BACKUP_MILLIS = 20_000;
 const UNWATCHED: readonly Unwatched[] = ['users', 'members'];
 /** Pause after a failed full backup. Segments are still written during the pause. */
@@ -69,9 +79,14 @@ export interface ExtendedBackup {
   untilMillis: number;
   /** Total size of the segments. */
   bytes: number;
-  /** File name of the last segment at the start, if that segment is empty. */
+  /**
+   * If the backup's last segment was empty when this process began to extend it: that segment's
+   * file. An empty segment only records a time, and is removed once a later segment is stored.
+   */
   readonly idleFile: string | undefined;
-  /** Whether this backup is of the same history as the one that this process has extended before. */
+  /**
+   * Whether this backup is of the same history as the one that this process has extended before.
+   */
   readonly isContinued?: boolean;
   /** Up to these revisions the cluster had the users and the members of the backup. */
   readonly sameUntil: Record<Unwatched, number>;
@@ -85,8 +100,9 @@ export class BackupChoice {
   readonly #watches: { readonly users: UsersWatch; readonly members: MembersWatch };
   readonly #keys: OwnKeys;
   /**
-   * The name of a backup that is known to be of the cluster's current history, and so needs no further
-   * proof. An interruption of the watch clears it.
+   * The name of a backup that is known to be of the cluster's current history, and so needs no
+   * further proof. It is cleared when the watch is interrupted, because the cluster may have been
+   * restored meanwhile.
    */
   #trusted: string | undefined;
   /** The names of the backups in the last listing. */
@@ -98,15 +114,20 @@ export class BackupChoice {
    * manifest of the next full backup records that, so that readers do not join the two.
    */
   #left: string | undefined;
-  /** The earliest time from which every state up to the present one can be restored, for metrics. */
+  /**
+   * The earliest time from which every state up to the present one can be restored, for metrics.
+   */
   #fromMillis: number | undefined;
   readonly #comparedMillis = { users: Number.NEGATIVE_INFINITY, members: Number.NEGATIVE_INFINITY };
   #changedBackupMillis = Number.NEGATIVE_INFINITY;
-  /** The highest reading of the wall clock since this process made a backup, to notice a set-back. */
+  /**
+   * The highest reading of the wall clock since this process made a backup, to notice if the clock
+   * is set back.
+   */
   #highestMillis = Number.POSITIVE_INFINITY;
   /**
-   * The last segment with changes that this process has written. It is remembered for the hash of its
-   * end, which the file name of an encrypted segment does not show.
+   * The last segment with changes that this process has written. It is remembered for the hash of
+   * its last revision (see `Position`), which the file name of an encrypted segment does not show.
    */
   #lastOwn: Segment | undefined;
   /** A newer full backup, which is extended as soon as the segments have reached its revision. */
@@ -146,7 +167,8 @@ export class BackupChoice {
       this.#lost = new Set(this.#listed);
       onEvent({ kind: 'problem', problem: `the cluster has gone back to revision ${revision}` });
     }
-    // A restored cluster starts again with a low term, so skip backups with a higher term.
+    // A restored cluster starts again with a low Raft term. So a backup with a higher term than the
+    // cluster's is from before a restore, and must not be extended.
     const chains = history.filter(({ manifest }) => manifest.raftTerm <= Number(raftTerm));
     const recent = chains.filter((chain) => !this.#isTooOld(chain));
     const latest = await this.#lastExtensible(recent);
@@ -169,7 +191,10 @@ export class BackupChoice {
     return extendedOf(chainOf(manifest, []));
   }
 
-  /** Records `--window` in the store, so that `backup prune` and other programs keep that period too. */
+  /**
+   * Records the period of `--keep-within` in the store, so that `backup prune` and other programs
+   * keep that period too.
+   */
   async #markWindow({ files }: Inventory, { name: backup }: Manifest): Promise<void> {
     const { store, windowMillis: millis } = this.#options;
     if (millis === undefined) return;
@@ -179,8 +204,8 @@ export class BackupChoice {
   }
 
   /**
-   * Returns the newest chain that is whole and is encrypted for the keys of this process. If a backup
-   * and its segments had different keys, neither key could restore them.
+   * Returns the newest chain that is whole and is encrypted for the keys of this process. If a
+   * backup and its segments had different keys, neither key could restore them.
    */
   async #lastExtensible(chains: readonly Chain[]): Promise<Chain | undefined> {
     for (const chain of chains.toReversed()) {
@@ -195,13 +220,17 @@ export class BackupChoice {
     return this.#options.clock.wallMillis() - lastMillis(chain) > LONG_PAUSE_MILLIS;
   }
 
-  /** Returns where to go on with a chain, or undefined if nothing can prove that the cluster continues it. */
+  /**
+   * Returns where to go on with a chain, or undefined if nothing can prove that the cluster
+   * continues it.
+   */
   async #resume(chain: Chain): Promise<ExtendedBackup | undefined> {
     const { manifest, end } = chain;
     const extended = extendedOf(chain);
     const own = this.#lastOwn;
     const ownHash = own?.end.revision === end.revision ? own.end.hash : undefined;
-    // With the hash of the last changes, the watch proves that the history is the same.
+    // If the hash of the last stored revision is known, no proof is needed yet. The watch receives
+    // that revision again and compares the hashes (`history-watch.ts`).
     const hash = end.hash ?? ownHash ?? (await this.#encryptedHash(chain));
     if (hash !== undefined) return { ...extended, end: { ...end, hash } };
     if (end.revision === manifest.revision) {
@@ -236,7 +265,10 @@ export class BackupChoice {
     }
   }
 
-  /** Call it after an interruption of the watch: the endpoint may now lead to a restored cluster. */
+  /**
+   * Forgets that a backup was proved to belong to the cluster. This is called after an interruption
+   * of the watch, because the endpoint may now lead to a restored cluster.
+   */
   distrust(): void {
     this.#trusted = undefined;
   }
@@ -248,7 +280,10 @@ export class BackupChoice {
     if (isOtherHistory) this.#left = name;
   }
 
-  /** Whether the history has reached a newer full backup, which must be extended from now on. */
+  /**
+   * Whether the received changes have reached the revision of a newer full backup. Further changes
+   * then extend that backup.
+   */
   isReplaced({ revision }: Position): boolean {
     return this.#successor !== undefined && this.#successor.revision <= revision;
   }
@@ -302,9 +337,10 @@ export class BackupChoice {
   #isOutdated({ manifest, bytes, untilMillis }: ExtendedBackup): boolean {
     const now = this.#options.clock.wallMillis();
     this.#highestMillis = Math.max(this.#highestMillis, now);
-    // Stored times never go back (chain-clock.ts), so after the clock was set back, only a new backup
-    // can date changes again. But `untilMillis` may also come from another backup follower whose clock
-    // is always ahead. So the set-back counts only if this process has seen the later time itself.
+    // The times in a chain never go back (`chain-clock.ts`). So after the clock was set back,
+    // changes get their true times again only with a new full backup. But `untilMillis` may also be
+    // ahead because another backup follower has written it, whose clock is always ahead. The clock
+    // therefore counts as set back only if this process has itself seen the later time.
     const wasSetBack = Math.min(this.#highestMillis, untilMillis) - now >= JUMP_MILLIS;
     return (
       wasSetBack ||
@@ -313,7 +349,10 @@ export class BackupChoice {
     );
   }
 
-  /** Marks the backup if the cluster has other users or members, so that a restore can say so. */
+  /**
+   * Compares the cluster's users or members with those of the backup. If they differ, writes a mark
+   * (`marks.ts`), so that a restore can warn that they are out of date.
+   */
   async #compare(extended: ExtendedBackup, kind: Unwatched): Promise<void> {
     const { clock, store } = this.#options;
     const { manifest, end, sameUntil, changed } = extended;
@@ -327,7 +366,8 @@ export class BackupChoice {
   }
 
   /**
-   * Stores users or members that have changed shortly before the end, if that is quick.
+   * Runs when the backup follower stops. If the users or members have changed since the full
+   * backup, makes a last full backup to store them, but gives up after {@link LAST_BACKUP_MILLIS}.
    * @throws StoreError
    */
   async finish(extended: ExtendedBackup): Promise<void> {
@@ -383,7 +423,7 @@ export class BackupChoice {
 
   /**
    * Looks for a newer full backup that another process has made.
-   * @throws HistoryLostError if the store no longer has all that was written for this one
+   * @throws HistoryLostError if the store has lost files of the backup that is being extended
    */
   async search({ manifest, end }: ExtendedBackup): Promise<void> {
     const inventory = await this.#list();
@@ -406,7 +446,10 @@ export class BackupChoice {
     this.#trusted = latest.manifest.name;
   }
 
-  /** With a passphrase, no segment can be read without the file that has its key. */
+  /**
+   * Whether the file with the key of the segments is missing or archived. With a passphrase,
+   * segments are encrypted for a random key, which is stored in that file (`segment-keys.ts`).
+   */
   #lacksKey({ files }: Inventory, manifest: Manifest): boolean {
     if (keyKindOf(this.#options.keys) !== 'passphrase') return false;
     return keyFiles(files, manifest.name).every(({ isArchived }) => isArchived);
@@ -439,7 +482,8 @@ function extendedOf({ manifest, segments, end, untilMillis }: Chain): ExtendedBa
     untilMillis,
     bytes: segments.reduce((sum, { bytes }) => sum + bytes, 0),
     idleFile: last !== undefined && isEmptySegment(last) ? last.file : undefined,
-    // An earlier process may not have compared them, so only the backup's own revision is certain.
+    // An earlier backup follower may not have compared the users and the members, so only the
+    // backup's own revision is certain.
     sameUntil: { users: manifest.revision, members: manifest.revision },
     changed: new Set(),
   };

@@ -1,7 +1,7 @@
 import type { Clock } from '../../../base/platform/time/clock.js';
 import type { Period } from '../period.js';
 
-/** A smaller correction of the wall clock does not count as a jump. */
+/** A change of the wall clock counts as a jump if it is at least this large. */
 export const JUMP_MILLIS = 60_000;
 
 /**

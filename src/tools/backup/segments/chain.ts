@@ -18,7 +18,10 @@ export interface Chain {
   readonly untilMillis: number;
   /** The first segment after a missing one, if there is a gap. */
   readonly cutOff: Segment | undefined;
-  /** All segments of the backup, also those that others replace and those after a gap. */
+  /**
+   * All segments of the backup, including those whose revisions a larger segment also has, and
+   * those after a gap.
+   */
   readonly stored: readonly Segment[];
   /** The periods for which it is unknown which revision the cluster had at which time. */
   readonly untimed: readonly Period[];
@@ -26,12 +29,12 @@ export interface Chain {
   readonly usersChangedAt: number;
   /** From this revision on, the cluster may have had other members than the backup. */
   readonly membersChangedAt: number;
-  /** The longest `--window` with which `backup follow` has extended this backup, or 0. */
+  /** The longest `--keep-within` with which `backup follow` has extended this backup, or 0. */
   readonly windowMillis: number;
   /**
    * This chain without the files that are known to be damaged or are in a cloud's archive tier.
-   * Undefined if that is true of the full backup. A restore still tries such files last, because
-   * they may have been repaired.
+   * Undefined if the full backup itself is damaged or archived. A restore still tries such files
+   * last, because they may have been repaired.
    */
   readonly restorable?: Chain;
 }
@@ -51,11 +54,12 @@ export function lastMillis({ manifest, untilMillis }: Chain): number {
   return Math.max(untilMillis, completeMillis(manifest));
 }
 
+/** Returns the first revision that a chain can restore. Earlier ones were compacted. */
 export function firstRevisionOf({ manifest }: Chain): number {
   return Math.max(1, manifest.compactRevision);
 }
 
-/** Returns the chain with the highest revision, and of several the last. */
+/** Returns the chain with the highest revision, or the last of them if several reach it. */
 export function furthestOf(chains: readonly Chain[]): Chain | undefined {
   return chains.toSorted((a, b) => a.end.revision - b.end.revision).at(-1);
 }

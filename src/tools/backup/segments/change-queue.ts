@@ -2,15 +2,18 @@ import { type PauseOptions, pause } from '../../../base/platform/time/pause.js';
 import { OpenSegment } from './open-segment.js';
 import type { Position } from './segment.js';
 
-/** Size at which a segment is sealed without waiting for the end of the interval. */
+/**
+ * A segment is *sealed* when it takes no more changes and waits to be stored. That happens at
+ * regular intervals, or earlier if the segment reaches this size.
+ */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
 /** No more changes are taken while sealed segments of this size wait for the store. */
 export const MAX_QUEUED_BYTES = 4 * SEGMENT_BYTES;
 
 /**
- * The changes that the backup follower has received, but has not stored yet. The receiving loop adds
- * them to the open segment, which is sealed after an interval or at a size. The storing loop takes the
- * sealed segments. So a slow store does not delay the receiving, until the queue is full.
+ * The changes that the backup follower has received, but has not stored yet. The receiving loop
+ * adds them to the open segment, which is sealed after an interval or at a size. The storing loop
+ * takes the sealed segments. So a slow store does not delay the receiving, until the queue is full.
  */
 export class ChangeQueue {
   /** The segment to which changes are added. Call {@link added} afterwards. */
@@ -42,7 +45,10 @@ export class ChangeQueue {
     return this.#hasEnded;
   }
 
-  /** The first and the last revision in the queue, and the time before the first. */
+  /**
+   * The first and the last revision in the queue, and the time until which the changes before them
+   * are complete. Undefined if the queue has no changes.
+   */
   get waiting(): { first: number; last: number; sinceMillis: number } | undefined {
     const { start, startMillis } = this.oldest ?? this.open;
     const last = this.open.end.revision;
@@ -54,7 +60,10 @@ export class ChangeQueue {
     if (this.#isSealDue || this.open.buffer.bytes >= SEGMENT_BYTES) this.seal();
   }
 
-  /** Begins a new segment, now or when the rest of a large revision has come. */
+  /**
+   * Seals the open segment and begins a new one. A large revision arrives in parts and must not be
+   * split between segments, so in the middle of one the sealing is put off until its last part.
+   */
   seal(): void {
     const { open } = this;
     this.#isSealDue = !open.isComplete;

@@ -14,11 +14,12 @@ import {
 } from './history-watch.js';
 import type { LeaseTimes } from './lease-times.js';
 
-/** Pause between two questions for the cluster's revision. */
+/** Pause between two requests for the cluster's current revision. */
 const ASK_MILLIS = 500;
 /**
  * A watch counts as stuck if it sends nothing while the cluster reports a newer revision this many
- * times in a row. Answers are counted instead of time, so that a pause of this process is not blamed on the member.
+ * times in a row. Answers are counted instead of time, so that a pause of this process is not
+ * blamed on the member.
  */
 const MAX_OWING_ANSWERS = 120;
 const NO_LEASES: ReadonlyMap<bigint, number> = new Map();
@@ -32,16 +33,19 @@ interface ReceiverOptions extends FollowerOptions {
 
 /**
  * The receiving loop of the backup follower. It watches the changes after one full backup, and puts
- * them into a queue, each with its time. Beside the watch it keeps asking the cluster for its revision.
- * The answers date the changes (`change-times.ts`), and reveal a stuck watch or a restored cluster.
- * It never waits for the store unless the queue is full.
+ * them into a queue, each with its time. Beside the watch it keeps asking the cluster for its
+ * revision. The answers date the changes (`change-times.ts`), and reveal a stuck watch or a
+ * restored cluster. It never waits for the store unless the queue is full.
  */
 export class ChangeReceiver {
-  /** Hash of the revision at which the watch began. Undefined until the watch has sent its rows. */
+  /**
+   * The hash of the rows of the last revision that was stored before the watch began. The watch
+   * receives that revision again (`history-watch.ts`). Undefined until then.
+   */
   startHash: number | undefined;
   readonly #options: ReceiverOptions;
   readonly #chainClock: ChainClock;
-  /** The last time that the cluster has confirmed, and its revision then. */
+  /** The cluster's latest answer: its revision, and the time at which it was asked. */
   #answer: { readonly revision: number; readonly millis: number } | undefined;
   #owingAnswers = 0;
 
@@ -78,11 +82,11 @@ export class ChangeReceiver {
   }
 
   /**
-   * Returns whether the cluster has confirmed since the last call that it has no changes beyond the
-   * open segment, which must be empty. A watch is just as silent if the cluster is unreachable, or
-   * was restored behind a proxy.
-   * @param minimumMillis the segment records the confirmed time only if that is this much later than
-   *   its last one, so that an idle cluster does not cause a file at each interval
+   * Called while the open segment is empty. Returns whether the cluster has confirmed, since the
+   * last call, that there really are no new changes. A silent watch does not prove that, because it
+   * is just as silent if the cluster is unreachable, or was restored behind a proxy.
+   * @param minimumMillis the segment records the confirmed time only if that is this much later
+   *   than its last one, so that an idle cluster does not cause a file at each interval
    */
   confirmIdle(minimumMillis: number): boolean {
     const { open } = this.#options.queue;

@@ -1,14 +1,18 @@
 import { firstIndex } from '../../../base/sorted-keys.js';
 
 /**
- * A change is dated by its arrival if the cluster did not have it yet this long before. Otherwise it
- * is late, and gets a period instead. The cluster is asked for its revision every 500 ms, so this
- * leaves a second for delays.
+ * A change gets the time of its arrival if the cluster is known to have lacked it less than this
+ * long before. Otherwise the change is *late*, and gets the whole period in which it may have been
+ * made. The cluster is asked for its revision every 500 ms, so this limit leaves a second for
+ * delays.
  */
 const LATE_MILLIS = 1500;
 /** At most this many arrivals are remembered. */
 const MAX_ARRIVALS = 100_000;
-/** At most this many answers are kept for a watch that lags. Dropping one only widens some periods. */
+/**
+ * At most this many of the cluster's answers about its revision are kept while the watch lags
+ * behind. Dropping an answer only makes the times of some changes less exact.
+ */
 const MAX_ANSWERS = 10_000;
 
 /** When a change has arrived, by the wall clock. */
@@ -18,7 +22,10 @@ interface Arrival {
   readonly lateMillis: number;
 }
 
-/** At the time `millis` the cluster had no later revision. */
+/**
+ * The cluster's answer to a request for its revision: at the time `millis`, it had no revision
+ * above `revision`.
+ */
 interface Answer {
   readonly revision: number;
   readonly millis: number;
@@ -29,11 +36,13 @@ interface Answer {
  * was made: the network may stall, or this process may be paused. But it was made after the last
  * time at which the cluster answered with a lower revision.
  *
- * Arrivals are remembered, so that a change keeps its time if it is received again, as it is for a
- * new full backup.
+ * Arrivals are remembered, so that a change keeps its time if it is received again, as happens when
+ * the watch starts again from the revision of a new full backup.
  */
 export class ChangeTimes {
-  /** The answers whose revisions the watch has not reached yet, and the one before them. Ascending. */
+  /**
+   * The answers whose revisions the watch has not reached yet, and the one before them. Ascending.
+   */
   #answers: Answer[] = [];
   /** The arrivals, each with the last revision that arrived at that time. Ascending. */
   #arrivals: (Arrival & { revision: number })[] = [];
@@ -57,7 +66,8 @@ export class ChangeTimes {
       return this.#arrivals[firstIndex(this.#arrivals, (at) => at.revision >= revision)] as Arrival;
     }
     const answeredMillis = this.#lastAnswerBefore(revision)?.millis ?? earliestMillis;
-    // If `earliestMillis` lies in the future, the clock has been set back, and it is no lower bound.
+    // If `earliestMillis` lies in the future, the clock has been set back, and it is no lower
+    // bound.
     const delay =
       nowMillis - Math.max(answeredMillis, earliestMillis <= nowMillis ? earliestMillis : 0);
     const arrival = { revision, millis: nowMillis, lateMillis: delay < LATE_MILLIS ? 0 : delay };

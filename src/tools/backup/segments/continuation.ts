@@ -14,18 +14,19 @@ export class SegmentDamage extends BackupDamage {
 }
 
 /**
- * Joins segments into one sequence of changes. They may overlap, because several processes may write
- * them, and merged ones cover small ones: after 101-150, only 151-160 is taken from 140-160. Both
- * segments record a hash of revision 150. If the two differ, the segments are of different histories.
+ * Joins segments into one sequence of changes. They may overlap, because several processes may
+ * write them, and merged ones cover small ones: after 101-150, only 151-160 is taken from 140-160.
+ * Both segments record a hash of revision 150. If the two differ, the segments are of different
+ * histories.
  */
 export class Continuation {
-  /** The hash of the revision `after`, as the first segment records it. */
+  /** The hash of the revision before the first wanted one, as the first segment records it. */
   startHash: number | undefined;
   readonly #last: number;
   #revision: number;
   #hash: number | undefined;
 
-  /** Takes the revisions after `after`, up to `last`. */
+  /** The wanted revisions are those from `after + 1` to `last`. */
   constructor(after: number, last: number) {
     this.#revision = after;
     this.#last = last;
@@ -41,8 +42,9 @@ export class Continuation {
     let known = segment.firstRevision > start ? header.previousHash : undefined;
     const added: SegmentRecord[] = [];
     /**
-     * The number of records in `added` up to the last change. A time or a lease comes before the change
-     * that it describes, so those after it belong to a revision that is not wanted.
+     * The number of records in `added` up to the last change. Besides changes, a segment has
+     * records of times and leases, each before the change that it describes. Any such records after
+     * the last wanted change are therefore dropped at the end.
      */
     let used = 0;
     for (const record of records()) {
@@ -55,7 +57,8 @@ export class Continuation {
       if (main === start) known = hashRow(record.row, known);
       if (main <= start) continue;
       if (this.#revision === start) this.#requireSame(segment, known);
-      // Only the end of a segment is compared with the next one.
+      // Only the last revision of a segment is hashed, because only that hash is compared with the
+      // next segment.
       if (main === segment.end.revision) {
         this.#hash = hashRow(record.row, main === this.#revision ? this.#hash : undefined);
       }

@@ -38,21 +38,29 @@ export interface FollowerOptions {
   readonly backUp: (signal: AbortSignal, leftBackup: string | undefined) => Promise<Manifest>;
   /** Returns the options, including the time limit, for a short call. */
   readonly callOptions: () => CallOptions;
-  /** How long changes are collected before they are published. */
+  /** How long changes are collected before they are stored as a segment. */
   readonly intervalMillis: number;
-  /** How long the follower retries if it cannot store anything. 0 or absent: for ever. */
+  /** How long the backup follower retries if it cannot store anything. 0 or absent: for ever. */
   readonly giveUpMillis?: number | undefined;
   /** The period of which the store should keep every state. */
   readonly windowMillis?: number | undefined;
   readonly onEvent: (event: FollowerEvent) => void;
   /** Called after each failure, and whenever the store is known to be up to date. */
   readonly onOutcome?: ((isSuccess: boolean) => void) | undefined;
-  /** Called with the newest period in which every state can be restored, whenever that may have changed. */
+  /**
+   * Called with the newest period in which every state can be restored, whenever that may have
+   * changed.
+   */
   readonly onRestorable?: ((period: Period) => void) | undefined;
-  /** Called when the follower has found a newer full backup of another program. */
+  /** Called when the backup follower has found a newer full backup of another program. */
   readonly onAdopted?: ((manifest: Manifest) => void) | undefined;
-  /** Called when the follower goes on with the cluster's latest full backup, whoever has made it. */
+  /**
+   * Called when the backup follower goes on with the cluster's latest full backup, whoever has made
+   * it.
+   */
   readonly onResumed?: ((manifest: Manifest) => void) | undefined;
-  /** Stops the follower gracefully: changes that were already received are still published. */
+  /**
+   * Stops the backup follower gracefully: changes that were already received are still published.
+   */
   readonly signal: AbortSignal;
 }

@@ -23,7 +23,7 @@ const IDLE_MILLIS = 60_000;
 const FIRST_PAUSE_MILLIS = 500;
 const MAX_PAUSE_MILLIS = 30_000;
 
-/** The work on one full backup. */
+/** The state of adding segments to one full backup. */
 interface Extension {
   readonly extended: ExtendedBackup;
   readonly queue: ChangeQueue;
@@ -36,9 +36,9 @@ interface Extension {
 }
 
 /**
- * The backup follower, which `backup follow` runs. It stores all changes of a cluster after its last
- * full backup, as segments. It makes a new full backup when the last one cannot be extended, or when
- * its segments have become too large. Several backup followers can use the same store.
+ * The backup follower, which `backup follow` runs. It stores all changes of a cluster after its
+ * last full backup, as segments. It makes a new full backup when the last one cannot be extended,
+ * or when its segments have become too large. Several backup followers can use the same store.
  *
  * Two loops run side by side, with a queue between them: one receives changes, one stores them.
  */
@@ -81,8 +81,8 @@ export class Follower {
   }
 
   /**
-   * Follows until the signal is aborted. Failures of the cluster and of the store are reported and
-   * retried.
+   * Stores the cluster's changes until the signal is aborted. Failures of the cluster and of the
+   * store are reported and retried.
    * @throws a cluster error if the cluster has never been watched successfully; a store error if
    *   nothing has been stored yet; any permanent error; StoreError if the last changes cannot be
    *   stored; GaveUpError if nothing could be stored for `giveUpMillis`
@@ -94,7 +94,8 @@ export class Follower {
         try {
           await this.#extendNext();
         } catch (error) {
-          // These errors only call for a new watch or a new backup, so they do not count as an outage.
+          // These errors only call for a new watch or a new backup, so they do not count as an
+          // outage.
           const isRestart = error instanceof HistoryLostError || error instanceof ReconnectedError;
           if (!isRestart && this.#isFinal(error)) throw error;
           if (signal.aborted) break;
@@ -184,9 +185,10 @@ export class Follower {
   }
 
   /**
-   * After a failure, the backup to extend is normally chosen anew. That needs the store, so while
-   * the store is away the watch goes on from the last received change, whose hash proves that the
-   * cluster still has the same history.
+   * Runs the receiving loop. If the watch fails, the error is normally thrown, and the backup to
+   * extend is chosen anew. But choosing needs the store. So during an outage of the store, the
+   * watch is restarted here instead, from the last received revision. The hash of that revision
+   * proves that the cluster still has the same history.
    */
   async #keepReceiving(extension: Extension): Promise<void> {
     const { clock, chooseMember, onEvent } = this.#options;
@@ -215,7 +217,9 @@ export class Follower {
     }
   }
 
-  /** Stores the queue at each interval, until it has ended. */
+  /**
+   * The storing loop. It stores the received changes at each interval, until the queue has ended.
+   */
   async #keepStoring(extension: Extension): Promise<void> {
     const { clock, intervalMillis } = this.#options;
     const { queue } = extension;
@@ -230,7 +234,10 @@ export class Follower {
     }
   }
 
-  /** Seals the changes of an interval, or from time to time the fact that there were none. */
+  /**
+   * Closes the open segment at the end of an interval, so that it can be stored. If nothing has
+   * changed, an empty segment records that, but only every {@link IDLE_MILLIS}.
+   */
   #sealInterval({ queue, receiver }: Extension): void {
     const { open } = queue;
     if (open.isEmpty && receiver.confirmIdle(IDLE_MILLIS)) {
@@ -245,7 +252,7 @@ export class Follower {
     extension.isWaitingForStore = true;
     for (let isRepeated = false; extension.isWaitingForStore; isRepeated = true) {
       try {
-        // The store may have come back without the backup.
+        // After an outage, check that the store still has the full backup and its earlier segments.
         if (isRepeated) await this.#backups.search(extension.extended);
         await this.#store(extension);
         extension.isWaitingForStore = false;
@@ -257,7 +264,9 @@ export class Follower {
     }
   }
 
-  /** Publishes the oldest sealed segment, if there is one, and checks whether a full backup is due. */
+  /**
+   * Publishes the oldest sealed segment, if there is one, and checks whether a full backup is due.
+   */
   async #store({ extended, queue, receiver, writer }: Extension): Promise<void> {
     const sealed = queue.oldest;
     if (sealed !== undefined) {
@@ -274,13 +283,14 @@ export class Follower {
   }
 
   /**
-   * Lets a writer finish its last indexes in the background. The watch for the next backup must start
-   * at once, because the changes that are made while nobody watches cannot be dated.
+   * Lets a writer finish its last indexes in the background. The watch for the next backup must
+   * start at once, because the changes that are made while nobody watches cannot be dated.
    */
   async #finishBeside(writer: SegmentWriter): Promise<void> {
     await this.#finishing;
     this.#finishing = writer.finish();
-    // The next call, or the end of the run, awaits it.
+    // Prevents an unhandled rejection. The next call of this method, or the end of `run`, still
+    // throws the error.
     this.#finishing.catch(() => {});
   }
 

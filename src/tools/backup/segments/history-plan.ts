@@ -1,7 +1,7 @@
 /**
- * Chooses from which backups a range of revisions is read. One store may hold several histories: if a
- * cluster at revision 500 is restored from a backup at revision 400, then the revisions from 401 on
- * exist twice, with different changes. A reader must stay within one history.
+ * Chooses from which backups a range of revisions is read. One store may hold several histories: if
+ * a cluster at revision 500 is restored from a backup at revision 400, then the revisions from 401
+ * on exist twice, with different changes. A reader must stay within one history.
  */
 import { historiesOf } from '../history-change.js';
 import type { Chain } from './chain.js';
@@ -12,7 +12,10 @@ export interface RevisionRange {
   readonly to: number;
 }
 
-/** Revisions that are read from one backup. The first of them may be compacted in that backup. */
+/**
+ * Revisions that are read from one backup. If no backup has the changes at the start of the range,
+ * the part includes these revisions all the same, although they are compacted in its backup.
+ */
 export interface HistoryPart extends RevisionRange {
   readonly chain: Chain;
 }
@@ -44,7 +47,10 @@ export function historyParts(lineage: readonly Chain[], wanted: RevisionRange): 
   return parts;
 }
 
-/** Returns a backup that has `revision` as `chosen` does, but belongs to another history. */
+/**
+ * Returns a backup of another history than `chosen` that also has `revision`. That revision may
+ * stand for different states in the two backups.
+ */
 export function rivalOf(
   chains: readonly Chain[],
   chosen: Chain,

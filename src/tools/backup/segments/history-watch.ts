@@ -24,7 +24,10 @@ export interface RevisionPart {
   readonly isComplete: boolean;
 }
 
-/** The cluster can no longer continue a history, so a new full backup is necessary. */
+/**
+ * The stored changes cannot be continued, for example because the cluster has compacted the next
+ * ones, so a new full backup is necessary.
+ */
 export class HistoryLostError extends Error {
   override readonly name = 'HistoryLostError';
 }
@@ -38,15 +41,17 @@ export class ReconnectedError extends Error {
 }
 
 /**
- * The backup follower's watch on all keys. It yields every change after a position, as the rows that
- * etcd writes for them. If the store ends with revision 150, the watch begins with 150, not 151. The
- * rows of 150 are thus received again, and their hash must equal the stored one. That proves that the
- * cluster has not been restored to another history meanwhile.
+ * The backup follower's watch on all keys. It yields every change after a position, as the rows
+ * that etcd writes for them. If the store ends with revision 150, the watch begins with 150, not
+ * 151. The rows of 150 are thus received again, and their hash must equal the stored one. That
+ * proves that the cluster has not been restored to another history meanwhile.
  */
 export class HistoryWatch {
   /** Throws HistoryLostError, ReconnectedError or RpcError. */
   readonly changes: AsyncGenerator<RevisionPart, void>;
-  /** The hash of the position's revision; undefined until its rows are received. */
+  /**
+   * The hash of the revision with which the watch begins; undefined until its rows are received.
+   */
   startHash: number | undefined;
   readonly #feed: RevisionFeed;
   readonly #cluster: Cluster;
@@ -73,8 +78,8 @@ export class HistoryWatch {
           const isStart = revision === start.revision;
           if (isComplete) sub = 0;
           if (isStart) this.#hashStart(rows);
-          // Compare as soon as the first revision is whole. Waiting for the next one would not do: a
-          // restored cluster may be idle, and be at the same revision by chance.
+          // Compare as soon as the first revision is whole. Waiting for the next one would not do:
+          // a restored cluster may be idle, and be at the same revision by chance.
           if ((isComplete || !isStart) && this.#differsFrom(start))
             await this.#refuseHistory(start);
           if (!isStart) yield { revision, rows, leases: leasesOf(events), isComplete };
@@ -94,9 +99,10 @@ export class HistoryWatch {
   }
 
   /**
-   * Throws the error for a first revision whose rows differ from the stored ones. A compaction at that
-   * very revision may have removed its deletions, so the history may be the same after all. A read of
-   * the revision before it then fails, and the compaction is reported instead.
+   * Throws the error for a first revision whose rows differ from the stored ones. That normally
+   * means another history. But a compaction at that very revision may also have removed the rows of
+   * its deletions. To tell the two cases apart, the revision before it is read: after such a
+   * compaction the read fails, and its error is thrown instead.
    */
   async #refuseHistory(start: Position): Promise<never> {
     const { client, callOptions } = this.#cluster;

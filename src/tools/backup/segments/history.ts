@@ -5,9 +5,11 @@ import type { SegmentRecord } from './segment-content.js';
 import type { SegmentReader } from './segment-store.js';
 
 /**
- * Reads the changes after a revision, up to the revision `last`. Yields the records of one segment
- * at a time, with each row once and in order. Checks that each segment continues the one before.
- * @param segments see Chain. Only those with wanted changes are read
+ * Reads the changes that are stored after a full backup, from its `revision` up to the revision
+ * `last`. Yields the records of one segment at a time, with each row once and in order. Checks that
+ * each segment continues the one before.
+ * @param segments the segments of the backup's chain, sorted by revision. Only those with wanted
+ *   changes are read
  * @throws BackupDamage, which names the segment; BackupKeyError, StoreError
  */
 export async function* readHistory(

@@ -1,6 +1,7 @@
 /**
- * A watch shows which lease a key has, but not when leases are granted or revoked. So a segment stores a
- * row for each lease that its keys use, and a restore keeps those leases that still have keys.
+ * A watch shows which lease a key has, but not when leases are granted or revoked. So a segment
+ * stores a row for each lease that its keys use, and a restore keeps those leases that still have
+ * keys.
  */
 import type { KeyText } from '../../../base/bytes.js';
 import { Lease } from '../../../protocol/proto/gen/leasepb/lease.js';
@@ -22,12 +23,12 @@ export function leaseRow(id: bigint, ttlSeconds: number | undefined): Row {
   return [key, Buffer.from(Lease.encode(lease).finish())];
 }
 
-/** Leases without keys are dropped only when at least this many leases are stored. */
+/** {@link UsedLeases.prune} does nothing until at least this many leases are held in memory. */
 const PRUNE_FROM = 10_000;
 
 /**
- * Tracks which leases have keys attached at the end of a history. Only these leases are restored,
- * because the others have probably been revoked by their owners.
+ * Tracks which leases have keys attached at the revision that is being restored. Only these leases
+ * are restored, because the others have probably been revoked by their owners.
  */
 export class UsedLeases {
   readonly #leaseOfKey = new Map<KeyText, bigint>();

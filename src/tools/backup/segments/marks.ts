@@ -4,22 +4,22 @@ import { type BackupStore, listedInstead, writeStored } from '../store.js';
 import { millisOfName, NAME_TIME } from './segment.js';
 
 /**
- * The state of a cluster that no watch reports, so that only a full backup stores it. `users` includes
- * roles and passwords.
+ * The state of a cluster that no watch reports, so that only a full backup stores it. `users`
+ * includes roles and passwords.
  */
 export type Unwatched = 'users' | 'members';
 
 /**
  * A note of the backup follower about the segments of one backup, which a restore or a prune must
  * know. A mark is an empty file whose name says everything, so that it can be read from a listing,
- * without the key of the backup.
+ * without a decryption key.
  */
 export type Mark = { readonly backup: string } & (
-  | /** The changes of this period have no exact times: the watch stalled, or the clock jumped ahead. */
+  | /** Changes in this period have no exact times: the watch stalled or the clock jumped ahead. */
   ({ readonly kind: 'untimed' } & Period)
   /** The users or the members changed while the cluster was at this revision or a later one. */
   | { readonly kind: Unwatched; readonly revision: number }
-  /** `--window` asked to keep every state of a period of this length. */
+  /** `--keep-within` asked to keep every state of a period of this length. */
   | { readonly kind: 'window'; readonly millis: number }
 );
 

@@ -9,8 +9,8 @@ interface Endpoints extends ClusterChoiceOptions {
 
 /**
  * Chooses the one member to which the backup follower sends all its calls. A member that is cut off
- * from the others keeps a watch open but silent. Reads fail on such a member, so sending them to the
- * member that has the watch reveals that.
+ * from the others keeps a watch open but silent. Reads fail on such a member, so sending them to
+ * the member that has the watch reveals that.
  */
 export class MemberChoice {
   readonly #onWarning: (warning: string) => void;
@@ -23,13 +23,17 @@ export class MemberChoice {
   }
 
   /**
-   * Returns the member that first proves to be up to date, in the cluster that most endpoints serve.
-   * @throws RpcError of the first endpoint if none is up to date; ToolError if the cluster is unclear
+   * Returns the member that first proves to be up to date, in the cluster that most endpoints
+   * serve.
+   * @throws RpcError of the first endpoint if none is up to date; ToolError if the cluster is
+   *   unclear
    */
   async next(options: Endpoints): Promise<string> {
     const { endpoints, unanswered, strayWarning, silenceWarning } = await chooseCluster(options);
     const answering = endpoints.filter((endpoint) => !unanswered.includes(endpoint));
-    // If the real members are down, an endpoint of another cluster would win the vote of the answers.
+    // The cluster is chosen by a majority of the endpoints that answer. If the real members are
+    // down, an endpoint of another cluster may be the only one that answers, and must not be
+    // chosen.
     if (answering.length > 0 && answering.every((endpoint) => this.#strays.includes(endpoint))) {
       throw new ToolError(
         'failed',

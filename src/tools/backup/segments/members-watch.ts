@@ -5,15 +5,17 @@ import type { FollowerOptions } from './follower-options.js';
 import { CALL_MILLIS, TEMPORARY_CODES } from './users-watch.js';
 
 /**
- * Notices that the voting members of the cluster differ from those in a full backup. A watch does not
- * report such changes, so the backup follower polls with this class, and then makes a new full backup.
+ * Notices that the voting members of the cluster differ from those in a full backup. A watch does
+ * not report such changes, so the backup follower polls with this class, and then makes a new full
+ * backup.
  */
 export class MembersWatch {
   readonly #options: FollowerOptions;
   /**
-   * The digest of the members in a backup, and that of the members which the cluster listed when the
-   * backup was made. The two may always differ, which then is no change: a proxy lists only itself,
-   * and the database of an old release may still have members that were removed.
+   * Two hashes of members: the one in a backup's manifest, and that of the list which the cluster
+   * returned when the backup was made. They can differ without any change of members, because a
+   * proxy lists only itself, and the database of an old etcd release may still have members that
+   * were removed. So the cluster also counts as unchanged while it returns that same list.
    */
   #known: { readonly stored: string | undefined; readonly listed: string } | undefined;
   #hasWarned = false;
@@ -22,11 +24,13 @@ export class MembersWatch {
     this.#options = options;
   }
 
-  /** Whether the cluster has other members than a backup; undefined if it does not say. */
+  /**
+   * Whether the cluster has other members than a backup; undefined if its members cannot be listed.
+   */
   async differFrom({ members_digest: stored }: Manifest): Promise<boolean | undefined> {
     const listed = await this.#read();
     if (listed === undefined) return undefined;
-    // For the manifest of an earlier release, only the changes from now on can be noticed.
+    // For the manifest of an earlier etcdkit release, only the changes from now on can be noticed.
     if (stored === undefined) this.#known ??= { stored, listed };
     const isKnown =
       this.#known?.listed === listed && (stored ?? this.#known.stored) === this.#known.stored;

@@ -5,14 +5,14 @@ import type { Position } from './segment.js';
 import { hashRow, SegmentBuffer, type TimeRecord } from './segment-content.js';
 
 /**
- * Each period whose changes have no exact times becomes a mark, which is a file in the store. A segment
- * gets at most this many; further periods are joined with the last one.
+ * Each period whose changes have no exact times becomes a mark, which is a file in the store. A
+ * segment gets at most this many; further periods are joined with the last one.
  */
 const MAX_UNTIMED = 4;
 
 /**
- * The segment that the backup follower is collecting in memory: the rows of the changes, each preceded
- * by its time and its lease where these are new.
+ * The segment that the backup follower is collecting in memory: the rows of the changes, each
+ * preceded by its time and its lease where these are new.
  */
 export class OpenSegment {
   readonly start: Position;

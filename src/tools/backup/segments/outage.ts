@@ -2,14 +2,14 @@ import { errorMessage } from '../../../base/errors.js';
 import { StoreError } from '../store.js';
 import type { FollowerOptions } from './follower-options.js';
 
-/** A follower could not store anything for too long. `cause` is the last failure. */
+/** The backup follower could not store anything for too long. `cause` is the last failure. */
 export class GaveUpError extends Error {
   override readonly name = 'GaveUpError';
 }
 
 /**
- * Tracks for how long the backup follower has been unable to store changes, because the cluster or the
- * store fails. It reports each failure, and ends the program after `giveUpMillis`.
+ * Tracks for how long the backup follower has been unable to store changes, because the cluster or
+ * the store fails. It reports each failure, and ends the program after `giveUpMillis`.
  */
 export class Outage {
   readonly #options: FollowerOptions;
@@ -22,7 +22,7 @@ export class Outage {
     this.#options = options;
   }
 
-  /** Time until the follower gives up. */
+  /** Time until the backup follower gives up. */
   get leftMillis(): number {
     const { clock, giveUpMillis = 0 } = this.#options;
     if (giveUpMillis === 0 || this.#sinceMillis === undefined) return Number.POSITIVE_INFINITY;
@@ -52,7 +52,10 @@ export class Outage {
     this.idle();
   }
 
-  /** Records that the cluster has nothing new. This says nothing about a store that has failed. */
+  /**
+   * Records that the cluster has answered, and has no new changes. That ends an outage of the
+   * cluster. An outage of the store goes on until something has been stored.
+   */
   idle(): void {
     if (this.#storeError !== undefined) return;
     this.#sinceMillis = undefined;

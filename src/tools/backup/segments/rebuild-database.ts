@@ -31,8 +31,8 @@ export interface RebuildOptions extends RecoveryPlan {
  * revision, and the rows of later changes, as etcd wrote them. The result includes rows that the
  * cluster removed in a later compaction. Memory use depends only on the size of a segment and the
  * number of keys with leases.
- * @throws BackupDamage, BackupKeyError, StoreError, what readDatabase throws for a damaged snapshot,
- *   or an ErrnoException
+ * @throws BackupDamage, BackupKeyError, StoreError, what readDatabase throws for a damaged
+ *   snapshot, or an ErrnoException
  */
 export async function rebuildDatabase(options: RebuildOptions): Promise<void> {
   const database = await openDatabase(options.fs, options.snapshot);
@@ -82,6 +82,7 @@ class Rebuilding {
     const reader = new SegmentReader(store, manifest, keys);
     const isWanted = ([key]: Row): boolean => mainRevisionOf(key) <= revision;
     for await (const rows of stored) {
+      // The result is not needed: the call throws if a row is damaged.
       for (const row of rows) userKeyOf(row);
       yield this.#taken(rows.filter(isWanted));
     }

@@ -1,7 +1,7 @@
 /**
  * Chooses the full backup and the segments from which a revision, a time or the latest state is
- * restored. It refuses rather than restore another state than the wanted one: if segments are missing,
- * or if it is not known on which side of a time a change was made.
+ * restored. It refuses rather than restore another state than the wanted one: if segments are
+ * missing, or if it is not known on which side of a time a change was made.
  */
 import { ToolError } from '../../../base/tool-error.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
@@ -42,7 +42,8 @@ class RecoveryError extends ToolError {
 /**
  * Chooses the backup and the segments from which a state can be rebuilt.
  * @param chains the backups of one cluster, oldest first
- * @param keys of several backups with the state, one that they open is chosen
+ * @param keys the user's decryption keys. If several backups have the state, one that these keys
+ *   open is preferred
  * @throws RecoveryError, BackupDamage, BackupKeyError, StoreError
  */
 export async function planRecovery(
@@ -63,8 +64,8 @@ export async function planRecovery(
 }
 
 /**
- * Returns the ways to restore a revision from the chains of one history, the best first: those that
- * are known to fail come last.
+ * Returns the ways to restore a revision from the chains of one history, the best first. Those that
+ * need a damaged or archived file come last.
  */
 export function plansFor(history: readonly Chain[], revision: number): RecoveryPlan[] {
   const sound = holdersOf(
@@ -77,8 +78,9 @@ export function plansFor(history: readonly Chain[], revision: number): RecoveryP
 }
 
 /**
- * Returns the chains that have a revision, the best first. Users and leases are restored from the full
- * backup, so the best is the last one made before that revision. Later backups follow, the earliest first.
+ * Returns the chains that have a revision, the best first. Users and leases are restored from the
+ * full backup, so the best is the last one made before that revision. Later backups follow, the
+ * earliest first.
  */
 function holdersOf(chains: readonly Chain[], revision: number): Chain[] {
   const all = chains.filter((at) => firstRevisionOf(at) <= revision && revision <= at.end.revision);
@@ -136,8 +138,9 @@ async function planTime(
   const sound = histories.map((history) => history.flatMap(({ restorable }) => restorable ?? []));
   const pauseIn = ({ untimed }: Pick<Chain, 'untimed'>): Period | undefined =>
     untimed.find((each) => each.fromMillis < timeMillis && timeMillis < each.untilMillis);
-  // Making a full backup takes time, during which the backup follower still extends the previous one.
-  // That older chain may then know of later changes than the new backup, and takes precedence.
+  // Making a full backup takes time, during which the backup follower still extends the previous
+  // one. The previous chain may then have later changes than the new backup's snapshot. In that
+  // case the new backup is *overtaken*, and the previous chain is used.
   const isOvertaken = (chain: Chain, history: readonly Chain[]): boolean =>
     chain.untilMillis < timeMillis &&
     history.some(
@@ -170,7 +173,9 @@ async function planTime(
   throw uncoveredTime(chains, timeMillis);
 }
 
-/** Returns the error for a time that no chain covers, with the nearest state that can be restored. */
+/**
+ * Returns the error for a time that no chain covers, with the nearest state that can be restored.
+ */
 function uncoveredTime(chains: readonly Chain[], timeMillis: number): RecoveryError {
   const wanted = isoText(timeMillis);
   const earlier = chains
@@ -263,7 +268,11 @@ function clockJumped(timeMillis: number, revision: number): RecoveryError {
   );
 }
 
-/** @param earliestMillis the advice names the first time from this one on whose revision is known */
+/**
+ * Returns the error for a time that lies in a period whose changes have no exact times.
+ * @param earliestMillis the hint suggests the first time, from this one on, that is outside all
+ *   such periods
+ */
 function unknownTime(
   timeMillis: number,
   earliestMillis: number,

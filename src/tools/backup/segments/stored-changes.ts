@@ -1,5 +1,6 @@
 /**
- * How far the segments of a backup reach, for `backup list`, and their check, for `backup verify`.
+ * Says how far the segments of a backup reach, for `backup list`, and checks the segments, for
+ * `backup verify`.
  */
 import { errorMessage } from '../../../base/errors.js';
 import { BackupDamage } from '../damage.js';
@@ -24,6 +25,7 @@ export interface StoredChanges {
 
 /**
  * Reads and checks all changes after a backup. Returns undefined if there are no segments.
+ * @param listed the backup's chain, if the caller has already listed the store
  * @param onSegment gets each segment that has been read
  * @throws BackupDamage, which names the segment; BackupKeyError, StoreError
  */

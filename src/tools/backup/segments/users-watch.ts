@@ -5,21 +5,30 @@ import { mapInParallel } from '../chunks.js';
 import type { Manifest } from '../manifest.js';
 import type { FollowerOptions } from './follower-options.js';
 
-/** Time limit of a question. The next segment, or the end of the program, waits for it. */
+/**
+ * Time limit of a request about the cluster's users or members. It is short, because storing the
+ * next segment and ending the program both wait for the request.
+ */
 export const CALL_MILLIS = 3000;
 const PARALLEL_CALLS = 8;
-/** These codes mean that the cluster is unreachable. The watch reports that, so no warning is due here. */
+/**
+ * These codes mean that the cluster is unreachable. The backup follower's watch on the keys already
+ * reports that, so these errors need no warning here.
+ */
 export const TEMPORARY_CODES: readonly number[] = [GrpcCode.Unavailable, GrpcCode.DeadlineExceeded];
 
 /**
- * Notices that the users, roles or passwords of the cluster differ from those in a full backup. A watch
- * does not report such changes, so the backup follower polls with this class, and then makes a new
- * full backup. It compares etcd's revision of the users. etcd 3.4 does not tell that revision, so there
- * it compares a hash of all users and roles.
+ * Notices that the users, roles or passwords of the cluster differ from those in a full backup. A
+ * watch does not report such changes, so the backup follower polls with this class, and then makes
+ * a new full backup. It compares etcd's auth revision, a counter that grows with each such change.
+ * etcd 3.4 does not tell that revision, so there it compares a hash of all users and roles.
  */
 export class UsersWatch {
   readonly #options: FollowerOptions;
-  /** What the cluster had just before the last full backup of this process. */
+  /**
+   * The name of this process's last full backup, and the auth revision or hash that the cluster's
+   * users had just before it.
+   */
   #stored: { readonly backup: string; readonly state: string | undefined } | undefined;
   #lastProblem: string | undefined;
   /** Whether each check has to read all users and roles. */
@@ -29,12 +38,13 @@ export class UsersWatch {
     this.#options = options;
   }
 
-  /** Whether the cluster has other users than a backup; undefined if it does not say. */
+  /** Whether the cluster has other users than a backup; undefined if its users cannot be read. */
   async differFrom({ name, auth_revision, auth_enabled }: Manifest): Promise<boolean | undefined> {
     const state = await this.#read();
     if (state === undefined) return undefined;
-    // Manifests record the revision of the users, but not the hash for etcd 3.4. So there the hash from
-    // this process's last backup is used, even if another program has made the backup that is compared.
+    // A manifest records the auth revision, but not the hash that stands in for it with etcd 3.4.
+    // With 3.4, the users are therefore compared with their hash at this process's last backup,
+    // even if the given manifest is that of another program's backup.
     const stored = this.isCostly || this.#stored?.backup === name ? this.#stored?.state : undefined;
     return state !== stored && state !== stateOf(auth_revision, auth_enabled);
   }
@@ -105,7 +115,10 @@ export class UsersWatch {
   }
 }
 
-/** The defaults are those of a cluster that has never had users. */
+/**
+ * Returns the auth revision and the setting of authentication as one text that can be compared. The
+ * defaults are those of a cluster that has never had users.
+ */
 function stateOf(revision = 1, isEnabled = false): string {
   return `${Math.max(1, revision)} ${isEnabled}`;
 }

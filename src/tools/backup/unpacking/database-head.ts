@@ -1,7 +1,10 @@
 import { looksLikeLmdb } from '../../../storage/backend/lmdb-page.js';
 import { decodeMetaPage, secondMetaOffsets } from '../../../storage/bbolt/meta.js';
 
-/** Number of bytes that include both meta pages of a database with pages of up to 64 KiB. */
+/**
+ * How much of a file {@link isDatabaseHead} needs. A database begins with two *meta pages*, which
+ * are its header, and a page has up to 64 KiB.
+ */
 export const DATABASE_HEAD_BYTES = 128 * 1024;
 
 /** Whether a file begins like a snapshot or a database. One of its meta pages may be damaged. */

@@ -9,12 +9,24 @@ import type { DecryptionKeys } from '../encryption-keys.js';
 import { DATABASE_HEAD_BYTES, isDatabaseHead } from './database-head.js';
 import { UnpackRefusal } from './refusal.js';
 
+/*
+ * Unpacks a snapshot that has no manifest, and that another tool may have made. Nothing says how
+ * such a file was compressed or encrypted, so each format around the snapshot (a *layer*) is
+ * recognized by its first bytes. For example, `snapshot.db.gz.age` has two layers.
+ */
+
 const BEGIN = '-----BEGIN AGE ENCRYPTED FILE-----';
 const END = '-----END AGE ENCRYPTED FILE-----';
-/** A line has 64 characters and a line break. */
+/**
+ * The longest line that is accepted in the text form of age (`age --armor`). A valid line has only
+ * 64 characters.
+ */
 const MAX_LINE_CHARACTERS = 1024;
 
-/** Maximum number of formats around a snapshot. The text form of age counts as two. */
+/**
+ * Maximum number of formats around a snapshot. The text form of age counts as two: Base64, and the
+ * encryption.
+ */
 const MAX_LAYERS = 4;
 
 type Chunks = AsyncGenerator<Uint8Array>;
@@ -25,7 +37,10 @@ export interface LayerOptions {
   readonly keys: DecryptionKeys | undefined;
   /** Size limit of the snapshot, and of each form in between. */
   readonly maxBytes: number;
-  /** Start of the paths of temporary files. A zip archive is read from its end, so it needs one. */
+  /**
+   * Start of the paths of temporary files. A zip archive has its table of contents at the end and
+   * cannot be read as a stream, so it is first copied to such a file.
+   */
   readonly temporaryPrefix: string;
   readonly signal: AbortSignal | undefined;
 }
@@ -42,7 +57,8 @@ export async function* withoutLayers(file: Chunks, options: LayerOptions): Chunk
       const { start, all } = await peek(limited(chunks, options), DATABASE_HEAD_BYTES);
       const packing = packingOf(start.subarray(0, PACKING_HEAD_BYTES));
       if (packing === undefined) {
-        // Refuse at once what would otherwise fill the disk up to the limit.
+        // If the unpacked content does not begin like a database, refuse it now. Otherwise up to
+        // `maxBytes` would be written to disk before anybody notices.
         const isOther = depth > 0 && start.length >= DATABASE_HEAD_BYTES && !isDatabaseHead(start);
         if (isOther) throw new BackupDamage('what it contains is no snapshot of etcd');
         yield* all;

@@ -8,7 +8,10 @@ import { BackupDamage } from '../damage.js';
 import { DATABASE_HEAD_BYTES, isDatabaseHead } from './database-head.js';
 import { UnpackRefusal } from './refusal.js';
 
-/** Maximum number of entries in an archive. k3s writes one, RKE a few. */
+/**
+ * Maximum number of entries in an archive. The zipped snapshots of the Kubernetes distributions k3s
+ * and RKE have one entry and a few entries.
+ */
 const MAX_ENTRIES = 1_000;
 const UNZIP_HINT = 'unzip it, and name the snapshot';
 

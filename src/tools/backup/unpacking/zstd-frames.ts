@@ -1,7 +1,11 @@
 import { BackupDamage } from '../damage.js';
 import { UnpackRefusal } from './refusal.js';
 
-/* The layout of a file is that of RFC 8878. */
+/*
+ * Splits a zstd file into parts that `zstd.ts` can decompress with bounded memory. A file consists
+ * of *frames*, which are independent of each other, and a frame of a header and *blocks* (RFC
+ * 8878).
+ */
 
 const MAGIC = 0xfd2fb528;
 /** The magic numbers of skippable frames differ in their lowest four bits. */
@@ -29,7 +33,8 @@ export interface FramePart {
 
 /**
  * Cuts a zstd file into parts whose content has a limited size, without decompressing them. The
- * decoders differ in what they do with several frames, and with a file that ends early.
+ * frames are found here because the decoders (`../zstd-library.ts`) differ in what they do with
+ * several frames, and with a file that ends early.
  * @throws BackupDamage, and the errors of `chunks`
  */
 export async function* frameParts(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<FramePart> {
@@ -70,9 +75,9 @@ async function* partsOfFrame(input: Input): AsyncGenerator<FramePart> {
     }
     if (isLast && (descriptor & 4) !== 0) await input.pass(CHECKSUM_BYTES);
     const bytes = input.take();
-    // `zstd --long` declares a large window even for a small file, and the decoders would refuse it.
-    // Content that fits into the allowed window cannot refer to anything outside it, so the header
-    // is rewritten to declare that window. Longer content is refused above.
+    // `zstd --long` declares a large window even for a small file, and the decoders would refuse
+    // it. Content that fits into the allowed window cannot refer to anything outside it, so the
+    // header is rewritten to declare that window. Longer content is refused above.
     if (isLong && isFirst) bytes[WINDOW_AT] = (MAX_WINDOW_BITS - MIN_WINDOW_BITS) * 8;
     yield { bytes, isFirst, isLast };
   }

@@ -6,8 +6,9 @@ import { frameDecompressor, type StreamDecompressor, streamDecompressor } from '
 import { type FramePart, frameParts } from './zstd-frames.js';
 
 /**
- * Decompresses Zstandard as a stream. Short frames, as in a backup, are decompressed on several
- * threads. The one long frame that the program `zstd` writes can only be read from front to back.
+ * Decompresses Zstandard as a stream. A file consists of independent *frames*. Short frames, as in
+ * the backups of etcdkit, are decompressed on several threads. The one long frame that the program
+ * `zstd` writes can only be read from front to back.
  * @throws BackupDamage, and the errors of `chunks`
  */
 export async function* unzstd(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {

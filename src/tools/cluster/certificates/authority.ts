@@ -25,10 +25,12 @@ import { readPemFile } from './pem-files.js';
  */
 
 export const MILLIS_PER_DAY = 24 * 3600 * 1000;
-/** A certificate is valid from this long ago, so that a machine whose clock is behind accepts it. */
+/**
+ * A certificate is valid from this long ago, so that a machine whose clock is behind accepts it.
+ */
 const BACKDATING_MILLIS = 3600 * 1000;
 const SERIAL_BYTES = 16;
-/** The limit of RFC 5280. */
+/** The longest common name that RFC 5280 allows. */
 const MAX_COMMON_NAME = 64;
 
 export interface AuthorityFiles {
@@ -62,7 +64,7 @@ export interface Holder {
   readonly names: readonly string[];
 }
 
-/** Returns `2030-01-31`. */
+/** Returns the day of a time in UTC, such as `2030-01-31`. */
 export function dayText(millis: number): string {
   return new Date(millis).toISOString().slice(0, 10);
 }
@@ -123,7 +125,10 @@ export function newAuthority(
   return { certificate: parseCertificate(der), key, intermediates: [] };
 }
 
-/** @throws ToolError unless the first certificate is that of an authority and has the key */
+/**
+ * @throws ToolError unless the first certificate is that of an authority and matches the private
+ *   key
+ */
 export async function readAuthority(files: AuthorityFiles): Promise<SigningAuthority> {
   const { name, pem, certificates } = await readPemFile(files.certFile, true);
   const keyFile = await readPemFile(files.keyFile, true);

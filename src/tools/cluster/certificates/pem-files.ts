@@ -130,8 +130,8 @@ export async function findPemFiles(paths: readonly string[]): Promise<PemFile[]>
 
 /**
  * Replaces the certificates of a file, one for one, and keeps the rest of its text, its owner and
- * its mode. Readers, and whoever looks after a crash, find the whole old or the whole new file.
- * The old contents stay beside it.
+ * its mode. Readers, and whoever looks after a crash, find the whole old or the whole new file. A
+ * copy of the old file is kept in the same directory.
  * @returns the path of the old contents
  * @throws ErrnoException
  */

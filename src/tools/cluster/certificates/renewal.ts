@@ -34,7 +34,10 @@ export interface RenewalOptions {
   readonly days: number;
   /** Only certificates that expire within this many days are renewed. Undefined: all. */
   readonly withinDays: number | undefined;
-  /** The new term of the authorities. Undefined: they stay as they are. */
+  /**
+   * For how many days the renewed certificates of the authorities are valid. Undefined: they are
+   * not renewed.
+   */
   readonly authorityDays: number | undefined;
   readonly nowMillis: number;
 }
@@ -170,12 +173,15 @@ function identityOf({ rawSubject, publicKey }: Certificate): string {
   return Buffer.concat([rawSubject, publicKey.raw]).toString('base64');
 }
 
-/** Returns the authorities whose key is in the files, each with its certificate that lasts longest. */
+/**
+ * Returns the authorities whose key is in the files, each with its certificate that lasts longest.
+ */
 function authoritiesIn(files: readonly PemFile[]): Map<string, Authority> {
   const keyId = (key: KeyObject): string => key.export({ type: 'spki', format: 'pem' }).toString();
   const keys = new Map<string, KeyObject>();
   for (const { pem, name } of files) {
-    // A key with a passphrase is no error: it is likely to belong to a client.
+    // A key that is protected by a passphrase is skipped without an error. It probably belongs to a
+    // client, and only the keys of authorities are needed.
     if (!pem.includes('PRIVATE KEY-----') || pem.includes('ENCRYPTED')) continue;
     try {
       const key = loadPrivateKey(pem);

@@ -163,7 +163,8 @@ class Worker {
   async #disarm(): Promise<void> {
     const { members, callOptions } = this.#options;
     const { maintenance } = this.#memberWith(this.#leader).client;
-    // The plan rests on estimates. If a database is still full, the next write raises the alarm again.
+    // The plan rests on estimates. If a database is still full, the next write raises the alarm
+    // again.
     const { members: states } = await readMembers(members, callOptions);
     const over = states.find(({ bytes, quotaBytes }) => quotaBytes > 0 && bytes >= quotaBytes);
     if (over !== undefined) {

@@ -22,7 +22,10 @@ export interface ConnectedMember {
   readonly name: string;
   readonly isLearner: boolean;
   readonly client: Client;
-  /** The quota from the member's metrics; undefined if its status has it, or if it is unknown. */
+  /**
+   * The member's quota as read from its metrics, which is done only if its status response lacks
+   * the quota (before etcd 3.6). Otherwise, or if the metrics lack it too, undefined.
+   */
   readonly quotaBytes?: number | undefined;
 }
 

@@ -75,7 +75,10 @@ export function leftOut({ members }: ClusterState, steps: readonly Step[]): Left
 
 export interface Recovery {
   readonly steps: readonly Step[];
-  /** Whether the keys themselves fill the database, so that the steps do not help. */
+  /**
+   * Whether a database would reach its quota even without old revisions. The steps are then not
+   * enough, and the user must delete keys.
+   */
   readonly needsDeletion: boolean;
 }
 

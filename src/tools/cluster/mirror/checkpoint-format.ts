@@ -6,8 +6,9 @@ import type { Sides } from './sides.js';
 
 /*
  * The stored form of a mirror's checkpoint (`checkpoint.ts`), which later releases must be able to
- * read. Besides the position, it records the mirror's prefixes and whether leases are copied, so
- * that a mirror with other settings does not resume from it.
+ * read. Besides the revision up to which the source is copied (`position.ts`), it records the
+ * mirror's prefixes and whether leases are copied, so that a mirror with other settings does not
+ * resume from it.
  */
 
 /** Version of the format. A reader refuses any other version. */

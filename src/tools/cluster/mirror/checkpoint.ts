@@ -7,8 +7,8 @@ import { firstPosition, type Position } from './position.js';
 import type { Sides } from './sides.js';
 
 /**
- * How often a mirror tries to take the checkpoint over. One attempt is too few, because the last
- * transaction of a mirror that was just killed may still arrive and change the checkpoint.
+ * How many times a mirror tries to take the checkpoint over. One attempt is too few, because the
+ * last transaction of a mirror that was just killed may still arrive and change the checkpoint.
  */
 const CLAIM_ATTEMPTS = 3;
 
@@ -25,10 +25,11 @@ class CheckpointLostError extends MirrorError {
 /**
  * Records how far `make-mirror` has copied its source, so that it can resume.
  *
- * With `--checkpoint KEY`, the position is stored under that key in the destination. It is written
- * in the same transaction as the data, and the transaction succeeds only if the key still has the
- * value that this mirror last gave it. So neither a second mirror nor a delayed request can write
- * old values over new ones. Without the flag, the position is kept only in memory.
+ * With `--checkpoint KEY`, that *position* (`position.ts`) is stored under that key in the
+ * destination. It is written in the same transaction as the data, and the transaction succeeds only
+ * if the key still has the value that this mirror last gave it. So neither a second mirror nor a
+ * delayed request can write old values over new ones. Without the flag, the position is kept only
+ * in memory.
  */
 export class Checkpoint {
   readonly #sides: Sides;

@@ -25,16 +25,19 @@ const RESTORED_TOGETHER = 32;
  * short, because the changes that delete the lease's keys are on their way.
  */
 const ENDED_SECONDS = 10;
-/** A lease is renewed this often within its TTL, as clients do. */
+/** A lease is renewed this many times within its TTL, as clients do. */
 const RENEWALS_PER_TTL = 3;
 
 /** A lease of the source that the destination should have. Times are monotonic. */
 interface Held {
-  /** When to ask the source about it again. */
+  /** When to ask the source again whether it still has the lease. */
   dueMillis: number;
   /** The lease cannot expire in the destination before this time; undefined if it is not known. */
   safeMillis: number | undefined;
-  /** Whether this mirror has granted it since the last comparison began. */
+  /**
+   * Whether this mirror has granted the lease since it last began to compare all keys of both
+   * clusters; see {@link MirroredLeases.adopt}.
+   */
   isGranted: boolean;
 }
 
@@ -155,7 +158,10 @@ export class MirroredLeases {
     }
   }
 
-  /** Renews or revokes the leases whose time has come, after earlier calls have ended. */
+  /**
+   * Looks up the leases that are due in the source, and renews or revokes them in the destination.
+   * Calls of this method run one after another.
+   */
   refreshDue(): Promise<void> {
     this.#refreshing = this.#refreshing.then(() => this.#refreshDue());
     return this.#refreshing;
@@ -174,8 +180,8 @@ export class MirroredLeases {
     const { source, destination } = this.#sides;
     const alive = new Map<bigint, number>();
     await eachOf(leases, async ([id, held]) => {
-      // The renewal below can only make the due time earlier. Resetting it before the lookup means
-      // that a call of `review` during the lookup is not overwritten.
+      // The renewal below can only lower `dueMillis`, so the old value has to be cleared. That is
+      // done before the lookup, so that a call of `review` during the lookup keeps its effect.
       held.dueMillis = Number.POSITIVE_INFINITY;
       const seconds = await source.leaseSeconds(id);
       if (seconds === undefined) await this.#retire(id, held);
@@ -212,7 +218,9 @@ export class MirroredLeases {
       return;
     }
     await revokeLease(destination, id);
-    // The source may have used the id again, and the mirror may have written a key with it.
+    // Meanwhile the source may have granted a new lease with the same id, and the mirror may have
+    // written a key with it, which the revocation has just deleted. The lease is then made due at
+    // once, so that the next refresh grants it again and looks for lost keys.
     if ((await source.leaseSeconds(id)) !== undefined) held.dueMillis = 0;
     else if (this.#held.get(id) === held) this.#held.delete(id);
   }
@@ -269,8 +277,8 @@ function* slices<Item>(items: readonly Item[], size: number): Generator<Item[]> 
 }
 
 /**
- * Renews leases once, all on one stream, because every stream costs a login. Returns their TTLs in
- * seconds; 0 for a lease that does not exist.
+ * Renews leases once, all on one stream, because with authentication the client logs in for every
+ * new stream. Returns their TTLs in seconds; 0 for a lease that does not exist.
  * @param ids without repetitions
  * @throws RpcError
  */

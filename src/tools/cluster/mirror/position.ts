@@ -54,8 +54,8 @@ export function positionAfter(position: Position, changes: readonly SourceChange
 }
 
 /**
- * Returns the position as if it were the result of a read. The client checks against such a result
- * that a watch continues the same history.
+ * Converts a position to the form in which the client describes a range that it has read. Given
+ * that form, the client's watch (`RevisionFeed`) checks that the source still has the same history.
  */
 export function rangeReadOf({ clusterId, revision, keyCount, lastChange }: Position): RangeRead {
   const header = ResponseHeader.create({ clusterId, revision });

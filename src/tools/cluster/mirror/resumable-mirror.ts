@@ -22,13 +22,19 @@ import { type Step, StepWriter, sizeOf, type Write } from './step-writer.js';
  * changes revision by revision, and records its position with each write (`checkpoint.ts`).
  */
 
-/** Interval at which leases are looked after. The shortest TTL is about two seconds. */
+/**
+ * Interval at which the mirror renews the copied leases that are due. It must be well below etcd's
+ * shortest TTL, which is about two seconds.
+ */
 const TICK_MILLIS = 250;
-/** Interval at which an idle mirror checks that the checkpoint is still its own. */
+/**
+ * Interval at which an idle mirror checks that no other mirror has taken over its checkpoint, the
+ * key in the destination that records its position.
+ */
 const OWNERSHIP_MILLIS = 5_000;
 /**
- * With `--once`, the mirror gives up when the source has this often compacted revisions that the
- * mirror still needed.
+ * If the source compacts revisions that the mirror still needs, the mirror starts over with a
+ * comparison. With `--once`, it does so at most this many times.
  */
 const MAX_COMPACTIONS = 10;
 /** A comparison writes the differences when it has found this many, or this many bytes. */
@@ -261,7 +267,8 @@ export class ResumableMirror {
         const isIdle = revisions.length === 0;
         if (isIdle || this.#checkpoint.position.revision >= startRevision)
           await this.#checkKeyCount();
-        // Each write shows that the checkpoint is still this mirror's. An idle mirror has to look.
+        // A write fails if another mirror has taken over the checkpoint. An idle mirror writes
+        // nothing, so it reads the checkpoint from time to time instead.
         if (isIdle && clock.monotonicMillis() - ownedMillis < OWNERSHIP_MILLIS) continue;
         if (isIdle) await this.#checkpoint.requireOwnership();
         ownedMillis = clock.monotonicMillis();
@@ -332,7 +339,8 @@ export class ResumableMirror {
         count += lost.length;
       }
     } catch (error) {
-      // Newer releases show the keys of a lease only to a user who may read all of them.
+      // Newer releases of etcd show the keys of a lease only to a user who may read all of them. A
+      // comparison finds the lost keys without that permission.
       if (!isRefusal(error, 'PermissionDenied')) throw error;
       this.#mustCompare = true;
     }

@@ -22,9 +22,15 @@ import { SideError, type SideName } from './errors.js';
 /** The pause before a call is repeated doubles from the first value to the second. */
 const MIN_PAUSE_MILLIS = 50;
 const MAX_PAUSE_MILLIS = 2000;
-/** The time limit of a repeated call doubles up to this multiple, because a page may be slow. */
+/**
+ * The time limit of a repeated call doubles up to this multiple, because the call may simply need
+ * longer, as when it reads many keys.
+ */
 const MAX_TIMEOUT_FACTOR = 16;
-/** Unless it waits forever, a call gives up after this multiple of its first time limit. */
+/**
+ * Without `waitsForever`, a failed call is no longer repeated once this multiple of `timeoutMillis`
+ * has passed since its first attempt.
+ */
 const PATIENT_CALLS = 2;
 /** Number of calls that {@link eachOf} makes at the same time. */
 const OPEN_CALLS = 32;

@@ -23,7 +23,10 @@ export interface Sides {
   readonly source: Side;
   readonly destination: Side;
   readonly keys: KeyMap;
-  /** The key in the destination that holds the checkpoint. It is not part of the copy. */
+  /**
+   * The key in the destination that records how far the mirror has come (`checkpoint.ts`). It is
+   * not part of the copy.
+   */
   readonly checkpointKey: Buffer | undefined;
   readonly withLeases: boolean;
   readonly random: Random;

@@ -11,12 +11,13 @@ import type { Position } from './position.js';
 /** Estimated size of an operation without its key and value. */
 const OPERATION_BYTES = 30;
 /**
- * How often a transaction is tried if the destination lacks one of its leases. The lease is granted
- * again each time, but a short one can expire before the transaction arrives.
+ * How many times a transaction is tried if the destination lacks one of its leases. The lease is
+ * granted again each time, but a short one can expire before the transaction arrives.
  */
 const LEASE_ATTEMPTS = 10;
 /**
- * With a lower limit of operations than this, nesting gains nothing; see `#withRoomForCheckpoint`.
+ * Fewer operations than this are never put into nested transactions, because the nesting takes up
+ * operations itself and would gain little or nothing; see `#withRoomForCheckpoint`.
  */
 const MIN_NESTED_OPERATIONS = 8;
 
@@ -27,7 +28,10 @@ export interface Write {
   readonly content: { readonly value: Buffer; readonly lease: bigint } | undefined;
 }
 
-/** Writes that belong together, such as those of a revision, and the position after them. */
+/**
+ * Writes that belong together, such as those of a revision, and the position after them: the
+ * revision of the source of which the destination is then a copy (`position.ts`).
+ */
 export interface Step {
   readonly writes: readonly Write[];
   readonly position: Position;
@@ -35,7 +39,7 @@ export interface Step {
 
 export interface StepWriterOptions {
   readonly checkpoint: Checkpoint;
-  /** Undefined if leases are not carried. */
+  /** Undefined without `--with-leases`. */
   readonly leases: MirroredLeases | undefined;
   /** Maximum number of writes in a transaction; 0 for no limit. */
   readonly maxTxnOps: number;
@@ -59,7 +63,8 @@ export class StepWriter {
   constructor(options: StepWriterOptions) {
     this.#options = options;
     this.#maxWrites = options.maxTxnOps || Number.POSITIVE_INFINITY;
-    // The checkpoint is an operation, too.
+    // Each transaction also writes the position to the checkpoint key (`checkpoint.ts`), which
+    // takes one of its operations.
     this.#packer = new Packer({ operations: this.#maxWrites - 1 });
   }
 
@@ -81,7 +86,10 @@ export class StepWriter {
     });
   }
 
-  /** Writes one step in parts. The position stays before it until the last part is written. */
+  /**
+   * Writes one step in parts. The recorded revision does not advance until the last part is
+   * written.
+   */
   #split(writes: readonly Write[], position: Position): Promise<void> {
     const { checkpoint, notify } = this.#options;
     if (!this.#isSplitTold) {
@@ -105,8 +113,9 @@ export class StepWriter {
     ids.delete(0n);
     await leases?.provide(ids);
     // The deletion of a key may mean that its lease has ended in the source, so ask which lease
-    // each deleted key had. That does not apply during a comparison: it deletes keys that only the
-    // destination has, whose leases are not the mirror's.
+    // each deleted key had. That does not apply while the mirror compares all keys of both
+    // clusters: it then deletes keys that only the destination has, whose leases are not the
+    // mirror's.
     const asksForLeases = leases !== undefined && checkpoint.position.state !== 'comparing';
     const operations = this.#withRoomForCheckpoint(
       writes.map(({ key, content }) =>

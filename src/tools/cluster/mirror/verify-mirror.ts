@@ -13,7 +13,10 @@ import { mirroredPairs, type Sides } from './sides.js';
  * each that should be equal.
  */
 
-/** Interval at which the checkpoint of a mirror is read while it catches up. */
+/**
+ * Interval at which a running mirror's checkpoint is read while waiting for that mirror to catch
+ * up. The checkpoint is the key in the destination that records how far the mirror has come.
+ */
 const POLL_MILLIS = 100;
 
 /** A revision of the source, and the revision of the destination that should be equal to it. */
@@ -61,10 +64,11 @@ function mismatchOf(pair: KeyPair<KeyValue>): MismatchKind | undefined {
 }
 
 /**
- * Chooses the revisions to compare. The source's revision is never older than this call, so a
- * mirror that has stopped does not pass. A running mirror is always a little behind, so this waits
- * until its checkpoint has reached that revision. The checkpoint then says which revision of the
- * source the destination is a copy of.
+ * Chooses the revisions to compare. For the source, that is at least the revision it has when this
+ * function is called. So if a mirror has stopped, the changes that it has missed show up as
+ * differences. A running mirror is always a little behind, so this waits until its checkpoint has
+ * reached that revision. The checkpoint then says which revision of the source the destination is a
+ * copy of.
  * @throws MirrorError
  */
 export async function comparableRevisions(sides: Sides): Promise<ComparedRevisions> {
@@ -83,7 +87,8 @@ export async function comparableRevisions(sides: Sides): Promise<ComparedRevisio
     const { revision, state } = decodeCheckpoint(sides, key, stored.value);
     const chosen = { source: start, destination: header?.revision ?? 0 };
     if (state === 'exact' && revision >= start) {
-      // A source that was restored may not have the revision.
+      // If the source was restored from a backup, it may not have reached the checkpoint's
+      // revision. Its current revision is compared then.
       const { revision: current } = await source.header(keys.range.key);
       return { ...chosen, source: Math.min(revision, current) };
     }

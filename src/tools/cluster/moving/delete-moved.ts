@@ -6,7 +6,9 @@ import type { DeleteAtSourceResponse } from '../../../protocol/proto/gen/etcdkit
  * promoted cluster deletes them there on request, a limited number with each call.
  */
 
-/** Has the promoted cluster delete some of the moved keys at its source, from the key `start` on. */
+/**
+ * Has the promoted cluster delete some of the moved keys at its source, from the key `start` on.
+ */
 type DeleteFrom = (start: Buffer) => Promise<DeleteAtSourceResponse>;
 
 /** Deletes all moved keys at the source, and yields the number that each call has deleted. */

@@ -28,7 +28,10 @@ import {
  * certificate and the variables for `etcdctl`.
  */
 
-/** With authentication enabled, the common name of a client is its user. */
+/**
+ * The holder of the administrator's certificate. With authentication enabled, etcd takes the common
+ * name of a client's certificate as the name of its user.
+ */
 const ADMINISTRATOR: Holder = { commonName: 'root', names: [] };
 const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '::1'];
 
@@ -87,7 +90,9 @@ export async function writeClusterFiles(plan: ClusterPlan): Promise<WrittenClust
   for (const member of members) {
     const { name, host } = member;
     const folder = `members/${name}`;
-    // A connection to any loopback address comes from 127.0.0.1 or ::1, and peers check that.
+    // A member checks that a peer's certificate names the address that the peer connects from. A
+    // connection to any loopback address, such as 127.0.0.2, comes from 127.0.0.1 or ::1, so the
+    // certificate must name these too.
     const names = [...new Set([host, ...(isLoopback(host) ? LOOPBACK_NAMES : [])])];
     const serverNames = [...new Set([...names, ...plan.extraNames])];
     add(`${folder}/etcd.yaml`, configurationFile(member, members, `etcd-${id}`, installation));

@@ -60,7 +60,8 @@ async function fill(path: string, files: readonly NewFile[]): Promise<void> {
   const staging = join(path, STAGING);
   const written = [staging];
   try {
-    // Another command may have finished since the first look.
+    // Check again: another `cluster init` may have filled the directory between the first check and
+    // the creation of the staging directory.
     requireEmpty(
       path,
       (await readdir(path)).filter((name) => name !== STAGING),

@@ -102,7 +102,7 @@ export function checkedHost(text: string): string {
   const host = text.toLowerCase();
   const isName =
     host.length <= MAX_HOST_LENGTH && host.split('.').every((part) => LABEL.test(part));
-  // A name that ends with a number is a mistyped address.
+  // A name whose last part is a number, such as 10.0.0.256, is taken for a mistyped IP address.
   if (isName && !/(^|\.)\d+$/.test(host)) return host;
   throw invalid(`${quoteGo(text)} is neither a host name nor an IP address`);
 }

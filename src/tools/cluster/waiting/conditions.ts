@@ -107,7 +107,7 @@ export function healthCondition(endpoints: readonly string[] | 'members'): Condi
 async function memberUrls(attempt: Attempt): Promise<readonly string[] | undefined> {
   const client = await attempt.connect();
   const { members } = await client.cluster.memberList(true, attempt.callOptions());
-  // A learner refuses the read.
+  // Learners are left out, because they refuse the linearizable read that tests the health.
   const voters = members.filter(({ isLearner }) => !isLearner);
   const unstarted = voters.find(({ clientURLs }) => clientURLs.length === 0);
   if (unstarted === undefined) return voters.flatMap(({ clientURLs }) => clientURLs);
@@ -118,7 +118,8 @@ async function memberUrls(attempt: Attempt): Promise<readonly string[] | undefin
 async function isHealthy(endpoint: string, attempt: Attempt): Promise<boolean> {
   const client = await attempt.connect(endpoint);
   await client.kv.range({ key: 'health' }, attempt.callOptions()).catch((error: unknown) => {
-    // A read that was denied has gone through consensus, too.
+    // As in `etcdctl endpoint health`, a read that is denied for lack of permission counts as a
+    // healthy answer.
     if (!isEtcdError(error, 'PermissionDenied')) throw error;
   });
   const { alarms } = await client.maintenance.alarmList(attempt.callOptions());

@@ -12,7 +12,9 @@ import type { Condition } from './conditions.js';
 
 /** Pause between two attempts. */
 const RETRY_MILLIS = 250;
-/** A watch is replaced by a new read after this time, in case the cluster was restored meanwhile. */
+/**
+ * A watch is replaced by a new read after this time, in case the cluster was restored meanwhile.
+ */
 const MAX_WATCH_MILLIS = 30_000;
 /**
  * Errors with these codes end the wait at once, because another attempt would fail in the same way.
