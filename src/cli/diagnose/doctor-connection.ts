@@ -1,7 +1,7 @@
 /**
- * Decides how `doctor` connects to a cluster. Other commands fail if their connection flags are of no
- * use. The doctor is run exactly when something is broken, so it also derives the endpoint and the
- * certificates from a member's settings.
+ * Decides how `doctor` connects to a cluster. Other commands fail if their connection flags are of
+ * no use. The doctor is run exactly when something is broken, so it also derives the endpoint and
+ * the certificates from a member's settings.
  */
 
 import type { ExamineOptions } from '../../tools/diagnose/doctor/collect/examine.js';
@@ -34,9 +34,10 @@ type OpenSession<Input> = (
 
 /**
  * Opens the doctor's session, and runs `work` with it.
- * - Without settings, or with `--context`, the flags alone say how to connect.
- * - With `--kubeadm` or `--static-pod`, the usual way is tried first. It fails if a certificate that
- *   the manifest names is missing, which may be the very cause of the outage.
+ * - Without the settings of any member, or with `--context`, the flags alone say how to connect.
+ * - With `--kubeadm` or `--static-pod`, the session is first opened as every other command opens
+ *   it. That fails if a certificate that the manifest names is missing, which may be the very cause
+ *   of the outage.
  * - After such a failure, and with `--settings`, the members' settings fill in the flags that the
  *   user has not given.
  */
@@ -74,7 +75,9 @@ export async function withDoctorConnection<Input extends CommandLine>(
   await openSession({ ...input, flags, given }, (session) => work({ session, flagNames }));
 }
 
-/** Returns the options with which the examination, and the commands in its advice, reach members. */
+/**
+ * Returns the options with which the examination, and the commands in its advice, reach members.
+ */
 export function connectionOptions(
   { session, flagNames }: DoctorConnection,
   metricsUrls: readonly string[],

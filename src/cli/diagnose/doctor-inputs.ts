@@ -1,6 +1,7 @@
 /**
  * Reads what the user hands to `doctor` on this machine: the arguments, which may be endpoints or
- * data directories, the members' settings, and a log.
+ * data directories, the members' settings (`--settings`), and the messages that a member has logged
+ * (`--log`).
  */
 
 import { createReadStream, existsSync, statSync } from 'node:fs';
@@ -53,8 +54,8 @@ interface Targets {
   /** The other arguments, which should be data directories. */
   readonly paths: readonly string[];
   /**
-   * Whether the endpoints of the connection flags are examined too. `doctor DATA_DIR` alone must not
-   * ask whatever happens to run at the default endpoint.
+   * Whether the endpoints of the connection flags are examined too. `doctor DATA_DIR` alone must
+   * not ask whatever happens to run at the default endpoint.
    */
   readonly usesSessionEndpoints: boolean;
 }
@@ -152,7 +153,10 @@ async function settingsOfPod(path: string, knowledge: StartInputs['knowledge']) 
   return [];
 }
 
-/** Reads the end of a log. In a regular file it skips the rest, and a pipe it reads through. */
+/**
+ * Reads the end of a log. A regular file is read only from near its end. A pipe cannot be skipped,
+ * so it is read from its beginning, and only its end is kept.
+ */
 async function readTail(path: string, terminal: Terminal) {
   const { LOG_TAIL_BYTES, tailOf } = await import(
     '../../tools/diagnose/doctor/collect/read-log.js'

@@ -1,6 +1,6 @@
 /**
- * The flag and the lines of output that the commands share which check the files of one member:
- * `verify`, `db verify` and `wal verify`.
+ * Shared by the commands that check the files of one member (`verify`, `db verify` and
+ * `wal verify`): the flag `--wal-dir`, and the lines that report what they have found.
  */
 
 import { valueFlag } from '../../base/flags/declaration.js';

@@ -23,7 +23,8 @@ interface RecoverySteps {
 }
 
 /**
- * @param places the data and log directories of the members, in the order of `found.members`
+ * Returns the command lines with which the user can continue the cluster.
+ * @param places the data and log directories of the members, in the same order as `members`
  * @param paths the same data directories as the user has typed them
  */
 export function recoverySteps(

@@ -1,6 +1,7 @@
 /**
- * The lines that show the changes of one action to a person, such as `~ deployment/web  replicas: 2 -> 5`,
- * and the command that takes the action back. `history` and the plans of `revert` print them.
+ * The lines that show the changes of one action to a person, such as
+ * `~ deployment/web  replicas: 2 -> 5`, and the command that takes the action back. `history` and
+ * the plans of `revert` print them.
  */
 import { type Colours, coloursFor, NO_COLOURS } from '../../base/platform/colours.js';
 import { shellWord } from '../../base/shell-word.js';
@@ -21,7 +22,10 @@ const MAX_NAME_COLUMNS = 36;
 const MIN_FIELD_COLUMNS = 24;
 /** A line that counts changes names at most this many kinds. */
 const MAX_KINDS = 6;
-/** The beginnings of paths that kubectl's users leave out when they speak of a field. */
+/**
+ * Matches the beginnings of field paths that users of kubectl usually leave out. For example,
+ * `spec.template.spec.containers[web].image` is shortened to `containers[web].image`.
+ */
 const USUAL_PATH = /^(?:metadata\.|spec\.(?:jobTemplate\.spec\.)?(?:template\.spec\.)?)/;
 
 export interface LineStyle {
@@ -45,7 +49,10 @@ export function lineStyle(
   };
 }
 
-/** Returns a line for each of the first changes, and one that counts the others. */
+/**
+ * Returns a line for each of the first `limit` changes, and one line that counts the others. If
+ * only one change would be left over, it is listed in place of that count.
+ */
 export function changeLines(
   changes: readonly ActionChange[],
   limit: number,
@@ -69,8 +76,10 @@ export function changeLines(
 }
 
 /**
- * Returns `deployment/web` for an object, with its namespace unless that goes without saying.
- * @param namespace the one that the user has named
+ * Returns the name under which a key is shown: the key itself, or `deployment/web in shop` for a
+ * Kubernetes object.
+ * @param namespace the namespace that the user has named; it is left out of the names of its
+ *   objects
  */
 export function nameText(
   key: Buffer,
@@ -84,7 +93,10 @@ export function nameText(
   return namespace === undefined ? name : `${name} (outside ${shownText(namespace)})`;
 }
 
-/** Returns the changed fields, those of an object by the short names that people use. */
+/**
+ * Returns the changed fields as text. For a Kubernetes object the paths are shortened: see
+ * `USUAL_PATH`. If the fields concern only one container, `containers[web].image` becomes `image`.
+ */
 export function briefFields(
   change: Pick<ChangeSummary, 'fields' | 'moreFields'>,
   object: ObjectName | undefined,
@@ -100,7 +112,11 @@ export function briefFields(
   return fieldsText({ ...change, fields });
 }
 
-/** Returns the command that takes revisions back and keeps what came later. */
+/**
+ * Returns the `revert` command that takes back the changes of some revisions. Its `--merge` keeps
+ * later changes of the same keys.
+ * @param connection the flags with which the command reaches the cluster
+ */
 export function takeBackCommand(
   runs: readonly RevisionRun[],
   connection: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Prints the summary of a change (`tools/read/describe-change.ts`) for `history`: as one line of text
- * with its time, revision, key and fields, or as further members of a JSON record.
+ * Prints the summary of a change (`tools/read/describe-change.ts`) for `history`: as one line of
+ * text with its time, revision, key and fields, or as additional properties of a JSON record.
  */
 import { plainObject } from '../../base/plain-value.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
@@ -14,11 +14,16 @@ const SHOWN_FIELDS = 3;
 const SHOWN_CHARACTERS = 48;
 /** If two long values begin alike, they are shown from this many characters before they differ. */
 const SHARED_CHARACTERS = 16;
-/** Where the day and the time of day end in a text such as `2026-01-31T12:00:00+01:00`. */
+/**
+ * In a text such as `2026-01-31T12:00:00+01:00`, the time of day lies between these two offsets.
+ */
 const DAY_LENGTH = 11;
 const CLOCK_END = 19;
 
-/** Writes times of the day, and a line with the day whenever that changes. */
+/**
+ * Formats the times of a list of changes. Each change shows only its time of day, and the date is
+ * printed as a heading whenever it differs from that of the change before.
+ */
 export class DayClock {
   #day = '';
 
@@ -64,7 +69,10 @@ export class ChangeLines {
   }
 }
 
-/** An exact time has two equal ends. */
+/**
+ * Returns the earliest and the latest time at which a change can have been made, as texts. A bound
+ * that is not known is undefined. For an exact time, the two texts are the same.
+ */
 function endsOf(time: TimeBounds): [start: string | undefined, end: string | undefined] {
   const { notBefore, notAfter } = time;
   const start = notBefore === undefined ? undefined : timeText(notBefore);
@@ -98,7 +106,10 @@ export function fieldsText({
   return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join(', ');
 }
 
-/** Returns the members that the JSON record of a change gets from its summary. Empty ones are left out. */
+/**
+ * Returns the properties that the summary of a change adds to its JSON record. Properties without a
+ * value are left out.
+ */
 export function summaryMembers(
   change: Pick<ChangeSummary, 'time' | 'fields' | 'moreFields'> & Partial<ChangeSummary>,
 ): Members {

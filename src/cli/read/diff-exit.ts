@@ -1,13 +1,18 @@
 import { errorMessage } from '../../base/errors.js';
 import { CommandFailure, ExitCode, toolFailure } from '../exit.js';
 
-/*
- * Exit codes like those of diff(1): 0 if nothing differs, 1 if something differs, 2 after an error.
+/**
+ * The exit codes of `diff`, which are those of diff(1): 0 if nothing differs, 1 if something
+ * differs, 2 after an error. `snapshot diff`, `grep` and `make-mirror --verify` use the same code
+ * for errors, because their code 1 is an answer too.
  */
 export const EXIT_DIFFERENT = 1;
 const EXIT_TROUBLE = 2;
 
-/** Converts an error that ended a diff command into a failure with diff's exit code for errors. */
+/**
+ * Converts an error that ended such a command into a failure with the exit code 2. Only a failure
+ * for an unsupported feature keeps its own code.
+ */
 export function diffTrouble(thrown: unknown): unknown {
   const error = toolFailure(thrown);
   if (error instanceof CommandFailure && error.exitCode === ExitCode.BadFeature) return error;

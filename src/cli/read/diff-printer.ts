@@ -15,14 +15,17 @@ import type { AnswerPrinter } from '../sources/open-keys.js';
 
 interface DiffPrinterOptions {
   readonly terminal: Terminal;
-  /** Undefined for text. */
+  /** The format of JSON records; undefined if text for a person is printed. */
   readonly format: RecordFormat | undefined;
   readonly decoding: ShownOptions;
   /** Whether each key gets one line, without its values. */
   readonly isSummary: boolean;
 }
 
-/** Prints the answer of `diff`. */
+/**
+ * Prints the answer of `diff`: a unified diff of the values of each key that differs, or one line
+ * for each key (`--summary`), or JSON records.
+ */
 export function diffPrinter(
   options: DiffPrinterOptions,
 ): AnswerPrinter<readonly ContentDifference[], DiffSummary> {

@@ -1,6 +1,6 @@
 /**
- * Reads from the command line of `diff` which two states it compares. A state is some sources with a
- * revision or a time, and may be named by flags (`--from backup.db --rev 17`) or by an argument
+ * Reads from the command line of `diff` which two states it compares. A state is some sources with
+ * a revision or a time, and may be named by flags (`--from backup.db --rev 17`) or by an argument
  * (`backup.db@17`).
  */
 import { isDeepStrictEqual } from 'node:util';
@@ -16,7 +16,7 @@ const AT_REVISION = /^(?:(.*[^@])?@)?(\d+)$/s;
 
 /** The sources that the user named, and one of their states. */
 export interface Side {
-  /** None for the cluster of `--endpoints`. */
+  /** The paths or URLs of the sources. Empty if the cluster of `--endpoints` is meant. */
   readonly names: readonly string[];
   readonly state: ChosenState;
 }
@@ -28,11 +28,11 @@ interface SideFlags extends StateFlags {
   readonly until: string;
 }
 
-/** Whether both states are read from one open source. */
+/** Whether both states can be read from one open source, so that it need not be opened twice. */
 export async function shareSource(left: Side, right: Side): Promise<boolean> {
   const [name, other] = left.names;
-  // A directory of backups is opened once for each state. The two states may be in different backups,
-  // and even on different sides of a restore of the cluster.
+  // A store of backups is opened separately for each state, because the two states may be in
+  // different backups, and even on different sides of a restore of the cluster.
   const isStore = name !== undefined && other === undefined && (await needsUnpacking(name));
   return !isStore && isDeepStrictEqual(left.names, right.names);
 }
@@ -58,13 +58,20 @@ export async function sidesOf(flags: SideFlags, states: readonly string[]): Prom
   const last = await sideOf(before, { rev, time });
   const left = { ...last, names: [...from.slice(0, -1), ...last.names] };
   const right = await sideOf(after, { rev: 0, time: until });
+  // If the second state names no source, it is a state of the cluster. But with `--since`, with a
+  // `--to` that is only a revision or a time, and with `--from` and `--until`, it is another state
+  // of the first source.
   const isSameSource =
     right.names.length === 0 &&
     (since !== undefined || to !== '' || (from.length > 0 && until !== ''));
   return [left, isSameSource ? { ...right, names: left.names } : right];
 }
 
-/** @throws CommandFailure */
+/**
+ * Parses the name of one state: a source (`backup.db`), a revision (`17`), or both
+ * (`backup.db@17`). A time may stand after the `@` in place of the revision.
+ * @throws CommandFailure
+ */
 async function sideOf(text: string | undefined, flags: StateFlags): Promise<Side> {
   const namesOf = (name: string | undefined): string[] => (name ? [name] : []);
   const [, name, revision] = AT_REVISION.exec(text ?? '') ?? [];

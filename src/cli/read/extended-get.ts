@@ -21,8 +21,9 @@ import type { OWN_GET_FLAGS } from './get-flags.js';
 type Declared = typeof GET_FLAGS & typeof OWN_GET_FLAGS;
 
 /**
- * A `get` with the flags that only `etcdkit` has: sources, times, and selections of Kubernetes objects.
- * It is a file of its own so that a plain `get`, which must start quickly, need not load it.
+ * A `get` with the flags that only `etcdkit` has: sources, times, and selections of Kubernetes
+ * objects. It is a file of its own so that a plain `get`, which must start quickly, need not load
+ * it.
  */
 export class ExtendedGet {
   readonly #flags: FlagValues<Declared>;

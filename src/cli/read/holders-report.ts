@@ -1,4 +1,7 @@
-/** The output of `holders`: a table or JSON lines, and notes on what they leave out. */
+/**
+ * The output of `holders`, which lists who holds each lock or election and who waits for it: a
+ * table or JSON lines, and notes on what the list leaves out.
+ */
 import { plainJson, plainObject } from '../../base/plain-value.js';
 import { shownKey, shownText } from '../../base/shown-key.js';
 import type { FoundContests, Participant } from '../../tools/read/holders.js';

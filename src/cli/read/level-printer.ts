@@ -14,9 +14,10 @@ import type { AnswerPrinter } from '../sources/open-keys.js';
 const HEADING = ['KEYS', 'SIZE', 'NAME'];
 
 /**
- * Prints the answer of `ls`.
- * @param format undefined for text
- * @param emptyText returns what is said on stderr in place of an empty list
+ * Prints the answer of `ls`: one level of keys, which means the keys and directories directly below
+ * a prefix.
+ * @param format the format of JSON records; undefined for a table
+ * @param emptyText returns the message for stderr that is printed if the list is empty
  */
 export function levelPrinter(
   terminal: Terminal,

@@ -12,19 +12,22 @@ import type { AnswerPrinter } from '../sources/open-keys.js';
 interface Layout {
   /** Whether only the keys are printed. */
   readonly list: boolean;
-  /** Whether each key has its revision. */
+  /** Whether earlier versions were searched too. Each key is then printed as `KEY@REVISION`. */
   readonly history: boolean;
 }
 
 /** Prints the answer of `grep`. */
 export class SearchPrinter implements AnswerPrinter<readonly SearchMatch[], SearchSummary> {
   readonly purpose = 'search';
-  /** Counts the values whose contents could not be searched. */
+  /**
+   * Counts the values whose contents could not be searched: hidden Secrets, and encrypted values.
+   * The caller raises these counts, and `end` reports them.
+   */
   readonly unsearched = { secret: 0, encrypted: 0 };
   readonly #terminal: Terminal;
   readonly #textOf: (match: SearchMatch) => string;
 
-  /** @param format undefined for text */
+  /** @param format the format of JSON records; undefined if text for a person is printed */
   constructor(terminal: Terminal, format: RecordFormat | undefined, layout: Layout) {
     this.#terminal = terminal;
     this.#textOf = (match) => (format ? recordOf(match, format) : linesOf(match, layout));

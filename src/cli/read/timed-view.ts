@@ -10,13 +10,16 @@ import type { RecordFormat } from '../output/key-records.js';
 import type { ShownOptions } from '../output/shown-value.js';
 import { ChangeLines, summaryMembers } from './change-lines.js';
 
-/** Maximum number of uninstalled releases for which a command is printed. */
+/** The most Helm releases for which the command that takes back their uninstall is printed. */
 const MAX_RELEASES = 10;
 
 interface TimedViewOptions {
   readonly decoding: ShownOptions;
   readonly format: RecordFormat | undefined;
-  /** `lines`: one line for each change, with its changed fields. `values`: each change with its value. */
+  /**
+   * `lines`: one line for each change, with its changed fields. `values`: each change with its
+   * value.
+   */
   readonly layout: 'lines' | 'values';
   readonly showsKey: boolean;
   /** Whether routine changes are only counted. */
@@ -32,9 +35,9 @@ interface TimedViewOptions {
 type Entry = () => string;
 
 /**
- * Prints the changes of `history` one by one, with their times. Routine changes, such as heartbeats,
- * are folded: they are only counted. The lines at the end give those counts, say what the estimated
- * times rest on, and print the commands that take changes back.
+ * Prints the changes of `history` one by one, with their times. Routine changes, such as
+ * heartbeats, are folded: they are only counted. The lines at the end give those counts, name the
+ * evidence from which times were estimated, and print the commands that take changes back.
  */
 export class TimedView {
   readonly #options: TimedViewOptions;
@@ -53,7 +56,8 @@ export class TimedView {
   entries({ changes, timeline }: HistoryBatch): Entry[] {
     const { decoding, format, layout, showsKey } = this.#options;
     return changes.flatMap((change): Entry[] => {
-      // Most changes are heartbeats, which their keys give away without any decoding.
+      // Most changes are heartbeats. Their keys alone identify them, so their values need not be
+      // decoded.
       if (this.#fold(routineOfKey(change.keyValue.key))) return [];
       const summary = describeChange(change, { timeline, decoding });
       const { routine, time } = summary;
@@ -105,7 +109,11 @@ export class TimedView {
     return true;
   }
 
-  /** Remembers a `helm uninstall`, which begins by marking the record of its release. */
+  /**
+   * Remembers a `helm uninstall`, so that the command that takes it back can be printed at the end.
+   * Helm begins an uninstall by setting the status in its record of the release to `uninstalling`.
+   * The two flags for `revert` are stored as one string, joined by a slash.
+   */
   #noteUninstall({ key, fields }: ChangeSummary): void {
     const release = fields.some(({ after }) => after === 'uninstalling') && recordedRelease(key);
     if (!release || this.#uninstalls.size >= MAX_RELEASES) return;

@@ -10,10 +10,12 @@ import { noticesOn } from './named-source.js';
 import type { ChosenState } from './source-flags.js';
 
 /**
- * Decides who turns a `--time` into a state. Backups with manifests record their times, so opening
- * them chooses the state. Any other source is opened first, and the time becomes a `moment`, whose
- * revision is estimated from what that source contains.
- * @param name the source; undefined for the cluster of `--endpoints`
+ * Decides at which step a `--time` is resolved. The manifests in a store record the times of its
+ * backups, so the time stays in `state`, and picks the backup when the store is opened. For any
+ * other source the time is returned as `moment`. That source is opened first, and the revision at
+ * that time is then estimated from its contents.
+ * @param name the path or URL of the source; undefined for the cluster of `--endpoints`, and for
+ *   several joined sources
  */
 export async function wantedState(
   name: string | undefined,
@@ -33,7 +35,8 @@ interface TimeContext extends Omit<TimeOptions, 'onNotice'> {
 }
 
 /**
- * Returns the chosen state of an open source, and says on stderr if a time is an estimate.
+ * Returns an open source together with the revision that the user has chosen. Says on stderr if
+ * that revision is only estimated from a time.
  * @throws ToolError
  */
 export function stateAt(

@@ -10,12 +10,19 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 export type ReadPurpose = 'state' | 'changes' | 'search' | 'diff' | 'write';
 
 /**
- * An exit code, or how a command that succeeds mentions the shortfall: as a warning, as a plain
- * note, or not at all, because its own summary says it.
+ * What a shortfall leads to:
+ * - a number: it is printed, and the command fails with this exit code
+ * - `warn`: it is printed after "Warning:", and the command succeeds
+ * - `note`: it is printed as it is, and the command succeeds
+ * - `own`: it is not printed here, because the command reports it in its own summary
  */
 type Consequence = number | 'warn' | 'note' | 'own';
 
-/** Scripts rely on these codes. grep and diff exit with 2, because their 1 is an answer. */
+/**
+ * The consequence of each kind of shortfall, by what the command reads for. Scripts rely on these
+ * exit codes. `grep` and `diff` fail with 2, because their exit code 1 is an answer: "nothing
+ * matches" or "something differs".
+ */
 const CONSEQUENCES: Record<ShortfallKind, Record<ReadPurpose, Consequence>> = {
   'damaged-file': { state: 1, changes: 1, search: 2, diff: 2, write: 1 },
   'stale-end': { state: 1, changes: 1, search: 2, diff: 2, write: 7 },
@@ -27,7 +34,8 @@ const CONSEQUENCES: Record<ShortfallKind, Record<ReadPurpose, Consequence>> = {
 
 /**
  * Prints on stderr what an answer may lack.
- * @param said what the command prints anyway, such as the message of its error
+ * @param said text that the command prints anyway, such as the message of its error; a shortfall
+ *   that it contains is not printed again
  */
 export function printShortfalls(
   { shortfalls }: Completeness,

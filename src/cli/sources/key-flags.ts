@@ -1,3 +1,9 @@
+/**
+ * The flags that name the keys with which backups are encrypted and decrypted (recipients and
+ * identities of the file encryption format `age`, or a passphrase), and the functions that load
+ * those keys. "Key" in this file never means a key of etcd.
+ */
+
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { valueFlag } from '../../base/flags/declaration.js';
 import type { Fs } from '../../base/platform/files/fs.js';
@@ -82,6 +88,10 @@ export function decryptionKeysOf(
 
 type KeyModule = typeof import('../../tools/backup/encryption-keys.js');
 
+/**
+ * Loads the code for encryption keys and calls `read` with it. An invalid key is reported as a
+ * wrong argument.
+ */
 async function checked<T>(read: (keys: KeyModule, fs: Fs) => Promise<T>): Promise<T> {
   const keys = await import('../../tools/backup/encryption-keys.js');
   // Loaded only here, because `get` imports this file for its flags, and must start quickly.

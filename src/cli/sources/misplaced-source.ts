@@ -8,10 +8,15 @@ import { shellWord } from '../../base/shell-word.js';
 
 const SOURCE_NAME = /\.(db|gz|zst|age|etcd)\/?$|^context:|:\/\//;
 const ADDRESS = /^(localhost|[\d.]{7,}|\[[\da-f:]+\]):\d+$|^[\w.-]+:2379$/;
-/** What a data directory, a log or a directory of backups contains. */
+/**
+ * Matches the file names by which a data directory, a log or a directory of backups is recognized.
+ */
 const SOURCE_FILE = /^(member|wal)$|\.(wal|db\.gz|db\.zst)(\.age)?$/;
 
-/** Returns a hint if the prefix of a command that has found nothing looks like a source. */
+/**
+ * Returns a hint for a command that has found no keys, if its first argument, the key prefix, looks
+ * like the name of a source. Otherwise returns an empty string.
+ */
 export function misplacedSourceHint(
   command: string,
   [prefix = '', source]: readonly string[],

@@ -19,7 +19,7 @@ export interface SourceInput extends Pick<SourceOptions, 'state' | 'readsRevisio
 
 /** Returns the options of `openSource` that follow from the flags and the terminal. */
 export function sourceOptions({ terminal, flags, format, ...chosen }: SourceInput): SourceOptions {
-  // A file of keys may be a pipe, which can be read only once.
+  // The decryption keys are read at most once, because their file may be a pipe.
   let keys: Promise<DecryptionKeys> | undefined;
   return {
     ...chosen,

@@ -1,7 +1,7 @@
 /**
- * The steps that all commands share which read keys: open the sources, with the connection and the
- * backups of the user's context; run the command's work; print what the answer may lack; choose the
- * exit code; and close the sources.
+ * Every command that reads keys goes through these steps: open the sources, with the connection and
+ * the backups of the user's context; run the command's work; print what the answer may lack; choose
+ * the exit code; and close the sources.
  */
 import { errorMessage } from '../../base/errors.js';
 import { shellWord } from '../../base/shell-word.js';
@@ -26,8 +26,9 @@ import { printShortfalls, type ReadPurpose, requireComplete } from './completene
 import { decryptionKeysOf } from './key-flags.js';
 
 /**
- * The decryption keys that were read for a command's flags, or for a context. They are remembered
- * because a file of keys may be a pipe, which can be read only once.
+ * The decryption keys that were already read, by the object that named their files: a command's
+ * flags, or a context. They are remembered because such a file may be a pipe, which can be read
+ * only once.
  */
 const readKeysOf = new WeakMap<object, Promise<DecryptionKeys>>();
 
@@ -47,7 +48,7 @@ export interface AnswerPrinter<Part, Summary> {
   end?(result: ReadResult<Summary>): Promise<void>;
 }
 
-/** The command that reads. */
+/** What these functions need from the running command: its session, terminal, format and flags. */
 export interface Reader {
   readonly session: Session;
   readonly terminal: Terminal;
@@ -96,7 +97,10 @@ export function withOpenKeys<const Requests extends KeysRequests>(
   });
 }
 
-/** Every command that reads keys ends here, so none can leave an incomplete answer unmentioned. */
+/**
+ * Opens the sources, runs `work`, and reports the shortfalls of its result. All commands that read
+ * keys go through this function, so none can forget to say that its answer is incomplete.
+ */
 async function withSources<const Requests extends KeysRequests, Summary>(
   reader: Reader,
   requests: Requests,
@@ -115,7 +119,8 @@ async function withSources<const Requests extends KeysRequests, Summary>(
       }
       const { summary, completeness } = await work(keys as SourcesOf<Requests>).catch(
         (error: unknown) => {
-          // Damage may explain the error: an object may not be found because its backup is unreadable.
+          // Damage may explain the error: an object may not be found because its backup is
+          // unreadable.
           printShortfalls(Completeness.soFar(...keys), purpose, terminal, errorMessage(error));
           throw error;
         },
@@ -130,13 +135,19 @@ async function withSources<const Requests extends KeysRequests, Summary>(
       terminal.error(
         `to read the backups without the cluster, add --from ${shellWord(String(store))}\n`,
       );
+    // A packed snapshot is read from a temporary copy. In the message, replace the path of that
+    // copy with the name that the user gave.
     throw sources.reduce((told, source) => source.named(told), error);
   } finally {
     for (const source of sources) await source.close();
   }
 }
 
-/** Completes a request with the connections of a session, and with what its contexts name. */
+/**
+ * Adds to a request what `openSource` needs from the command: the way to connect to a cluster, the
+ * decryption keys, and the backups and the data directory that the context names for that cluster.
+ * Decryption keys named by flags are preferred to those of the context.
+ */
 export async function connectedRequest(
   reader: Reader,
   request: KeysRequest = {},

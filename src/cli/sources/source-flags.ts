@@ -1,3 +1,8 @@
+/**
+ * The flags with which commands name their sources (`--from`), unpack compressed or encrypted
+ * snapshots, and choose a state by revision or time (`--rev`, `--time`).
+ */
+
 import { type FlagValues, type ValueType, valueFlag } from '../../base/flags/declaration.js';
 import type { RecoveryTarget } from '../../tools/backup/recovery-target.js';
 import { MAX_UNPACKED_BYTES } from '../../tools/backup/unpacking/refusal.js';
@@ -5,7 +10,10 @@ import { badArguments } from '../exit.js';
 import { momentOf, TIME_FORMS } from '../frame/args/time-flags.js';
 import { DECRYPTION_FLAGS } from './key-flags.js';
 
-/** Paths and URLs, one for each use of the flag. They may contain commas. */
+/**
+ * The type of a flag that takes one path or URL each time it is given. Unlike other lists, a value
+ * is not split at commas, because a path may contain them.
+ */
 export const LOCATIONS: ValueType<'strings'> = {
   kind: 'strings',
   repeats: true,
@@ -22,7 +30,7 @@ export const FROM_FLAG = {
   ),
 };
 
-/** Flags of the commands that read a packed snapshot. */
+/** Flags of the commands that read a compressed or encrypted snapshot. */
 export const UNPACK_FLAGS = {
   ...DECRYPTION_FLAGS,
   'max-unpacked-bytes': valueFlag(
@@ -59,7 +67,10 @@ export const LISTING_FLAGS = {
 export type UnpackFlags = FlagValues<typeof UNPACK_FLAGS>;
 export type StateFlags = FlagValues<typeof STATE_FLAGS>;
 
-/** `ageMillis` is set if the time was given as an age. */
+/**
+ * A state, chosen by a revision or a time; with neither, the latest state. `ageMillis` is set if
+ * the time was given as an age, such as `10m`.
+ */
 export type ChosenState = RecoveryTarget & { readonly ageMillis?: number };
 
 /**

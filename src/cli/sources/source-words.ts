@@ -2,9 +2,9 @@ import { type CommandLine, givenFlags } from '../frame/args/flag-set.js';
 import { UNPACK_FLAGS } from './source-flags.js';
 
 /**
- * Returns the flags with which another command reads the same sources, for a command line that is
- * printed as advice. The caller quotes them for the shell.
- * @param names default: those of `--from`
+ * Returns the flags that make another command read the same sources as this one. They go into
+ * command lines that are printed as advice, and the caller quotes them for the shell.
+ * @param names the paths or URLs of the sources; default: the values of `--from`
  */
 export function sourceWords(
   input: CommandLine,

@@ -15,15 +15,20 @@ import { type ChosenState, chosenState, type StateFlags } from './source-flags.j
 type Input = Pick<SourceInput, 'terminal' | 'format' | 'flags'>;
 
 interface Reading {
-  /** Whether a directory or bucket is read as one history, and not as one unpacked state. */
+  /**
+   * Whether a store of backups is opened as one history of all its backups. Otherwise only the one
+   * state that is asked for is unpacked.
+   */
   readonly readsChanges?: boolean | undefined;
   /** Default: what `--rev` and `--time` say. */
   readonly state?: ChosenState | undefined;
 }
 
 /**
- * Returns how to open some sources as one, and which state of it is asked for.
- * @param names none for the cluster of `--endpoints`, which needs no request
+ * Returns the request that opens the named sources as one joined source, and the state that the
+ * user wants to read from it.
+ * @param names the paths or URLs of the sources. If there are none, the request is undefined, which
+ *   means the cluster of `--endpoints`.
  * @throws CommandFailure
  */
 export async function stateRequest(
@@ -32,7 +37,8 @@ export async function stateRequest(
   { readsChanges, state = chosenState(input.flags) }: Reading = {},
 ): Promise<{ readonly request: SourceRequest | undefined; readonly wanted: WantedState }> {
   const sorted: string[] = [];
-  // Only the first location of a request may be a running cluster, so an endpoint goes to the front.
+  // Only the first location of a request may be a running cluster, so an endpoint goes to the
+  // front.
   for (const name of new Set(names))
     sorted[(await isEndpoint(nodeFs, name)) ? 'unshift' : 'push'](name);
   const [location, ...others] = sorted;
@@ -42,7 +48,10 @@ export async function stateRequest(
   return { request: { ...options, location, others, readsChanges }, wanted };
 }
 
-/** Returns the request for the cluster of `--endpoints`, joined with some sources of its past. */
+/**
+ * Returns the request for the cluster of `--endpoints`, joined with the named backups or data
+ * directories, which supply the revisions that the cluster has compacted.
+ */
 export function clusterRequest(names: readonly string[], input: Input): KeysRequest {
   return { ...sourceOptions(input), others: [...new Set(names)] };
 }

@@ -37,7 +37,8 @@ export function clientsPage(options: ClientsPageOptions): Page {
   const linesOf = async (endpoint: string): Promise<string[]> => {
     const connection = connections.get(endpoint) ?? (await options.connect(endpoint));
     connections.set(endpoint, connection);
-    // If the page was closed while this connection was being opened, `onClose` has missed it.
+    // If the page was closed while this connection was being opened, `onClose` did not yet know the
+    // connection, so it is closed here.
     if (isClosed) connection.close();
     const read = () => readClientList(connection.client, options.callOptions);
     const before = lists.get(endpoint) ?? (await read());

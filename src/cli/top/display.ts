@@ -15,14 +15,19 @@ interface DisplayOptions {
   /** Prints to standard output. */
   readonly write: (text: string) => Promise<void>;
   readonly format: 'simple' | 'json';
-  /** The command's flags. Those that say how to decode values are read from here too. */
+  /**
+   * The command's flags. Besides the three below, the object has the flags for decoding values,
+   * which `decodeOptions` reads.
+   */
   readonly flags: {
     /** Milliseconds between two readings. */
     readonly interval: number;
     readonly prefix: string;
     readonly separator: string;
   };
-  /** Told when the full-screen view begins and ends, so that messages on stderr can be held back. */
+  /**
+   * Told when the full-screen view begins and ends, so that messages on stderr can be held back.
+   */
   readonly onFullScreen: (isActive: boolean) => void;
 }
 

@@ -9,8 +9,9 @@ import {
 import { isUnsorted } from '../../tools/sources/abilities.js';
 import type { KeySource } from '../../tools/sources/source.js';
 
-/** Maximum number of entries in a block, and number of blocks whose entries are kept. */
+/** Maximum number of entries that are read as one block. */
 const BLOCK_ENTRIES = 5_000;
+/** Number of blocks whose entries stay in memory. */
 const KEPT_BLOCKS = 8;
 
 /**

@@ -31,6 +31,7 @@ interface OpenCluster {
 }
 
 /**
+ * Runs `top` until the user quits, or prints one report if there is no terminal.
  * @param startsWithKeys whether the user asked for the keys below a prefix, and not for the members
  * @throws CommandFailure if a printed report is incomplete
  */
@@ -96,7 +97,10 @@ async function clusterOf(session: Session): Promise<ClusterChoice> {
   }).finally(() => own.close());
 }
 
-/** Connects to one member. Uses a separate session, because each retry needs a new client. */
+/**
+ * Connects to one member. The connection has a session of its own, so that it can be closed without
+ * the others.
+ */
 async function connectMember(
   session: Session,
   endpoint: string,

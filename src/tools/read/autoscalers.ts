@@ -9,19 +9,22 @@ import { isAnonymousScaling } from '../decoding/routine-changes.js';
 import { gapsIn, knownKey, unlessUnknown } from '../sources/gaps.js';
 import { type KeySource, prefixRange, type SourceChange } from '../sources/source.js';
 
-/** An autoscaler writes its status right after it scales. This many revisions are searched for that. */
+/**
+ * An autoscaler writes its status right after it has scaled an object. This many revisions after
+ * the change of the object are searched for that status.
+ */
 const STATUS_REVISIONS = 200;
-/** At most this many autoscalers are read from one namespace, and remembered in all. */
+/** The most autoscalers that are read from one namespace, and the most whose keys are cached. */
 const MAX_AUTOSCALERS = 5000;
 
 /**
- * Tells whether a HorizontalPodAutoscaler or a person has changed the replicas of an object. `history`
- * folds the autoscaler's changes, and `revert` must not take them back.
+ * Tells whether a HorizontalPodAutoscaler or a person has changed the replicas of an object.
+ * `history` folds the autoscaler's changes, and `revert` must not take them back.
  *
  * Usually the object's managed fields name the writer. But a manifest that leaves `replicas` to an
- * autoscaler omits the field, and the API server records no writer for a field that has never had one.
- * For such a change, this class looks at the autoscaler: right after scaling from 2 to 5, it writes
- * `currentReplicas: 2, desiredReplicas: 5` into its own status.
+ * autoscaler omits the field, and the API server records no writer for a field that has never had
+ * one. For such a change, this class looks at the autoscaler: right after scaling from 2 to 5, it
+ * writes `currentReplicas: 2, desiredReplicas: 5` into its own status.
  */
 export class Autoscalers {
   readonly #source: KeySource;
@@ -34,7 +37,10 @@ export class Autoscalers {
     this.#decoding = decoding;
   }
 
-  /** Whether a change that names no writer is the work of an autoscaler. */
+  /**
+   * Whether an autoscaler has made a change of replicas for which the managed fields name no
+   * writer. `before` and `after` are the decoded object on both sides of the change.
+   */
   async haveMade(
     { keyValue, gap }: SourceChange,
     before: PlainObject | undefined,
@@ -53,7 +59,10 @@ export class Autoscalers {
     return false;
   }
 
-  /** Yields the statuses that the object's autoscaler has written right after a change, newest first. */
+  /**
+   * Yields the statuses that the object's autoscaler has written right after a change, newest
+   * first.
+   */
   async *#statusesAfter({ key, modRevision }: KeyValue, object: PlainObject) {
     const revisions = await this.#source.revisions();
     const end = Math.min(revisions.current, modRevision + STATUS_REVISIONS);

@@ -1,6 +1,7 @@
 /**
- * Compiles and runs the regular expressions that users give to `grep` and to the page's search. A
- * pattern such as `(a+)+$` can backtrack for hours, so matching has a limit of CPU time.
+ * Compiles and runs the regular expressions that users give to `grep` and to the search in the web
+ * page of `ui`. A pattern such as `(a+)+$` can backtrack for hours, so matching has a limit of CPU
+ * time.
  */
 import { createContext, Script } from 'node:vm';
 import { errorMessage } from '../../base/errors.js';
@@ -27,7 +28,8 @@ export function compilePattern({ pattern, isLiteral, ignoresCase }: PatternOptio
   const modes = ignoresCase ? 'gmi' : 'gm';
   const invalid = (message: string, hint: string) =>
     new ToolError('invalid-argument', shownText(message), { hint });
-  // JavaScript has no POSIX classes. It would read `[[:digit:]]` as a set of letters, and find nothing.
+  // JavaScript has no POSIX classes. It would read `[[:digit:]]` as a set of letters, and find
+  // nothing.
   if (!isLiteral && /\[:[a-z]+:\]/.test(source)) {
     throw invalid('classes such as [:digit:] are not supported', 'write \\d, \\w, \\s or [a-z]');
   }

@@ -1,6 +1,6 @@
 /**
- * Compares two JSON or YAML values field by field, so that `history` and `revert` can show a change as
- * `spec.replicas: 2 -> 5` instead of two whole values.
+ * Compares two JSON or YAML values field by field, so that `history` and `revert` can show a change
+ * as `spec.replicas: 2 -> 5` instead of two whole values.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { diffArrays } from 'diff';
@@ -18,7 +18,7 @@ import { textAt } from '../decoding/object-fields.js';
 
 /** A longer text is not tried as YAML, whose parser is slow. */
 const MAX_YAML_CHARACTERS = 64 * 1024;
-/** Deeper differences are reported at this level. */
+/** Values are compared field by field down to this depth. Below it they are compared as wholes. */
 const MAX_DEPTH = 40;
 /** Lists that differ in more items than this are compared by position. */
 const MAX_EDITS = 200;
@@ -44,13 +44,16 @@ export function structureOf(text: string): PlainValue | undefined {
       document.errors.length > 0 ? null : document.toJS({ maxAliasCount: 0 });
     return isPlainObject(value) || isPlainList(value) ? value : undefined;
   } catch (error) {
-    // It has an alias, or is nested too deeply.
+    // The YAML has an alias, or is nested too deeply. It is then compared as plain text.
     if (error instanceof ReferenceError || error instanceof RangeError) return undefined;
     throw error;
   }
 }
 
-/** Yields the fields that differ. The items of a list are matched by name if all have one, and else by content. */
+/**
+ * Yields the fields that differ. The items of a list are matched by name if all have one, and else
+ * by content.
+ */
 export function* changedFields(
   before: PlainValue | undefined,
   after: PlainValue | undefined,
@@ -77,8 +80,8 @@ export function fieldText(value: PlainValue | undefined): string | undefined {
 type Members = Map<string, PlainValue>;
 
 /**
- * Returns the members of two mappings or of two lists, each under the step that leads to it in a path:
- * `.name`, `[0]` or `[web]`. Returns undefined if the values must be compared as wholes.
+ * Returns the members of two mappings or of two lists, each under the step that leads to it in a
+ * path: `.name`, `[0]` or `[web]`. Returns undefined if the values must be compared as wholes.
  */
 function membersOfBoth(
   before: PlainValue | undefined,
@@ -136,8 +139,9 @@ interface ItemRun {
 }
 
 /**
- * Whether comparing two lists position by position finds no more edits than pairing their items. From
- * `[0, 0, 1]` to `[0, 1, 1]`, the second item has changed; nobody has removed a 0 and added a 1.
+ * Whether comparing two lists position by position finds no more edits than pairing their items.
+ * From `[0, 0, 1]` to `[0, 1, 1]`, the second item has changed; nobody has removed a 0 and added a
+ * 1.
  */
 function isShorterByPosition(
   old: readonly string[],
@@ -176,7 +180,9 @@ function removedAndAdded(
     } else if (run.added) {
       for (const end = newIndex + run.count; newIndex < end; newIndex++) {
         const step = `[${vacant.shift() ?? newIndex}]`;
-        // Another added item may already have this number, as its position in the other list.
+        // This step is either the old position of a removed item or the item's new position, so two
+        // added items can get the same number. The second is then written as `[+3]`, by its new
+        // position.
         added.set(added.has(step) ? `[+${newIndex}]` : step, after[newIndex] ?? null);
       }
     } else {

@@ -1,6 +1,7 @@
 /**
  * Says what one change of a key did: which fields it changed, when, who made it, and whether it is
- * routine, such as a heartbeat. `history`, the plans of `revert` and the page all show this summary.
+ * routine, such as a heartbeat. `history`, the plans of `revert` and the web page of `ui` all show
+ * this summary.
  */
 import { plainText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
@@ -21,19 +22,29 @@ import { changedFields, type FieldDifference, fieldText, structureOf } from './c
 /** Maximum number of fields that are listed for one change. */
 const MAX_FIELDS = 50;
 /**
- * Managed fields record who wrote an object, and when. If that time is this many milliseconds before
- * the revision was made, an old copy of the object was written back, and not by the recorded writer.
+ * The managed fields of a Kubernetes object record who wrote it, and when. If that time is more
+ * than this many milliseconds before the revision was made, somebody has written an old copy of the
+ * object back, as a restore does. The recorded writer did not make that change, and is not shown.
  */
 const RESTORED_MILLIS = 5000;
-/** A key changes often if its previous write was at most this long ago, or it has this many versions. */
+/**
+ * A key counts as changing often if its previous write was at most `millis` ago, or if it has at
+ * least `versions` versions.
+ */
 const OFTEN = { millis: 120_000, versions: 100 };
-/** A key with fewer versions than this has not shown that it keeps changing. */
+/**
+ * A key needs this many versions to count as changing often. One or two quick writes do not show
+ * that a program keeps writing it.
+ */
 const MIN_BEATING_VERSIONS = 3;
 
 interface ChangedField {
   /** Empty for the whole value. */
   readonly path: string;
-  /** Not escaped. Undefined if that side lacks the field. */
+  /**
+   * The value before the change; `after` is the one after it. Undefined if the field did not exist
+   * then. Control characters are not yet escaped.
+   */
   readonly before: string | undefined;
   readonly after: string | undefined;
 }
@@ -44,7 +55,10 @@ export interface ChangeSummary {
   readonly key: Buffer;
   readonly action: 'created' | 'changed' | 'deleted';
   readonly time: TimeBounds;
-  /** Set if no source has these revisions, so that this is the difference between their two ends. */
+  /**
+   * Set if this is no single change, but the net change across a gap: the difference between the
+   * states before and after these revisions, whose changes no source has.
+   */
   readonly gap?: RevisionSpan | undefined;
   /** The user of etcd who made the change. Only a write-ahead log records that. */
   readonly user: string | undefined;
@@ -54,7 +68,10 @@ export interface ChangeSummary {
   readonly fields: readonly ChangedField[];
   /** The number of changed fields that are not listed. */
   readonly moreFields: number;
-  /** Set for heartbeats and bookkeeping: the name under which they are counted, such as `compactions`. */
+  /**
+   * Set for heartbeats and bookkeeping: the name under which they are counted, such as
+   * `compactions`.
+   */
   readonly routine: string | undefined;
 }
 
@@ -120,7 +137,9 @@ interface Comparison {
   readonly differences: readonly FieldDifference[];
 }
 
-/** Compares two versions of a Kubernetes object. Its status is shown only if nothing else differs. */
+/**
+ * Compares two versions of a Kubernetes object. Its status is shown only if nothing else differs.
+ */
 function compareObjects(key: Buffer, { before, after }: Sides): Comparison {
   const isReadable = ![before, after].some((side) => side?.storage === 'encrypted' || side?.damage);
   const routine =
@@ -148,10 +167,11 @@ function comparePlainValues(
 }
 
 /**
- * Whether a program has written a plain key only to show that it is alive, as Patroni does. Such a
- * write does nothing but raise numbers in the value. People raise numbers too, so the key must also
- * look like a program's: it has a lease, or it changes often. One of these two signs is enough if the
- * numbers are times, or too large for a person to type. For any other numbers, both are needed.
+ * Whether a program has written a plain key only to show that it is alive, as Patroni (a manager of
+ * PostgreSQL clusters) does. Such a write does nothing but raise numbers in the value. People raise
+ * numbers too, so the key must also look like a program's: it has a lease, or it changes often. One
+ * of these two signs is enough if the numbers are times, or too large for a person to type. For any
+ * other numbers, both are needed.
  */
 function isHeartbeat(
   before: KeyValue,

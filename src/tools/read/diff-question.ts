@@ -23,7 +23,10 @@ import {
 import { chosenStateOf, type TimeOptions, type WantedState } from '../sources/time/time-report.js';
 import type { Question } from './read.js';
 
-/** The progress counts differences. Its total is not known, and therefore 0. */
+/**
+ * Progress is reported as the number of differences found. Their total is not known, and is given
+ * as 0.
+ */
 interface DiffOptions extends OperationOptions {
   /** Default: all keys. */
   readonly prefix?: Buffer | undefined;

@@ -1,7 +1,7 @@
 /**
- * Turns `--since` and `--until` of `history` into a range of revisions. etcd stores no times, so the
- * time of a revision may be known only within bounds. The range includes every revision that may lie
- * in the period. This file is loaded only if times are needed.
+ * Turns `--since` and `--until` of `history` into a range of revisions. etcd stores no times, so
+ * the time of a revision may be known only within bounds. The range includes every revision that
+ * may lie in the period. This file is loaded only if times are needed.
  */
 import { hasLog, isExtensible, isJoined } from '../sources/abilities.js';
 import { reachBack } from '../sources/gaps.js';
@@ -19,13 +19,16 @@ export interface HistoryPeriod extends TimeOptions {
 
 interface PeriodRevisions extends RevisionSpan {
   readonly timeline: Timeline;
-  /** The first compacted revision whose puts are listed, as far as their keys have kept them. */
+  /**
+   * Set if compacted revisions of the period are to be listed too, from this one on. Their changes
+   * are gone, but each key still has its last put, which is listed if it lies in the period.
+   */
   readonly keptFrom: number | undefined;
 }
 
 /**
  * Reads the times of a source, and returns the revisions that may lie in a period.
- * @param limits the revisions that the user has named in addition
+ * @param limits the first and the last revision, if the user has named revisions as well as times
  * @throws ToolError
  */
 export async function revisionsOf(
@@ -41,8 +44,8 @@ export async function revisionsOf(
   const { compacted } = await source.revisions();
   times.tellNotes();
   const isCompacted = (moment: Moment): boolean => times.chooser.around(moment).high < compacted;
-  // If the whole period is compacted, asking for the state at its end throws the error that says from
-  // which time on the source can be read.
+  // If the whole period is compacted, fail. `times.state` is called only for the error that it
+  // throws, which tells the user from which time on the source can be read.
   if (until && isCompacted(until)) times.state(until);
   const after = since && (isCompacted(since) ? 1 : times.around(since, '--since').low);
   const last = until ? times.around(until, '--until').high : timeline.current;
@@ -51,8 +54,10 @@ export async function revisionsOf(
     const gone = `the changes up to revision ${compacted}, made ${when}, are compacted`;
     onNotice?.(`Warning: ${gone}; ${whereOlderChangesAre(source)}`);
   }
-  // A write-ahead log may know the times of revisions whose changes it cannot work out. If the
-  // period begins among those, at least the puts whose values the keys still have are listed.
+  // A source with a write-ahead log or backups may know the times of revisions whose changes it
+  // cannot read. If the period begins among those, `keptFrom` asks for what is left of them: the
+  // last put of each key. `low` is the last revision that was certainly made before the period. If
+  // no write is known to be that old, `high` is used, the last one that may have been.
   const start = since && isExtensible(source) ? times.chooser.around(since) : undefined;
   return {
     timeline,

@@ -1,7 +1,7 @@
 /**
- * The question behind `history`: what has changed some keys in a range of revisions or times? It adds
- * the times, and the report of what is lost, to the changes that `history.ts` reads. `read.ts` explains
- * questions.
+ * The question behind `history`: which changes did some keys have in a range of revisions or times?
+ * `history.ts` reads the changes. This file adds their times, and reports the revisions whose
+ * changes no source has. `read.ts` explains questions.
  */
 import { hasLog, isJoined } from '../sources/abilities.js';
 import type { OriginalChange } from '../sources/change-origins.js';
@@ -14,7 +14,10 @@ import type { ObjectHistory } from './object-history.js';
 import type { Question } from './read.js';
 
 interface HistoryQuestionOptions extends HistoryOptions {
-  /** The keys for which the source is opened, if they are more than `range`. */
+  /**
+   * The keys for which the source is opened. Default: `range`. Set it if further keys must be
+   * readable.
+   */
   readonly scope?: SourceRange | undefined;
   /** The first revision. Default: the oldest one that is left. */
   readonly from?: number | undefined;
@@ -34,7 +37,10 @@ export interface HistoryBatch {
 export interface HistorySummary
   extends Readonly<Pick<HistoryReader, 'count' | 'revision' | 'compacted' | 'gaps'>> {
   readonly deletedNamespaces: ObjectHistory['deletions'];
-  /** Whether the source has a log with older changes, which were not asked for. */
+  /**
+   * Whether the source has a write-ahead log that may have changes from before the compaction. That
+   * log is read only if the user names a first revision or a time, so the command hints at it.
+   */
   readonly hasUnreadLog: boolean;
   /** @throws ToolError if a part of the selection has matched nothing */
   requireMatch(sourceName: string): void;

@@ -10,7 +10,7 @@ import { type HistoryRequest, type KeyChange, keyHistory } from '../sources/key-
 import type { KeySource, RevisionSpan, SourceRange, SourceRevisions } from '../sources/source.js';
 import { ObjectHistory } from './object-history.js';
 
-/** The progress counts revisions. */
+/** Says which keys to read the changes of. Progress is reported in revisions. */
 export interface HistoryOptions extends OperationOptions {
   /** One key, or a range. With a selection it must be a prefix. */
   readonly range: SourceRange;
@@ -28,7 +28,10 @@ interface WantedRevisions extends Pick<HistoryRequest, 'keptFrom'> {
 
 /** Revisions whose changes no source has. */
 interface HistoryGap extends RevisionSpan {
-  /** Whether the single key existed before these revisions, and not after them. */
+  /**
+   * Only for the history of a single key: whether it existed before these revisions and not after
+   * them, and so was deleted somewhere among them.
+   */
   readonly hasDeletion: boolean;
 }
 
@@ -39,7 +42,7 @@ interface HistoryGap extends RevisionSpan {
 export class HistoryReader {
   /** The number of changes so far. */
   count = 0;
-  /** The last revision that was covered. */
+  /** The last revision up to which the changes were read. */
   revision = 0;
   /** The changes up to this revision are gone. */
   compacted = 0;
@@ -126,9 +129,10 @@ export class HistoryReader {
     const batches =
       this.objects?.changes(source, request, revisions) ?? keyHistory(source, request, revisions);
     for await (const changes of batches) {
-      // Across a gap, a source reports a key that has vanished as deleted at the gap's last revision,
-      // which is only a bound. The history of a single key lists only real revisions, so it leaves that
-      // change out, and marks the gap as one with a deletion.
+      // If a key has vanished within a gap, the source reports it as deleted at the gap's last
+      // revision, although the real revision is unknown. The history of a single key lists only
+      // real revisions. So that change is left out, and the gap is marked with `hasDeletion`
+      // instead.
       const hidden = this.#isOneKey
         ? changes.find(({ gap, isDelete }) => gap && isDelete)
         : undefined;

@@ -1,7 +1,8 @@
 /**
- * Finds locks and elections for `holders`, with who holds each and who waits. etcd has no list of them,
- * so they are recognised by their keys, in three forms:
- * - etcd's own recipes: each contender writes `NAME/LEASE`, and the oldest key holds the name.
+ * Finds locks and elections for `holders`, with who holds each and who waits. etcd has no list of
+ * them, so they are recognised by their keys, in three forms:
+ * - etcd's own recipes, as in `etcdctl lock`: each contender writes the key `NAME/LEASE`, with the
+ *   id of its lease, and the contender with the oldest key is the holder.
  * - one fixed key with the holder's lease, such as Patroni's `/service/main/leader`.
  * - a Lease object of Kubernetes, which names its holder.
  */
@@ -18,9 +19,11 @@ import { eachKey, type KeySource, prefixRange, type SourceRange } from '../sourc
 const CONTENDER = /\/-?[0-9a-f]{1,16}$/;
 /** The Lease objects of Kubernetes, except for the heartbeats of nodes. */
 const LEASE_OBJECT = /\/leases\/(?!kube-node-lease\/)[^/]+\/[^/]+$/;
-/** One key with the leader's lease, as Patroni and others have it. */
+/** Matches the name of a lock that is one fixed key with the holder's lease, as Patroni uses it. */
 const FIXED_NAME = /(^|[/_.:-])(leader|lock|master|primary)$/i;
-/** If no lock is found, at most this many keys are read with their values, to find one with a lease. */
+/**
+ * If no lock is found, at most this many keys are read with their values, to find one with a lease.
+ */
 const MAX_OTHER_KEYS = 2_000;
 const MAX_NAMES = 10_000;
 /** Number of contenders of one name that are returned. */
@@ -35,7 +38,10 @@ export interface Contender {
   readonly value: Buffer;
   readonly lease: bigint;
   readonly createRevision: number;
-  /** Whether the key does not belong to this name, although the waiters wait for it. */
+  /**
+   * Whether this key is no contender, but just lies below `NAME/`. The recipes wait for every older
+   * key there, so it blocks the waiters all the same.
+   */
   readonly isForeign: boolean;
 }
 
@@ -50,7 +56,7 @@ export interface Contest {
   readonly renewal?: { readonly time: string; readonly seconds: number } | undefined;
 }
 
-/** The progress counts keys. */
+/** Says where to search. Progress is reported in keys. */
 export interface ContestOptions extends OperationOptions {
   readonly prefix: Buffer;
   readonly revision?: number | undefined;
@@ -61,7 +67,10 @@ export interface FoundContests {
   readonly contests: readonly Contest[];
   /** Number of Lease objects whose holder is not known, because they were not decrypted. */
   readonly encrypted: number;
-  /** If nothing was found: a key that has a lease all the same, or `unknown` among too many keys. */
+  /**
+   * Set only if no lock was found: some key that has a lease, and so may be a lock of a form that
+   * is not recognised. It is `unknown` if there were too many keys to check them all.
+   */
   readonly leased: Buffer | 'unknown' | undefined;
 }
 
@@ -98,7 +107,9 @@ export function findContests(source: KeySource, options: ContestOptions): Promis
 interface Findings {
   /** The names of locks and elections by etcd's recipes. Their contenders are read at the end. */
   readonly recipeNames: Set<KeyText>;
-  /** Those of the other two forms, which consist of one key. */
+  /**
+   * The locks that consist of one key: a fixed key with a lease, or a Lease object of Kubernetes.
+   */
   readonly contests: Contest[];
   encrypted: number;
 }
@@ -119,13 +130,16 @@ function classify(keyValue: KeyValue, found: Findings, decoding: DecodeOptions |
   }
 }
 
-/** A contender with its role, and the seconds of its lease. */
+/** A contender with its role, and the TTL of its lease. */
 export interface Participant extends Contender, LeaseTimes {
   readonly contest: Contest;
   readonly role: 'holder' | 'waiter';
 }
 
-/** The seconds of a lease. Only a running cluster knows how many are left. */
+/**
+ * The TTL with which a lease was granted, and what is left of it, in seconds. Only a running
+ * cluster knows what is left.
+ */
 export interface LeaseTimes {
   readonly granted: number | undefined;
   readonly left?: number;
@@ -133,7 +147,8 @@ export interface LeaseTimes {
 
 /**
  * Lists the contenders of all contests, each holder before its waiters.
- * @param timesOf looks up a lease of etcd. A Lease object of Kubernetes has its seconds in itself
+ * @param timesOf looks up the TTL of a lease of etcd. It is not called for a Lease object of
+ *   Kubernetes, which has its duration in its own fields
  */
 export async function participantsOf(
   contests: readonly Contest[],
@@ -157,7 +172,9 @@ export async function participantsOf(
   return participants;
 }
 
-/** Returns any key with a lease, so that the user learns of locks of a form that is not recognised. */
+/**
+ * Returns any key with a lease, so that the user learns of locks of a form that is not recognised.
+ */
 async function leasedKey(
   source: KeySource,
   range: SourceRange,
@@ -180,8 +197,8 @@ function contenderOf(
 }
 
 /**
- * Reads again, with values, the part of a page whose keys look like locks. The page was read without
- * values, and etcd 3.7 then leaves out the leases too.
+ * Reads again, with values, the part of a page whose keys look like locks. The page was read
+ * without values, and etcd 3.7 then leaves out the leases too.
  */
 async function* candidatesIn(
   source: KeySource,

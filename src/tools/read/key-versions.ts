@@ -36,7 +36,9 @@ async function versionBefore(
   try {
     const previous = await keyAt(source, key, modRevision - 1);
     const isOther = previous?.createRevision !== createRevision || previous.version !== version - 1;
-    // A database file may lack versions because it is damaged. It reports that itself.
+    // In a cluster, the revision before a change must have the key's previous version. If it does
+    // not, the cluster was restored in the meantime. In a file the cause may be damage, which the
+    // source reports by itself.
     if (isOther && source.kind === 'cluster') throw RollbackError.otherHistory(modRevision);
     return previous;
   } catch (error) {

@@ -1,6 +1,7 @@
 /**
- * The question behind `ls`. It calls `list-level.ts` again and again at one revision, so that a level
- * with millions of entries is printed in bounded memory. `read.ts` explains questions.
+ * The question behind `ls`. It calls `list-level.ts` again and again at one revision, so that a
+ * level (the keys and directories directly below a prefix) with millions of entries is printed in
+ * bounded memory. `read.ts` explains questions.
  */
 import { keyBytes } from '../../base/bytes.js';
 import { prefixRange } from '../sources/source.js';

@@ -1,7 +1,7 @@
 /**
- * Lists one level of keys, as if they were files, for `ls`, `top` and the page. etcd has no
- * directories: below `/app/`, the keys `/app/db/host` and `/app/db/port` are added up to one entry,
- * the directory `/app/db/`.
+ * Lists one level of keys, as if they were files, for `ls`, `top` and the web page of `ui`. etcd
+ * has no directories: below `/app/`, the keys `/app/db/host` and `/app/db/port` are added up to one
+ * entry, the directory `/app/db/`.
  */
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { FROM_KEY_END, prefixEnd } from '../../base/key-range.js';
@@ -11,17 +11,24 @@ import { narrowPages } from '../sources/narrow-pages.js';
 import { type KeyPage, type KeySource, prefixRange, type SourceRange } from '../sources/source.js';
 
 const DEFAULT_ENTRIES = 1_000;
-/** A cluster tells sizes only by sending the values. Up to these amounts, all are fetched. */
+/**
+ * A cluster tells the sizes of values only by sending them. All values are fetched as long as the
+ * range has at most this many keys, and at most this many bytes have been read. Beyond that, sizes
+ * are estimated.
+ */
 const MAX_EXACT_KEYS = 20_000;
 const MAX_EXACT_BYTES = 32 * 1024 * 1024;
 /** Number of keys of a file between two reports of progress. */
 const REPORT_KEYS = 10_000;
-/** With `keysOnly`, the first read and each read behind a skipped directory ask for this many keys. */
+/**
+ * With `keysOnly`, the first read asks for only this many keys, and so does each read after a
+ * directory was skipped. These keys may all lie in one directory, of which only the name is needed.
+ */
 const FIRST_KEYS = 50;
 /** With `keysOnly`, a result is cut off after this many reads. Its `next` says where to go on. */
 const MAX_READS = 30;
 
-/** The progress counts keys. Its total is 0 for a file. */
+/** Progress is reported in keys. For a file their total is not known, and is given as 0. */
 export interface LevelOptions extends OperationOptions {
   readonly prefix: KeyText;
   /** Default: `/`. */
@@ -30,7 +37,9 @@ export interface LevelOptions extends OperationOptions {
   readonly revision?: number | undefined;
   /** Leaves out the keys that were last written before this revision. */
   readonly minModRevision?: number | undefined;
-  /** The `next` of an earlier result. */
+  /**
+   * The name at which the entries begin. To continue a listing, pass the `next` of its last result.
+   */
   readonly from?: KeyText | undefined;
   /** The entries end before this name. */
   readonly to?: KeyText | undefined;
@@ -38,7 +47,10 @@ export interface LevelOptions extends OperationOptions {
   readonly limit?: number | undefined;
   /** Whether to fetch all values from a cluster, so that no size is an estimate. */
   readonly exact?: boolean | undefined;
-  /** Whether to skip the keys inside of directories. Numbers and sizes then mean nothing. */
+  /**
+   * Whether only the names of the entries are wanted. The keys inside directories are then skipped,
+   * and the fields `keys` and `bytes` of the entries mean nothing.
+   */
   readonly keysOnly?: boolean | undefined;
 }
 
@@ -83,7 +95,9 @@ export function listLevel(source: KeySource, options: LevelOptions): Promise<Lev
 
 type Report = (done: number, total: number) => void;
 
-/** Lists only names. When a read ends inside a directory, the next one begins behind that directory. */
+/**
+ * Lists only names. When a read ends inside a directory, the next one begins behind that directory.
+ */
 async function listNames(
   source: KeySource,
   range: SourceRange,
@@ -105,7 +119,11 @@ async function listNames(
   }
 }
 
-/** Reads the size of every key, which a file tells without reading the values. */
+/**
+ * Adds up the exact size of every key, from summaries without the values. This is the way for
+ * files. It is also used for a cluster with `minModRevision`, because each key must then be looked
+ * at.
+ */
 async function listFile(
   source: KeySource,
   range: SourceRange,
@@ -123,8 +141,8 @@ async function listFile(
 }
 
 /**
- * Reads values to learn their sizes. In a large range, only the first page of each directory is read.
- * Its other keys are counted by the server, and their size is estimated.
+ * Reads values to learn their sizes. In a large range, only the first page of each directory is
+ * read. Its other keys are counted by the server, and their size is estimated.
  */
 async function listCluster(
   source: KeySource,
@@ -158,10 +176,13 @@ interface Counted extends Omit<LevelEntry, 'keys' | 'bytes' | 'isEstimate'> {
   bytes: number;
 }
 
-/** Adds up sorted keys by their entry. */
+/**
+ * Groups keys, which must arrive in order, into the entries of a level, and adds up their numbers
+ * and sizes.
+ */
 class Tally {
   keys = 0;
-  /** Only of the keys that were read. */
+  /** The total size of the keys that were read, without those that were only counted. */
   bytes = 0;
   readonly #separator: string;
   readonly #parent: KeyText;
@@ -239,7 +260,8 @@ export function subdirectoryOf(
   separator: string,
 ): KeyText | undefined {
   const start = parent.length;
-  // A separator right after the parent ends no directory: the top level of `/a/b` has `/a/`, not `/`.
+  // A separator directly after the parent does not count. Otherwise all keys that begin with a
+  // slash would form one directory `/`. The top level shows the key `/a/b` as `/a/` instead.
   const from = key.startsWith(separator, start) ? start + separator.length : start;
   const end = key.indexOf(separator, from);
   return end < 0 ? undefined : key.slice(0, end + separator.length);

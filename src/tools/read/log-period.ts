@@ -20,9 +20,10 @@ interface PeriodOptions {
 }
 
 /**
- * Narrows a range of log entries to those whose requests were sent in a period, for `wal grep
- * --since` and `--until`. The times are often estimates, so every entry that may lie within the
- * period is included. This uses the code that finds revisions by time, with indexes in their place.
+ * Narrows a range of log entries to those whose requests were sent in a period, for
+ * `wal grep --since` and `--until`. The times are often estimates, so every entry that may lie
+ * within the period is included. It reuses the code that finds the revision at a time, and gives
+ * that code the indexes of entries in place of revisions.
  * @throws ToolError if the log has no times
  */
 export async function entriesOfPeriod(
@@ -36,8 +37,10 @@ export async function entriesOfPeriod(
     datesRequests: true,
     decoding,
   });
-  // The ids of etcdkit's requests have exact times. Kubernetes' Leases are therefore only used for
-  // the entries before those, which etcd wrote before the member was switched to etcdkit.
+  // There are two kinds of evidence. etcdkit puts the exact time into the id of each request. The
+  // Lease objects of Kubernetes record when they were renewed, which gives only estimates. So the
+  // Leases are used only for the entries before the first exact time, which etcd wrote before the
+  // member was switched to etcdkit.
   const firstExact = requests?.spans[0]?.first ?? Number.POSITIVE_INFINITY;
   const earlier = leases && {
     ...leases,

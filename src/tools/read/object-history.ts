@@ -27,10 +27,10 @@ import {
 import type { SourceState } from '../sources/source-diff.js';
 
 /**
- * Reads the changes of the Kubernetes objects that `--namespace`, `--kind` and such flags select. On
- * the way it learns three things: the custom kinds that are defined, which may select further keys;
- * whether a selected namespace was deleted; and whether each part of the selection has matched
- * anything, so that a mistyped name is an error and not an empty history.
+ * Reads the changes of the Kubernetes objects that `--namespace`, `--kind` and such flags select.
+ * On the way it learns three things: the custom kinds that are defined, which may select further
+ * keys; whether a selected namespace was deleted; and whether each part of the selection has
+ * matched anything, so that a mistyped name is an error and not an empty history.
  */
 export class ObjectHistory {
   readonly #selection: Selection;
@@ -42,7 +42,7 @@ export class ObjectHistory {
   #selector: ObjectSelector | undefined;
   #unknownKinds: readonly string[];
 
-  /** @param keyPrefix further limits the keys */
+  /** @param keyPrefix only the selected objects whose keys begin with this prefix are read */
   constructor(selection: Selection, keyPrefix: Buffer, decoding: DecodeOptions) {
     this.#selection = selection;
     this.#keyPrefix = keyPrefix;
@@ -52,7 +52,10 @@ export class ObjectHistory {
     this.#lives = new Map(selection.namespaces.map((name) => [name, new NamespaceLife(decoding)]));
   }
 
-  /** @param from must be above the compacted revision */
+  /**
+   * Yields the changes of the selected objects in order. `from` must be above the compacted
+   * revision.
+   */
   async *changes(
     source: KeySource,
     { from, to, ...request }: HistoryRequest & { readonly from: number },
@@ -61,7 +64,9 @@ export class ObjectHistory {
     const { current, compacted } = revisions;
     const last = Math.min(to ?? current, current);
     const first = Math.max(1, compacted, Math.min(from - 1, last));
-    // No state is known inside a gap, so both ends of the revisions move out of one.
+    // The selection is worked out from the states before and after the wanted revisions. No state
+    // inside a gap can be read, so a start inside one moves back to the revision before the gap,
+    // and an end moves forward to its last revision.
     const start = { source, revision: (gapAround(revisions, first)?.from ?? first + 1) - 1 };
     const end = Math.max(start.revision, gapAround(revisions, last)?.to ?? last);
     const keys = await selectChanges(
@@ -80,7 +85,9 @@ export class ObjectHistory {
         life.see(namespace, start.revision);
       }
     }
-    // With custom kinds, no key can be ruled out beforehand: a later definition may select it.
+    // The filter lets the source skip keys that are neither selected nor namespaces. If a custom
+    // kind is selected, there is no filter: a CustomResourceDefinition that is created later in the
+    // history may tell which keys belong to that kind.
     const keyFilter = hasCustomKinds(this.#selection)
       ? undefined
       : (key: Buffer) => selector.matches(key) || key.toString().startsWith(namespaces);
@@ -100,7 +107,10 @@ export class ObjectHistory {
     await this.#findUnchangedMatches(start, selector);
   }
 
-  /** Returns the directory of the only selected kind if that is enough, and else the whole registry. */
+  /**
+   * Returns the keys to read. If only one kind is selected, and no namespace whose deletion must be
+   * noticed, that is the directory of the kind. Otherwise it is the whole registry.
+   */
   #rangeToRead(selector: ObjectSelector): SourceRange {
     const [only, other] = selector.directories ?? [];
     const isOne = only !== undefined && other === undefined && this.#lives.size === 0;
@@ -147,9 +157,10 @@ export class ObjectHistory {
   }
 
   /**
-   * Looks among the existing objects for the parts of the selection that no change has matched. An
-   * object that exists and did not change is no mistake. A running cluster is asked before the state
-   * at the start, because it answers faster than a backup.
+   * A name or kind that no change has matched is reported as a mistake, unless such an object
+   * exists and just did not change. So this looks for those among the existing objects. It first
+   * asks a running cluster, which is fast, and then the state before the first change, which may
+   * have to come from a backup.
    */
   async #findUnchangedMatches(start: SourceState, selector: ObjectSelector): Promise<void> {
     const { source } = start;

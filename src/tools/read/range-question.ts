@@ -22,26 +22,34 @@ import { answerRange, passesFilters } from './read-range.js';
 /** The calls to the source's cluster, if it has one. */
 export interface RangeServer {
   header(): Promise<RangeResponse['header']>;
-  /** @param expectsCompaction whether the caller handles a compacted revision, so that no warning is due */
+  /**
+   * @param expectsCompaction whether the caller handles a compacted revision, so that no warning is
+   *   due
+   */
   range(request: RangeRequest, expectsCompaction: boolean): Promise<RangeResponse>;
 }
 
 interface RangeQuestionOptions extends Pick<TimeOptions, 'onNotice'> {
   readonly scope: SourceRange;
   readonly request: RangeRequest;
-  /** Takes the place of the request's range, within `prefix`. */
+  /**
+   * If set, these Kubernetes objects are read in place of the range in `request`, as far as their
+   * keys begin with `prefix`.
+   */
   readonly selection: Selection | undefined;
   readonly prefix: Buffer;
-  /** The time of the state. */
+  /** Reads the keys as they were at this time (`--time`). */
   readonly moment: Moment | undefined;
-  /** The period of the keys' last changes. */
+  /** With `until`: keeps only the keys whose last change was in this period. */
   readonly since: Moment | undefined;
   readonly until: Moment | undefined;
   readonly decoding: DecodeOptions;
   readonly server: RangeServer;
 }
 
-/** Asks what a server would answer to a range request. The only part is that response. */
+/**
+ * Asks what a server would answer to a range request. The answer is yielded as one whole response.
+ */
 export function rangeQuestion(options: RangeQuestionOptions): Question<RangeResponse, void> {
   const { scope, selection, server } = options;
   return {
@@ -61,7 +69,10 @@ async function headerOfFile(source: KeySource): Promise<RangeResponse['header']>
   return { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: (await source.revisions()).current };
 }
 
-/** Returns undefined if the revision is compacted, and the source has other places to look in. */
+/**
+ * Lets the cluster answer the request. Returns undefined if the cluster has compacted the revision,
+ * but is joined with backups or a log, which may still have it.
+ */
 async function serve(
   server: RangeServer,
   source: KeySource,
@@ -97,8 +108,9 @@ async function* keysOf(
   { selection, prefix, decoding }: RangeQuestionOptions,
 ): AsyncGenerator<KeyValue> {
   const { source, revision } = state;
-  // `stateOf` throws if a file lacks the revision. A cluster is not checked here: it reports that with
-  // etcd's own message, and a key that has not changed since can be read although it is compacted.
+  // `stateOf` is called only because it throws if a file lacks the revision. A cluster is not
+  // checked in advance, for two reasons. The read itself fails with etcd's own message. And if a
+  // key has not changed since a compacted revision, its value at that revision can still be told.
   if (source.kind !== 'cluster') await stateOf(source, revision);
   const range = { key: request.key, rangeEnd: request.rangeEnd };
   if (selection === undefined) {

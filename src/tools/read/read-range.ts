@@ -1,3 +1,9 @@
+/**
+ * Builds the response to a range request from keys that were read from a file, a backup or a
+ * selection of Kubernetes objects. `get` then prints the same for them as for a response of a
+ * server.
+ */
+
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import {
   type RangeRequest,
@@ -36,11 +42,14 @@ export async function answerRange(
     if (countOnly || !passesFilters(keyValue, request)) continue;
     passed++;
     kvs.push(sortTarget === SortTarget.VALUE ? keyValue : shown(keyValue));
+    // Drop the keys beyond the limit from time to time, so that memory does not grow with the
+    // range.
     if (kvs.length > 2 * limit) kvs = first(kvs);
   }
   return { kvs: first(kvs).map(shown), count, more: passed > limit };
 }
 
+/** Whether a key is within the request's bounds for revisions. An upper bound of 0 means none. */
 export function passesFilters(
   { modRevision, createRevision }: KeyValue,
   request: RangeRequest,

@@ -1,7 +1,7 @@
 /**
  * The one operation by which keys are read. `get`, `ls`, `grep`, `history` and `diff` each build a
- * `Question` (the files `*-question.ts`), and `read` runs it against open sources. The result always
- * says how complete the answer is, so that no caller can forget to ask.
+ * `Question` (the files `*-question.ts`), and `read` runs it against open sources. The result
+ * always says how complete the answer is, so that no caller can forget to ask.
  */
 import { Completeness, type Shortfall } from '../sources/completeness.js';
 import type { KeySource, SourceRange } from '../sources/source.js';
@@ -13,7 +13,11 @@ type Sources = readonly [KeySource, ...KeySource[]];
 export interface Question<Part, Summary> {
   /** The only keys that are read. A source that is opened for fewer keys is faster. */
   readonly scope: SourceRange;
-  /** @param report is told what the answer lacks for other reasons than damage, such as a compaction */
+  /**
+   * Yields the parts of the answer, and returns its summary.
+   * @param report receives the shortfalls that only the question knows of, such as wanted revisions
+   *   that are compacted. Damage is reported by the sources themselves.
+   */
   answer(sources: Sources, report: (shortfall: Shortfall) => void): AsyncGenerator<Part, Summary>;
 }
 
@@ -24,13 +28,17 @@ export interface ReadResult<Summary> {
 
 /** An answer that is being read. Its parts can be iterated once. */
 interface Reading<Part, Summary> extends AsyncIterable<Part> {
-  /** Call it after the last part. It waits for the checks of the sources. */
+  /**
+   * Returns the summary, and what the answer may lack. Call it after the last part. It waits for
+   * the sources' background checks, such as that of a snapshot's hash.
+   */
   result(): Promise<ReadResult<Summary>>;
 }
 
 /**
- * Answers a question from open sources. A source reads on past damage, so the summary comes only
- * together with how complete the answer is.
+ * Answers a question from open sources. A source skips damaged parts instead of failing, so an
+ * answer may be incomplete without any error. That is why the summary can only be had together with
+ * the completeness.
  */
 export function read<Part, Summary>(
   sources: Sources,

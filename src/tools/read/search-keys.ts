@@ -1,6 +1,7 @@
 /**
- * Searches keys and values for a pattern, for `grep` and the page. A Kubernetes object is searched as
- * one line for each field, such as `spec.replicas: 3`, because its stored form is binary.
+ * Searches keys and values for a pattern, for `grep` and the web page of `ui`. A Kubernetes object
+ * is searched as one line for each field, such as `spec.replicas: 3`, because its stored form is
+ * binary.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { OperationOptions } from '../../base/operation.js';
@@ -17,7 +18,9 @@ const MAX_LINES = 20;
 /** A longer line is cut to this many characters around the match. */
 const LINE_CHARACTERS = 200;
 
-/** The progress counts keys and versions. Its total is 0 if it is not known. */
+/**
+ * Progress is reported as the number of keys or versions searched. A total that is not known is 0.
+ */
 export interface SearchOptions extends PatternOptions, OperationOptions {
   /** Default: both. */
   readonly within?: 'keys' | 'values' | 'both' | undefined;
@@ -25,7 +28,10 @@ export interface SearchOptions extends PatternOptions, OperationOptions {
   readonly range?: SourceRange | undefined;
   /** Default: the current revision. */
   readonly revision?: number | undefined;
-  /** Searches all versions that are left, written from the revision `from` up to `revision`. */
+  /**
+   * If set, searches not only the current values, but every version that the source still has and
+   * that was written between the revision `from` and `revision`.
+   */
   readonly history?: { readonly from?: number | undefined } | undefined;
   readonly decoding?: DecodeOptions | undefined;
   /** Limits the search to some keys or versions. */
@@ -37,12 +43,18 @@ export interface SearchOptions extends PatternOptions, OperationOptions {
 interface MatchedLine {
   /** Counts from 1. */
   readonly number: number;
-  /** Not escaped. A field of a Kubernetes object reads `spec.replicas: 3`. */
+  /**
+   * The line, with its control characters not yet escaped. For a Kubernetes object it is one field,
+   * such as `spec.replicas: 3`.
+   */
   readonly text: string;
 }
 
 export interface SearchMatch {
-  /** The value is as it is stored, so a Secret is not hidden. A search of keys alone may leave it empty. */
+  /**
+   * The key with its stored value. The data of a Secret is not hidden in it, so do not show it as
+   * it is. If only keys were searched, the value may be empty.
+   */
   readonly keyValue: KeyValue;
   readonly inKey: boolean;
   readonly lines: readonly MatchedLine[];
@@ -53,8 +65,8 @@ export interface SearchMatch {
 type Batch = { readonly keyValues: readonly KeyValue[]; readonly total: number };
 
 /**
- * Yields the keys that match a pattern, in batches: in the order of the keys, and changes in the
- * order of their revisions.
+ * Yields the keys that match a pattern, in batches. They are sorted by key. In a search of the
+ * history, the versions after the last compaction follow in the order of their revisions.
  * @throws ToolError for a pattern that is invalid or too slow, and the errors of the source
  */
 export async function* searchKeys(
@@ -98,9 +110,10 @@ async function* readAhead(batches: AsyncGenerator<Batch>): AsyncGenerator<Batch>
       const { done, value } = await next;
       if (done) return;
       next = batches.next();
-      // The next round awaits this promise, and so gets its error. If the caller stops, nobody needs it.
+      // Avoid an unhandled rejection. The next round of the loop awaits this promise and gets its
+      // error. If the caller stops before that, the error does not matter.
       next.catch(() => {});
-      // Let the request leave before the matching takes the thread.
+      // Give the event loop a turn to send the request, before the matching blocks the thread.
       await setImmediate();
       yield value;
     }
@@ -160,7 +173,8 @@ function addFields(lines: string[], path: string, value: PlainValue, isBase64: b
     for (const [at, item] of value.entries()) addFields(lines, `${path}[${at}]`, item, isBase64);
   } else if (isPlainObject(value) && Object.keys(value).length > 0) {
     for (const [name, member] of Object.entries(value)) {
-      // `fieldsV1` of the managed fields repeats the names of all other fields, so it would match too.
+      // `fieldsV1` of the managed fields repeats the names of all other fields, so it would match
+      // too.
       if (name !== 'fieldsV1') addFields(lines, `${path}.${name}`, member, isBase64);
     }
   } else lines.push(`${path}: ${plainJson(value)}`);

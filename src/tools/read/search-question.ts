@@ -54,8 +54,8 @@ export function searchQuestion(
   return {
     scope: range,
     async *answer([source], report) {
-      // `pastRevision` refuses a revision whose state no source has. A search of the history needs no
-      // state, so it may end inside a gap between backups, or after the last one.
+      // `pastRevision` refuses a revision whose state no source has. A search of the history needs
+      // no state, so it may end inside a gap between backups, or after the last one.
       const end = searchesHistory && isJoined(source) ? wanted.state.revision : undefined;
       const revision = end ?? (await pastRevision(source, wanted, times));
       const from = await firstRevision(source, since, times);
@@ -100,7 +100,8 @@ async function searchesOf(
   const { selector } = keys;
   const isWanted: SearchOptions['isWanted'] = (keyValue) =>
     selector.select(keyValue.key) !== undefined && matchesContent(selection, keyValue, decoding);
-  // `keys.ranges` covers the kinds that have objects now. Deleted objects may be of other kinds.
+  // `keys.ranges` covers only the kinds that have objects now. The history may have deleted objects
+  // of other kinds, so its search reads the whole registry.
   const ranges = history ? [prefixRange(Buffer.from(selector.prefix))] : keys.ranges;
   const pinned = revision ?? (await source.revisions()).current;
   return ranges.map((range) => ({ ...whole, range, revision: pinned, isWanted }));

@@ -6,7 +6,10 @@
 import { BASIC_COLOURS } from '../../../base/platform/colours.js';
 import { clipped, type Line, lineText, type Style, textWidth } from '../view/line.js';
 
-/** `selected` is inverted, so it is visible on every background. */
+/**
+ * The escape sequences of each style. `selected` swaps the colours of text and background, which is
+ * visible with every colour scheme.
+ */
 const STYLES: Readonly<Record<Style, (text: string) => string>> = {
   title: BASIC_COLOURS.bold,
   dim: BASIC_COLOURS.dim,

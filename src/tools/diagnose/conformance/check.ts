@@ -55,7 +55,10 @@ export class NotUndone extends Error {
   override readonly name = 'NotUndone';
 }
 
-/** Whether an error comes from the link or from the state of the server, not from its features. */
+/**
+ * Whether an error comes from the network or from a server that is busy or full, and so says
+ * nothing about its features.
+ */
 export function isInconclusive(error: unknown): boolean {
   const isBusy = isEtcdError(error, 'NoSpace') || isEtcdError(error, 'RequestTooManyRequests');
   return isBusy || isUnanswered(error);

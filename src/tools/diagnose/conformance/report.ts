@@ -3,8 +3,8 @@
  */
 
 /**
- * The result of a check. `not in this release` means that the feature is newer than the version that
- * the server reports. `no answer` means that the check timed out or lost its connection, which
+ * The result of a check. `not in this release` means that the feature is newer than the version
+ * that the server reports. `no answer` means that the check timed out or lost its connection, which
  * says nothing about the feature.
  */
 export type CheckState = 'ok' | 'missing' | 'no answer' | 'not in this release' | 'not checked';

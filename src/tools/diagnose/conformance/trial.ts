@@ -36,7 +36,10 @@ export interface ServerUnderTest {
   http(call: HttpCall, signal: AbortSignal): Promise<HttpAnswer>;
   /** Version of etcd that the server reports; undefined if it reports none. */
   readonly version: string | undefined;
-  /** Whether the server refuses plain puts, as kine does. Set by the first trial that finds out. */
+  /**
+   * Whether the server refuses plain puts, as kine does, the implementation of etcd's API on SQL
+   * databases. Set by the first trial that finds out.
+   */
   refusesPuts: boolean;
 }
 

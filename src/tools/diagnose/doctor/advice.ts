@@ -72,7 +72,10 @@ export function startCommand(
   ]);
 }
 
-/** Added to a start command, because a data directory does not contain the flags of its server. */
+/**
+ * Words for the text beside a start command. The command is incomplete, because a data directory
+ * does not record the flags with which its server ran.
+ */
 export const OTHER_FLAGS = 'with the other flags that it had, such as those for TLS';
 
 /** Returns the value of `--initial-cluster` that names these members. */

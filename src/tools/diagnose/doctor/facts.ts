@@ -103,6 +103,7 @@ export interface ClientGroup {
   readonly requestsPerSecond: number;
   readonly bytesPerSecond: number;
   readonly watchers: number;
+  /** The memory that the server holds for these connections. */
   readonly heldBytes: number;
 }
 
@@ -130,7 +131,10 @@ export interface ServerFacts {
   readonly clients: readonly ClientTraffic[] | undefined;
   /** The largest clients in the server's own list of clients. etcd keeps no such list. */
   readonly clientGroups?: readonly ClientGroup[] | undefined;
-  /** The rules of the limits file that refused requests while the server was observed. */
+  /**
+   * The rules of the server's limits file (`serve --limits-file`) that refused requests while the
+   * server was observed.
+   */
   readonly refusingRules?: readonly { readonly name: string; readonly refused: number }[];
   readonly limits?: LimitsFacts | undefined;
 }
@@ -248,7 +252,10 @@ export interface RangeFacts {
 /** All keys that exist now, without their history. */
 export type CurrentKeys = Omit<RangeFacts, 'prefix'>;
 
-/** A data directory. Of one that is in use, only the members are read. */
+/**
+ * What is known about a data directory. In this type, "the log" is the write-ahead log. If a server
+ * is using the directory, only its list of members is read.
+ */
 export interface DirectoryFacts {
   readonly path: string;
   /** The absolute form of `path`, for advice that writes the path into a member's settings. */
@@ -290,7 +297,7 @@ export interface DirectoryFacts {
    * Whether the log is missing and no `--wal-dir` was named. The log may then just be elsewhere.
    */
   readonly lacksWalDirectory?: boolean;
-  /** The last entry of which the log or the database knows. */
+  /** The index of the last Raft entry that the log has, or that the database has applied. */
   readonly lastIndex?: number;
   /**
    * The index of the last entry up to which the database and the undamaged part of the log give the
@@ -298,15 +305,18 @@ export interface DirectoryFacts {
    * data.
    */
   readonly reach?: number;
-  /** Whether the member has started on it, but has never heard from a leader. */
+  /** Whether the member has started on this directory, but its log has no entry from any leader. */
   readonly isBlank?: boolean;
-  /** Whether it has neither a log nor data, as before a first start or after a failed join. */
+  /**
+   * Whether the directory has neither a log nor data, as before a first start or after a failed
+   * join.
+   */
   readonly isEmpty?: boolean;
   /**
    * Whether even the subdirectory `member` is missing, so that no server has ever started on it.
    */
   readonly lacksMemberDirectory?: boolean;
-  /** Whether a restore has made it, and no member has served from it since. */
+  /** Whether a restore has made the directory, and no member has served from it since. */
   readonly isFreshlyRestored?: boolean;
   /** The newest revision in its database. */
   readonly revision?: number | undefined;
@@ -367,12 +377,16 @@ export interface Facts {
   readonly members: readonly MemberFacts[];
   /** Undefined if no member runs, and the list of members may therefore be out of date. */
   readonly clusterId?: string | undefined;
-  /** The peer ports, the ports that settings name, and the client ports that did not answer. */
+  /**
+   * The results of probing the peer ports, the ports that settings name, and the client ports that
+   * did not answer.
+   */
   readonly ports?: readonly PortFacts[] | undefined;
   /** The certificate with which the doctor has connected. */
   readonly clientCertificate?: CertificateFacts | undefined;
   /** The settings of the members for which the user has named them. */
   readonly settings?: readonly SettingsFacts[] | undefined;
+  /** What the messages in the file of `--log` say. */
   readonly log?: LogFacts | undefined;
   /**
    * The peer URLs whose certificates could be read; undefined if reading them was not attempted.

@@ -9,7 +9,10 @@ import { textOf, urlsOf } from './settings.js';
 import type { SettingsFacts } from './start-facts.js';
 import { shareAddress } from './urls.js';
 
-/** Returns the best list of members: the cluster's, or else that of a peer port or a directory. */
+/**
+ * Returns the most current list of members: the cluster's, or else that of a peer port or a
+ * directory.
+ */
 export function knownMembers({ members, ports = [], directories }: Facts): readonly MemberFacts[] {
   const lists = [members, ...[...ports, ...directories].map((each) => each.members ?? [])];
   return lists.find(({ length }) => length > 0) ?? [];

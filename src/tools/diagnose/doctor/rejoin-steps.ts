@@ -55,7 +55,8 @@ export function rejoinSteps(
   // A member that was added but has never started has no client URLs. The cluster remembers no
   // votes or entries of such a member, so it can simply start, without being removed and added.
   const isWaitingToStart = listed?.clientUrls.length === 0 && otherServers.length > 0;
-  // A successor means that the user has already added the member again, under a new id.
+  // If another member has the same peer URL (`successor`), the user has already added the member
+  // again, under a new id.
   const needsAdding = successor === undefined && !isWaitingToStart;
   const needsRemoval = listed !== undefined && (needsAdding || successor !== undefined);
   const isLeader = otherServers.some(({ status }) => status?.leaderId === member.id);

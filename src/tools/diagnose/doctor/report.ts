@@ -105,7 +105,8 @@ function healthyClusterLines(facts: Facts): readonly Line[] {
 function healthyDirectoryLines(facts: Facts, directory: DirectoryFacts): readonly Line[] {
   const { path, isInUse, self, members } = directory;
   if (directory.isKeptCopy) return [];
-  // The line about the cluster already covers the directory of a member whose cluster answers.
+  // If the cluster answers, its line "No problem found" also covers the directories of its running
+  // members: those that settings name, and those that are in use.
   const isOfSettings = facts.settings?.some((settings) => settings.directory === path);
   if (isOfSettings && answering(facts).length > 0) return [];
   if (isInUse && answering(facts).some(({ memberId }) => members.some(({ id }) => id === memberId)))
@@ -165,7 +166,7 @@ export function bundleJson(
   diagnose: (facts: Facts) => readonly Verdict[],
 ): string {
   const ranges = facts.ranges?.map((range) => ({ ...range, prefix: undefined }));
-  // Messages about damage end with the names of the affected keys, if they have any.
+  // A message about damage may end with the names of the affected keys. Cut those off.
   const unnamed = (text: string) => text.replace(/\bthe keys? .*/s, 'some keys');
   const directories = facts.directories.map(
     ({ damage, differences = [], keyLines: _, ...rest }) => {

@@ -62,7 +62,9 @@ export function removeStep({ name: member }: ConfiguredMember, setting: Setting)
   return { text, member, change: { setting: name, value: null, file, line } };
 }
 
-/** Returns the name of the member's unit of systemd, or undefined if it is not known to have one. */
+/**
+ * Returns the name of the member's unit of systemd, or undefined if it is not known to have one.
+ */
 export function unitOf(settings: SettingsFacts | undefined): string | undefined {
   return settings?.form === 'unit' ? basename(settings.file) : undefined;
 }

@@ -1,7 +1,7 @@
 /**
  * The types of the facts about how a member is started: its settings (`--settings`, `--kubeadm`)
- * and its log (`--log`). They explain a member that does not start, and therefore cannot be asked.
- * They are part of `Facts`, and contain no secrets.
+ * and the messages that it has logged (`--log`). They explain a member that does not start, and
+ * therefore cannot be asked. They are part of `Facts`, and contain no secrets.
  */
 
 import type { Account } from '../../../base/platform/files/account-rights.js';

@@ -1,7 +1,8 @@
 /**
  * Joins the facts by member. The facts come from separate places: the list of members, servers,
- * ports, data directories, settings and a log. A subject holds all that concerns one member, and
- * says whether that member runs, so that a rule can reason about one member at a time.
+ * ports, data directories, settings and a log of messages (`--log`). A subject holds all that
+ * concerns one member, and says whether that member runs, so that a rule can reason about one
+ * member at a time.
  */
 
 import type { DirectoryFacts, Facts, MemberFacts, PortFacts, ServerFacts } from './facts.js';

@@ -23,14 +23,14 @@ export interface Step {
   readonly text: string;
   /** The command to paste; undefined if there is none. */
   readonly command?: string | undefined;
-  /** A rule to paste into the limits file. */
+  /** A rule to paste into the member's limits file (`serve --limits-file`). */
   readonly rule?: string | undefined;
   /** The name of the member that `change`, `action`, `certificate` and `trust` apply to. */
   readonly member?: string | undefined;
   readonly change?: Change;
   /** `empty` moves the member's data directory aside. */
   readonly action?: 'start' | 'stop' | 'restart' | 'empty';
-  /** A certificate to issue, for servers and clients. */
+  /** A certificate to issue for `hosts`, usable both as a server and as a client certificate. */
   readonly certificate?: {
     readonly file?: string | undefined;
     readonly key_file?: string | undefined;
@@ -41,7 +41,10 @@ export interface Step {
    * The certificate of the authority `issuer` must be put into `file`, a member's trusted CA file.
    */
   readonly trust?: { readonly file?: string | undefined; readonly issuer: string };
-  /** Whether the step has a condition, is an alternative, or only tells more. */
+  /**
+   * Set if the step need not be taken: it applies only under a condition, is an alternative to the
+   * other steps, or only gives more information.
+   */
   readonly optional?: true;
 }
 

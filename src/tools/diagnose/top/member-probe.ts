@@ -46,8 +46,9 @@ export class MemberProbe {
   #view: EndpointView | undefined;
   #failure: string | undefined;
   #metricsFailure: string | undefined;
-  /** The last error of a request for metrics, and whether any such request was answered. */
+  /** The last error of a request for metrics. */
   #metricsError: unknown;
+  /** Whether any request for metrics has succeeded. */
   #hasHadMetrics = false;
   #samples: TimedSamples[] = [];
   #figures: MemberFigures = {};
@@ -110,8 +111,8 @@ export class MemberProbe {
       const started = this.#clock.monotonicMillis();
       const options = { deadlineMillis: started + this.#answerMillis() };
       const { maintenance, cluster } = this.#connection.client;
-      // The list only helps to notice a member of another cluster. If it cannot be read, the
-      // cluster ids are still compared, so its error is ignored.
+      // The list of members only helps to notice that this endpoint serves another cluster. If the
+      // list cannot be read, the cluster ids are still compared, so the error is ignored.
       const list = cluster.memberList(false, options).catch(() => undefined);
       this.#status = await maintenance.status(options);
       const answerMillis = this.#clock.monotonicMillis() - started;

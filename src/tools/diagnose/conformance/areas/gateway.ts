@@ -26,7 +26,8 @@ const base64 = (text: string | Buffer): string => Buffer.from(text).toString('ba
 /**
  * Calls a method of the JSON API.
  * @throws NotCheckable if the server has no JSON API; the API is optional in etcd too
- * @throws RpcError if the answer is about the user or the state of the server
+ * @throws RpcError if the server refuses the user, or is busy or unavailable; neither shows that a
+ *   feature is missing
  */
 async function post(
   trial: Trial,

@@ -3,12 +3,16 @@ import { expectEqual, expectRefusal, expectThat } from '../expect.js';
 import type { Trial } from '../trial.js';
 import { WatchProbe } from '../watch-probe.js';
 
-/** etcd raises this TTL to its minimum TTL, which depends on the election timeout. */
+/**
+ * The shortest TTL, in seconds. etcd grants a longer one: its minimum, which depends on the
+ * election timeout.
+ */
 const SHORT_TTL = 1;
 /** The server may delete the keys of a lease this long after its TTL has run out. */
 const EXPIRY_MILLIS = 5_000;
 /**
- * Within this time, the remaining TTL of a lease must fall by two seconds, so that a renewal shows.
+ * Before it renews a lease, the check waits until the remaining TTL has fallen by two seconds, so
+ * that the renewal visibly raises it. It waits at most this long.
  */
 const COUNTDOWN_MILLIS = 4_000;
 const POLL_MILLIS = 200;

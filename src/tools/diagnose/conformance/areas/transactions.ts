@@ -13,7 +13,9 @@ type Neighbours = {
 };
 
 /**
- * Each condition has a name, an operator, an index into {@link Neighbours} and the expected result.
+ * The comparisons that are tried for each property of a key. Each has a name, an operator, the
+ * value to compare with (0: a smaller one, 1: the actual one, 2: a greater one), and the expected
+ * result.
  */
 const CONDITIONS: readonly (readonly [string, CompareOperator, 0 | 1 | 2, boolean])[] = [
   ['greater than a smaller value', '>', 0, true],

@@ -95,17 +95,18 @@ function factsWithoutAnswers({
   clusterId,
 }: FoundCluster): ExaminedCluster {
   const servers = examined.map((server) => server.facts(memberIdAt(server, members), undefined));
-  // A member that rejects our connection or call is running, and a member known only from a data
-  // directory may be running. In both cases the list of members is withheld from the rules, which
-  // would otherwise report the members as stopped.
+  // A member that rejects our connection or call is running. And if the user has named only data
+  // directories and no endpoint, the members listed in them may be running where this machine
+  // cannot reach them. In both cases the list of members is withheld from the rules, which would
+  // otherwise report the members as stopped.
   const isKnownOnlyFromDirectories = named.length === 0 && clusterId === undefined;
   const isRejected = servers.some(({ failure, stranger }) => {
     return stranger === undefined && ['tls', 'http2', 'call'].includes(failure?.layer ?? '');
   });
   if (!isKnownOnlyFromDirectories && !isRejected)
     return { examined, servers, members, clusterId, hashes: undefined };
-  // Members that are repairing themselves stay in the facts. They cannot supply the state to a
-  // damaged member, and the advice for that member depends on whether any other can.
+  // Keep the servers that are repairing their own files. A damaged member needs an intact one from
+  // which to fetch the data, so the advice for it depends on knowing which others are damaged too.
   const repairing = servers.filter(({ isNamed, isRepairing }) => !isNamed && isRepairing);
   const kept = [...named.map(factsSoFar), ...repairing];
   return { examined: named, servers: kept, members: [], hashes: undefined };
@@ -130,8 +131,9 @@ function addOmissionsOf(server: ExaminedServer, omissions: Omissions): void {
 }
 
 /**
- * If a member has a limits file, waits once more while the doctor sends no requests. Refusals
- * during this time are of other clients' requests, and not caused by the examination itself.
+ * If a member has a limits file (`serve --limits-file`) whose rules refuse requests, waits once
+ * more while the doctor sends no requests. Refusals during this time are of other clients'
+ * requests, and not caused by the examination itself.
  */
 async function observeRefusals(answering: readonly ExaminedServer[]): Promise<void> {
   const hasRules = await Promise.all(answering.map((server) => server.restartRefusals()));

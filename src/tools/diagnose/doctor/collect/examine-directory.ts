@@ -91,7 +91,8 @@ export async function examineDirectories(
       for (const member of cluster) {
         const at = places.indexOf(stopped[members.indexOf(member)] as MemberPlace);
         const facts = await factsOfStopped(fs, member, found[at] as DirectoryFacts);
-        // The note concerns all directories, so only the first one gets it.
+        // A note that the directories do not belong together is about all of them. Only the first
+        // directory gets it, so that it is printed once.
         const note = member === members[0] ? (mismatch ?? (await mismatchOf(members))) : undefined;
         found[at] = withComparison(facts, member.files.dataDirectory, comparison, note);
       }
@@ -122,8 +123,9 @@ function withComparison(
 }
 
 /**
- * Returns what can be said about a directory without examining its log and its keys. That is all
- * that is said about one that is in use, is empty, or is a copy that a repair has kept.
+ * Returns the facts about a directory that need no examination of its log and its keys. Three kinds
+ * of directory get no further facts: one that is in use, one that is empty, and the copy of its old
+ * files that an etcdkit member keeps when it repairs its log.
  */
 async function basicFacts(fs: Fs, place: MemberPlace): Promise<DirectoryFacts> {
   const { dataDirectory: path } = place;
@@ -158,8 +160,8 @@ async function storedMembers(fs: Fs, files: MemberFiles): Promise<readonly Membe
     const { cluster } = await glanceAtDatabase(fs, join(files.snapDirectory, name));
     return cluster?.members.map(memberFacts) ?? [];
   } catch (error) {
-    // The database changed during the read, so the member has a leader and can be asked for the
-    // list.
+    // The database changed during the read. So the member is applying writes, which means that it
+    // has a leader, and can be asked for the list at its client port.
     if (error instanceof DatabaseChangedError) return [];
     throw error;
   }
@@ -181,7 +183,8 @@ async function isLeftByFailedStart(fs: Fs, { files, database }: OpenMember): Pro
   const logs = files.hasWalDirectory ? await fs.readDirectory(files.walDirectory) : [];
   const hasSnapshot = files.snapNames?.some((name) => name.includes('.snap'));
   if (hasSnapshot || logs.some((name) => name.includes('.wal'))) return false;
-  // etcdkit asks the others first, and so leaves only directories.
+  // etcdkit asks the other members before it creates a database, so its failed start leaves only
+  // empty directories.
   if (files.snapNames?.length === 0) return true;
   const { position, cluster, verdict } = database ?? {};
   const hasKeys = verdict?.isSound !== true || verdict.checked.revision > 1;

@@ -1,6 +1,7 @@
 /**
- * The first part of the doctor's examination: members' settings and a log. It comes first because
- * the settings name the data directories, endpoints and certificates that the later parts need.
+ * The first part of the doctor's examination: the members' settings, and the messages that a member
+ * has logged (`--log`). It comes first because the settings name the data directories, endpoints
+ * and certificates that the later parts need.
  */
 
 import { basename, dirname } from 'node:path';
@@ -36,7 +37,8 @@ export interface ExaminedStart {
   /** The named data directories, followed by those of the settings. */
   readonly places: readonly MemberPlace[];
   /**
-   * The peer certificate of a member on this machine, with which the doctor may ask at peer ports.
+   * The peer certificate of a member on this machine, which the doctor presents when it probes the
+   * peer ports of members.
    */
   readonly peerIdentity: PeerIdentity | undefined;
   readonly omissions: Omissions;
@@ -92,8 +94,8 @@ async function addDirectory(
   }
   const at = await positionOf(data.path, places);
   if (at < 0 && !(await canExamine(fs, data.path, omissions))) return undefined;
-  // If --wal-dir has no log but the data directory has one, examine that log. A rule then reports
-  // the wrong --wal-dir, and not a lost log.
+  // If --wal-dir has no write-ahead log but the data directory has one, examine that log. A rule
+  // then reports the wrong --wal-dir, and not a lost log.
   const isLogInData =
     log && !(await hasLog(fs, log.path)) && (await hasLog(fs, walDirectoryOf(data.path)));
   const { dataDirectory = data.path, walDirectory = isLogInData ? undefined : log?.path } =

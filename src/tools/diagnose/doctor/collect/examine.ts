@@ -1,7 +1,8 @@
 /**
  * Collects the complete facts for the doctor's rules; `doctor` and the health view of `ui` call it.
- * Settings, the log and data directories have been examined before. This file adds what needs the
- * network: the members, their ports, stuck Kubernetes namespaces, and the largest key ranges.
+ * Settings, the log of messages (`--log`) and data directories have been examined before. This file
+ * adds what needs the network: the members, their ports, stuck Kubernetes namespaces, and the
+ * largest key ranges.
  */
 
 import { nodeClock } from '../../../../base/platform/time/node-clock.js';
@@ -163,8 +164,9 @@ async function readNamespaces(
 }
 
 /**
- * Names the members that run but do not answer here. That is a failure only if the user has named
- * the endpoint: advertised URLs often cannot be reached from outside.
+ * Records as omissions the members that run, but that the doctor cannot reach from this machine.
+ * Such an omission counts as a failure only if the user has named the endpoint, because advertised
+ * URLs often cannot be reached from outside.
  */
 function omitUnreachable(facts: Facts, omissions: Omissions): void {
   for (const member of facts.members) {

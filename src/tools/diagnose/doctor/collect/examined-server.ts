@@ -102,13 +102,19 @@ export class ExaminedServer {
   #metricsAt: string | undefined;
   /** Why the metrics could not be read; undefined if every read succeeded. */
   metricsProblem: string | undefined;
-  /** Whether the metrics did not arrive. False if the server just has none at this address. */
+  /**
+   * Whether a request for metrics timed out, got no answer, or failed after an earlier one had
+   * succeeded. False if the server just has no metrics at this address.
+   */
   hasLostMetrics = false;
   readonly #clientLists: ClientList[] = [];
   /** Why the clients could not be listed. A server that has no such list is no error. */
   clientListError: unknown;
   #hasClientList = true;
-  /** The counters of the limits file's rules, as they were after the doctor's own requests. */
+  /**
+   * The counters of the rules in the server's limits file (`serve --limits-file`), as they were
+   * after the doctor's own requests.
+   */
   #rulesBefore: ClientList['rules'] | undefined;
 
   private constructor(endpoint: string, access: ClusterAccess, expectedId: string | undefined) {
@@ -224,7 +230,7 @@ export class ExaminedServer {
     return this.#samples.at(-1)?.samples ?? {};
   }
 
-  /** Discards all samples of the metrics except the newest. */
+  /** Discards all samples except the newest, so that rates are measured from that sample on. */
   restartWindow(): void {
     this.#samples.splice(0, this.#samples.length - 1);
     this.#clientLists.splice(0, this.#clientLists.length - 1);
@@ -335,8 +341,10 @@ export class ExaminedServer {
   }
 
   /**
-   * Updates the bounds of the server's clock offset. Each response narrows them. If the new bounds
-   * contradict the old ones, a clock was set in the meantime, and the old bounds are dropped.
+   * Updates the bounds of the offset between the server's clock and ours. The Date header of a
+   * response was written between our request and now, and is rounded down to a second, which gives
+   * a lower and an upper bound. Each response narrows them. If the new bounds contradict the old
+   * ones, a clock was set in the meantime, and the old bounds are dropped.
    */
   #compareClocks(dateMillis: number, askedMillis: number): void {
     if (Number.isNaN(dateMillis)) return;

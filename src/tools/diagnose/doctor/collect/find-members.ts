@@ -110,7 +110,10 @@ function excludeIfUnexpected(
   else if (expected !== undefined && expected.id !== view.memberId) server.exclude(false);
 }
 
-/** Records why no server has listed the members, so that some of them may not be examined. */
+/**
+ * Records why no server has listed the members. Without that list, the doctor may have missed some
+ * of them.
+ */
 function explainMissingList(
   named: readonly ExaminedServer[],
   others: readonly ExaminedServer[],
@@ -187,8 +190,9 @@ function majorityView(views: readonly View[]): View | undefined {
 }
 
 /**
- * Returns the server at the first of a member's advertised URLs at which the member answers, or else
- * the one at its first URL. The list is empty if the member has not started yet.
+ * Returns the server at the first of a member's advertised URLs at which the member answers, or
+ * else the one at its first URL. The result is a list of one server. It is empty if the member has
+ * no usable URL, as before its first start.
  */
 async function askMember(
   { id, name, clientUrls }: MemberFacts,

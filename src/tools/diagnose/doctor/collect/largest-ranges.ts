@@ -18,8 +18,8 @@ const MAX_SAMPLED_BYTES = 16 * 1024 * 1024;
 const MAX_SAMPLED_KEYS = 4096;
 /**
  * The size of the values is unknown at first, so the first page of a prefix is tiny. Each further
- * page doubles the number of keys read, up to `MAX_PAGE_KEYS`, and up to as many keys of the average
- * size so far as fit into `PAGE_BYTES`.
+ * page doubles the number of keys read, up to `MAX_PAGE_KEYS`, and up to as many keys of the
+ * average size so far as fit into `PAGE_BYTES`.
  */
 const FIRST_PAGE_KEYS = 2;
 const MAX_PAGE_KEYS = 64;
@@ -110,7 +110,8 @@ export async function largestRanges(search: RangeSearch): Promise<FoundRanges> {
     if (prefix === undefined) break;
     const sample = new Sample(prefix);
     await sample.readPage(search);
-    // A key with few parts has a short prefix, which can include prefixes that were found earlier.
+    // A key with few parts has a short prefix, which can include prefixes that were found earlier,
+    // as `/app/` includes `/app/db/`. Drop those, so that no key is counted twice.
     const isIncluded = (other: Sample) => other.prefix.subarray(0, prefix.length).equals(prefix);
     samples = [...samples.filter((other) => !isIncluded(other)), sample];
     const { rangeEnd } = prefixRange(prefix);

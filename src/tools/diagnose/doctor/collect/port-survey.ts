@@ -56,7 +56,10 @@ export class PortSurvey {
     this.#options = options;
   }
 
-  /** Resolves to undefined for a text that is no address. */
+  /**
+   * Probes an address, or returns the result of its earlier probe. Resolves to undefined for a text
+   * that is no address, and once `MAX_PORTS` addresses have been probed.
+   */
   ask(url: string, role: PortFacts['role']): Promise<PortFacts | undefined> {
     const key = `${role} ${url}`;
     if (!this.#asked.has(key) && this.#asked.size < MAX_PORTS) {
@@ -69,7 +72,7 @@ export class PortSurvey {
     for (const url of members.flatMap(({ peerUrls }) => peerUrls)) void this.ask(url, 'peer');
   }
 
-  /** Waits for all that were asked so far. */
+  /** Waits for all probes that were started so far, and returns their results. */
   async results(): Promise<readonly PortFacts[]> {
     return (await Promise.all(this.#asked.values())).flatMap((port) => port ?? []);
   }
@@ -219,7 +222,8 @@ function certificateOf(
         verifyCertificate(leaf, others, { ...demands, nowMillis: nodeClock.wallMillis() }),
       );
     };
-    // Trusting the certificate itself leaves only the flaws that do not depend on its issuer.
+    // Verify the certificate with itself as the only trusted authority. That finds the flaws that
+    // do not depend on its issuer, such as its dates, host names and key usage.
     const itself = new CertificatePool([leaf]);
     const roots = identity?.ca && parseTrustedCertificates(identity.ca).pool;
     return {

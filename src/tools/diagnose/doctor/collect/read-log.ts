@@ -1,7 +1,7 @@
 /**
- * Reads the end of a member's log (`doctor --log`), and picks out the lines that tell of trouble,
- * and the member's name, id and version. The log may be in any of etcd's formats, and may have
- * passed through the journal, Docker or a container runtime.
+ * Reads the end of a member's log of messages (`doctor --log`; not its write-ahead log), and picks
+ * out the lines that tell of trouble, and the member's name, id and version. The log may be in any
+ * of etcd's formats, and may have passed through the journal, Docker or a container runtime.
  */
 
 import type { Readable } from 'node:stream';
@@ -103,8 +103,9 @@ export function logFacts(source: string, tail: LogTail, secrets: readonly string
     if (READY.test(text)) events.clear();
     const kind = kindOf(text, line);
     if (kind === undefined) continue;
-    // This is the first trouble since a restart, and it replaces that of the earlier run. Until now
-    // the earlier trouble was kept, because a log may end just after a start.
+    // The first trouble after a restart replaces the trouble of the earlier run. The restart itself
+    // does not clear it, because a log may end just after a start, and then only the earlier run
+    // shows what is wrong.
     if (hasRestarted) events.clear();
     hasRestarted = false;
     const shown = withoutSecrets(text, secrets);

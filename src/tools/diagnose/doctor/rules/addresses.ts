@@ -111,7 +111,10 @@ function otherScheme(subject: Subject, { url, isTls }: PortFacts, facts: Facts):
   };
 }
 
-/** Returns the URLs at which a member listens; undefined if they are known only at its start. */
+/**
+ * Returns the URLs at which a member listens. Returns undefined if the setting has a variable whose
+ * value is known only when the member starts.
+ */
 function listenedUrls(
   settings: SettingsFacts,
   side: 'peer' | 'client',
@@ -217,7 +220,8 @@ function notListening(
   if (runsAlone && mayBeBehindNat) return undefined;
 
   const verdict = listenVerdict(subject, settings, 'peer', url);
-  // Members are usually set up alike, so others with closed peer ports probably have the same fault.
+  // Members are usually set up alike, so others with closed peer ports probably have the same
+  // fault.
   const alike = subjectsOf(facts).filter((each) => {
     const ports = portsAt(facts, 'peer', each.peerUrls);
     const isClosed = ports.length > 0 && ports.every(({ state }) => state === 'closed');
@@ -256,8 +260,8 @@ function blockedPeerPort(subject: Subject, port: PortFacts, facts: Facts): reado
 }
 
 /**
- * Whether the other members fail to reach a peer port as the doctor does. A firewall often lets only
- * members through, so the doctor's own failure proves nothing.
+ * Whether the other members fail to reach a peer port as the doctor does. A firewall often lets
+ * only members through, so the doctor's own failure proves nothing.
  */
 function isBlockedForMembersToo(subject: Subject, port: PortFacts, facts: Facts): boolean {
   const others = subjectsOf(facts).filter(
@@ -274,8 +278,8 @@ function isBlockedForMembersToo(subject: Subject, port: PortFacts, facts: Facts)
   if (isDoctorBlocked && !port.isClientPort) return false;
   const lacksLinks = serversWithoutLink(facts, subject).length > 0;
   if (subject.condition !== 'waiting') return lacksLinks;
-  // The member has no leader although others run. That is evidence enough, unless the metrics of
-  // the others show that they are connected to it.
+  // The member has no leader although others run. That is evidence enough that they cannot reach
+  // it, unless their metrics show that they are connected to it.
   const isConnected = !lacksLinks && others.some(({ server }) => server?.metrics);
   return others.length > 0 && !isConnected;
 }

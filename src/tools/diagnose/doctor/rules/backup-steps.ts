@@ -10,8 +10,8 @@ import { answering, nameOf } from '../member-state.js';
 import type { Step } from '../verdict.js';
 
 /**
- * The members that could send a damaged member the state. Learners count, because they can send it
- * too.
+ * Whether any member could send its copy of the data to a damaged member. Learners count, because
+ * they can send it too.
  */
 export interface Donors {
   /** `none` if every member is known to be damaged; `intact` if one is known not to be. */

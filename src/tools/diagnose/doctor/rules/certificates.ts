@@ -148,7 +148,8 @@ function expired(used: UsedCertificate): readonly Verdict[] {
 
 function verdict(id: string, title: string, used: UsedCertificate): readonly Verdict[] {
   const members = used.users.map(({ name }) => name);
-  // Only an expired certificate explains the trouble of the members that use it.
+  // A verdict that names `members` counts as the cause of their trouble, and keeps later rules from
+  // reporting it. A certificate that is still valid causes no trouble, so its verdict names none.
   const isCause = id === 'certificate-expired' && members.length > 0;
   const evidence = certificateTexts(used.certificate);
   return [{ id, title, evidence, next: renewal(used), ...(isCause && { members }) }];

@@ -83,8 +83,9 @@ function messagesSent(metrics: MetricsWindow, method: string): number {
  */
 const NEW_WATCHES_PER_SECOND = 500;
 /**
- * Threshold in requests per second that applies if most watches are closed again. It is higher than
- * {@link NEW_WATCHES_PER_SECOND}, because the count includes progress requests.
+ * The threshold, in requests per second, if most new watches are closed again. It is higher than
+ * {@link NEW_WATCHES_PER_SECOND}, because the metric counts every message on a Watch stream,
+ * including requests for progress.
  */
 const WATCH_REQUESTS_PER_SECOND = 5000;
 /**

@@ -35,7 +35,7 @@ export const otherClusters: Rule = (facts) => {
   ];
 };
 
-/** Returns a server of another cluster as that cluster lists it. */
+/** For a server of another cluster, returns its own entry in that cluster's list of members. */
 function selfOf({ stranger }: ServerFacts): MemberFacts | undefined {
   return stranger?.members.find(({ id }) => id === stranger.status.memberId);
 }
@@ -234,10 +234,12 @@ export const copiedDirectory: SubjectRule = (subject, facts) => {
 
 /**
  * Reports a member that was restored from a snapshot while the other members went on. A restore
- * computes the ids from its flags, so the cluster id may be unchanged and show nothing. The sign is
- * that the cluster has the member's client URLs, so the member has run in it, while the member's
- * own data has never been served from. If all members had been restored, none would have its URLs
- * yet.
+ * computes the ids from its flags, so the cluster id may be unchanged, and does not reveal it.
+ *
+ * Instead, the rule looks for a contradiction. A member publishes its client URLs when it first
+ * runs, so if the cluster lists them, the member has run in it. But the member's own data has never
+ * been served from. If all members had been restored, the cluster would list no client URLs for a
+ * member that has not run since.
  */
 export const restoredAlone: SubjectRule = (subject, facts) => {
   const { name, member, directory, condition, peerUrls } = subject;

@@ -28,7 +28,8 @@ function verdictOnEndpoint(
   const subject = subjectAt(facts, server);
   if (subject !== undefined && isExplained(subject, causes)) return undefined;
   if (memberId !== undefined) {
-    // `quorum.ts` reports members that are down. That leaves one that runs, but rejects the doctor.
+    // The endpoint belongs to a member. If that member is down, `quorum.ts` reports it. So report
+    // it here only if it runs but rejects the doctor.
     return rejectsDoctor(server, subject) ? noAnswer(facts, server, subject) : undefined;
   }
   if (mayBeDown(facts, server)) return undefined;

@@ -54,7 +54,10 @@ function unknownMember(id: string): MemberFacts {
   return { id, name: 'NAME', peerUrls: ['PEER_URL'], clientUrls: [], isLearner: false };
 }
 
-/** Reports the faults of each data directory: in its data, in the owners of its files, and on its disk. */
+/**
+ * Reports the faults of each data directory: in its data, in the owners of its files, and on its
+ * disk.
+ */
 export const damagedDirectories: Rule = (facts) =>
   facts.directories
     .filter((directory) => !isReplaced(facts, directory))
@@ -130,8 +133,8 @@ function ownerIn(facts: Facts, directory: DirectoryFacts): Pick<Verdict, 'member
 }
 
 /**
- * Returns the cluster's list of members, or else the list in the best directory of the same
- * cluster.
+ * Returns the cluster's list of members. If no running member has told it, returns the list in the
+ * examined directory of the same cluster that has the most data.
  */
 function membersOfCluster(facts: Facts, directory: DirectoryFacts): readonly MemberFacts[] {
   if (facts.members.length > 0) return facts.members;
@@ -154,8 +157,8 @@ export function emptiedMember(facts: Facts, directory: DirectoryFacts): MemberFa
 
 /**
  * Returns the verdict for a directory whose keys differ from those of other members. If a majority
- * of the members is undisputed, this member is replaced. Otherwise `salvage` must decide key by
- * key.
+ * of the members have directories that are neither damaged nor suspected of wrong keys, the advice
+ * is to replace this member. Otherwise `salvage` must decide key by key.
  */
 function divergence(facts: Facts, directory: DirectoryFacts, evidence: readonly string[]): Verdict {
   const { path, self } = directory;

@@ -11,10 +11,11 @@ import { observations, total } from '../metrics.js';
 import type { Rule } from '../verdict.js';
 
 /**
- * Changes of leader get a verdict if there are at least this many, at this rate or a higher one.
+ * The rule reports a member that has seen at least `changes` changes of leader, and on average at
+ * least `perHour` of them for each hour that it has run.
  */
 const MANY = { changes: 5, perHour: 10 };
-/** With fewer changes than {@link MANY} but at least these, the report has a note. */
+/** The lower thresholds from which changes of leader get a note in the report, but no verdict. */
 const NOTABLE = { changes: 3, perHour: 1 };
 /** Members that start within this time count as started together. */
 const TOGETHER_SECONDS = 5;
@@ -31,7 +32,10 @@ interface Elections {
   readonly seconds: number;
 }
 
-/** Returns the server that has seen the most changes of leader, among those that reach `least`. */
+/**
+ * Returns the server that has seen the most changes of leader, among those that reach the
+ * thresholds `least`.
+ */
 function mostElections(facts: Facts, least: typeof MANY): Elections | undefined {
   const startOf = ({ metrics }: ServerFacts) => metrics?.last.process_start_time_seconds;
   const servers = answering(facts);

@@ -1,6 +1,7 @@
 /**
  * Proposes a rule for a member's limits file (`serve --limits-file`) that slows down one client.
- * The rules about clients add such a step to their verdicts, as text that is ready to paste.
+ * The doctor's verdicts about clients include the proposal as a step, with text that is ready to
+ * paste.
  */
 
 import type { ClientGroup, ServerFacts } from '../facts.js';

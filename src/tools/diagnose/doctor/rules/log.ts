@@ -1,7 +1,8 @@
 /**
- * The doctor's rule that reads causes from a member's log. It has a table with the meaning and the
- * remedy for each kind of message in `log-messages.ts`. A log tells of the past, so the rule speaks
- * only when the doctor's own observations have found no cause, and do not contradict the message.
+ * The doctor's rule that reads causes from the messages in a member's log (`doctor --log`). It has
+ * a table with the meaning and the remedy for each kind of message in `log-messages.ts`. A log
+ * tells of the past, so the rule speaks only when the doctor's own observations have found no
+ * cause, and do not contradict the message.
  */
 
 import { commandLine, initialClusterOf } from '../advice.js';
@@ -342,11 +343,13 @@ export const loggedTrouble: SymptomRule = (facts, causes) => {
   const hasNotStarted =
     author.condition === 'stopped' ||
     (author.condition !== 'serving' && startError?.kind === 'directory-locked');
-  // "Cannot fetch cluster info" only says that no member was reached. The peer error says why.
+  // "Cannot fetch cluster info" only says that no member was reached. An error about peers in the
+  // same log says why, so that error is reported instead.
   const isConsequence = startError?.kind === 'no-cluster' && peerError !== undefined;
   if (startError && hasNotStarted && !isConsequence) return [verdictOf(startError, author, facts)];
 
-  // If the log's author serves, its peer errors are about another member, which it refuses.
+  // If the member that wrote the log serves, it is not the one in trouble. Its errors about peers
+  // are then taken to be about another member, the first that has no leader.
   const troubled =
     author.condition === 'serving'
       ? subjects.find(({ condition }) => condition === 'waiting')
@@ -356,8 +359,8 @@ export const loggedTrouble: SymptomRule = (facts, causes) => {
 };
 
 /**
- * Returns the message with which a start ended. A known message is preferred to a later unknown one,
- * because etcd often ends with a general message such as "discovery failed".
+ * Returns the message with which a start ended. A known message is preferred to a later unknown
+ * one, because etcd often ends with a general message such as "discovery failed".
  */
 function startErrorIn(events: readonly LogEvent[]): LogEvent | undefined {
   const errors = events.filter((event) => meaningOf(event)?.stage === 'start');

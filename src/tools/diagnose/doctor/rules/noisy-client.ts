@@ -1,6 +1,6 @@
 /**
- * The doctor's rules about clients and the limits file of an etcdkit member. They use the member's
- * list of clients, which etcd does not have.
+ * The doctor's rules about clients and the limits file (`serve --limits-file`) of an etcdkit
+ * member. They use the member's list of clients, which etcd does not have.
  */
 
 import { humanizeBytes } from '../../../../base/go-format.js';
@@ -24,7 +24,10 @@ function noisyOf(server: ServerFacts): ClientGroup | undefined {
   return watching !== undefined && watching.watchers >= MANY_WATCHES ? watching : undefined;
 }
 
-/** Reports a client that takes most of a member, unless a more specific rule has named it. */
+/**
+ * Reports a client that takes most of a member's time or has very many watchers, unless a more
+ * specific rule in `clients.ts` already reports this member.
+ */
 export const noisyClient: Rule = (facts) =>
   answering(facts).flatMap((server) => {
     const client = noisyOf(server);

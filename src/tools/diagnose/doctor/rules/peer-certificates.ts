@@ -40,7 +40,10 @@ interface Comparison {
   readonly reference: Peer;
   /** What the others did when the doctor presented the member's certificate to them. */
   readonly reception: 'refused' | 'accepted' | 'unknown';
-  /** Whether the member's authorities know none of the others' certificates. */
+  /**
+   * Whether none of the other members' certificates is issued by an authority that this member
+   * trusts.
+   */
   readonly trustsNone: boolean;
 }
 

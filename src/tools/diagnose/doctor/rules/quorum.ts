@@ -46,8 +46,9 @@ function voting(facts: Facts) {
 export const lostQuorum: SymptomRule = (facts, causes) => {
   if (facts.members.length === 0) return [];
   const { voters, running, needed } = voting(facts);
-  // If a server has no metrics, the only evidence of a running majority is that the server knows a
-  // leader.
+  // A member that the doctor cannot reach is known to run only from the metrics of the others. If a
+  // server has no metrics, too few members may therefore seem to run. But if that server knows a
+  // leader, a majority does run.
   const isServing = answering(facts).some(
     ({ metrics, status }) => metrics === undefined && status?.leaderId !== '',
   );
@@ -118,9 +119,10 @@ function withoutMajority(facts: Facts, causes: readonly Verdict[]): Verdict {
   const { voters, running, needed } = voting(facts);
   const down = voters.filter((each) => !running.includes(each));
   const unexplained = down.filter((each) => !isExplained(each, causes));
-  // Advise starting all members whose files or settings were examined, and as many others as a
-  // majority then still lacks. Members with a known cause come back by the steps of their own
-  // verdict.
+  // Choose the members that the user is told to start. First, all those whose files or settings
+  // were examined (`startable`). Then as many others as are still needed for a majority. A member
+  // whose cause is known counts towards that majority, because the steps of its own verdict bring
+  // it back.
   const startable = unexplained.filter(({ directory, settings }) => directory ?? settings);
   const lacking = needed - running.length - (down.length - unexplained.length) - startable.length;
   const others = unexplained

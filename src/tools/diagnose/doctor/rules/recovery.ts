@@ -52,7 +52,10 @@ export function recovery(
   return { ...found, next: [elsewhere, ...found.next] };
 }
 
-/** Steps, and optionally a title and evidence that replace the usual ones. */
+/**
+ * The steps of a verdict about damage. A title or evidence that is set here replaces the general
+ * one that `recovery` gives.
+ */
 type Remedy = Pick<Verdict, 'next'> & Partial<Verdict>;
 
 function remedy(facts: Facts, directory: DirectoryFacts, isRemoved: boolean): Remedy {
@@ -65,7 +68,8 @@ function remedy(facts: Facts, directory: DirectoryFacts, isRemoved: boolean): Re
     answering(facts).length === 0 &&
     all.length >= Math.max(2, members.length) &&
     all.every((each) => each.damage.length > 0);
-  // `donorsIn` cannot see that all are damaged if some directories no longer say whose they are.
+  // All members are damaged, but some directories no longer say which member owns them. `donorsIn`
+  // below matches directories to members by id and would miss this case, so it is handled here.
   if (areAllDamaged && all.some(({ self }) => self === undefined)) {
     const next = salvageSteps(all[0] ?? directory, undefined, SALVAGE, all);
     return { evidence: [...damage, ALL_DAMAGED], next };
@@ -99,7 +103,9 @@ function unknownOwnerSteps(
   return [...restart, ...identifySteps(facts, directory)];
 }
 
-/** If an etcdkit member can repair the damage at its next start, advises that before `otherwise`. */
+/**
+ * If an etcdkit member can repair the damage at its next start, advises that before `otherwise`.
+ */
 function withSelfRepair(
   { path, isRepairable, isLogDamaged }: DirectoryFacts,
   own: MemberFacts,
@@ -266,7 +272,8 @@ export function salvageable(facts: Facts, directory: DirectoryFacts): DirectoryF
 }
 
 /**
- * Compares the cluster ids. A directory without a log has none, so a common member decides then.
+ * Whether two directories are of the same cluster. A directory that has lost its log has no cluster
+ * id. The two then count as one cluster if their lists of members have a member in common.
  */
 function isOfSameCluster(a: DirectoryFacts, b: DirectoryFacts): boolean {
   if (a.clusterId !== '' && b.clusterId !== '') return a.clusterId === b.clusterId;

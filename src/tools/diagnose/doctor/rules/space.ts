@@ -1,8 +1,8 @@
 /**
  * The doctor's rules for a database that is full or filling up. Three things take space, and each
  * has its own remedy: old revisions need a compaction, free pages a defragmentation, and current
- * keys must be deleted or get a larger quota. A server does not report the first, so it is
- * estimated.
+ * keys must be deleted or get a larger quota. A server does not report the size of its old
+ * revisions, so that is estimated.
  */
 
 import { humanizeBytes } from '../../../../base/go-format.js';
@@ -75,9 +75,10 @@ function spaces(facts: Facts): readonly Space[] {
 
 /**
  * Estimates the bytes that old revisions take. The first estimate assumes that all revisions are
- * equally large. If the size of the current keys is known, it bounds that estimate: the history is
- * at most what the current keys leave of the used space, and, if all keys were read, at least what
- * they leave when they take as much as they can.
+ * equally large. If the size of the current keys is known, it gives two bounds for that estimate:
+ * - The history takes at most the used space minus the size of the current keys.
+ * - If all current keys were read, it takes at least the used space minus the most that those keys
+ *   can occupy (see `ROW_BYTES` and `PAGE_FACTOR`).
  */
 function historyBytesOf(
   { usedBytes, revisions, keys }: Readonly<Record<'usedBytes' | 'revisions' | 'keys', number>>,

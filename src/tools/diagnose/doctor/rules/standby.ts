@@ -17,8 +17,9 @@ export const lateWrites: Rule = (facts) =>
   answering(facts).flatMap(({ status }) => {
     const follow = status?.follow;
     if (follow?.phase !== 'promoted') return [];
-    // The promoted cluster counts late writes by watching the source. If it reports that it cannot
-    // watch, there may be late writes that it has not seen.
+    // The promoted cluster counts late writes by watching the source. Its problems that begin with
+    // "etcdkit: " are about the source, for example that it cannot be watched. There may then be
+    // late writes that were not seen.
     const hasSeenWrites = follow.lateWrites > 0;
     if (!hasSeenWrites && !follow.problems.some((problem) => problem.startsWith('etcdkit: ')))
       return [];

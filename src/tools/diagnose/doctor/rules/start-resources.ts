@@ -145,8 +145,8 @@ export function hostsIn(urls: readonly string[]): readonly string[] {
 
 /** Reports a member that is to listen at an `https://` URL, but has no certificate or key set. */
 function missingCertificate(subject: Subject, settings: SettingsFacts): readonly Verdict[] {
-  // A unit may add the flags that a file of variables lacks. If the log shows no trouble, assume
-  // so.
+  // If the user gave only a file of variables, a systemd unit that the doctor has not seen may add
+  // the missing flags. Assume that it does if the member's log was read and shows no trouble.
   if (settings.form === 'variables' && subject.log?.events.length === 0) return [];
   return (['peer', 'client'] as const).flatMap((side): Verdict[] => {
     const prefix = side === 'peer' ? 'peer-' : '';
@@ -209,8 +209,8 @@ function foreignAddresses(subject: Subject, facts: Facts): readonly Verdict[] {
       const parts = urlParts(url);
       return parts && isForeign(url) ? urlText({ ...parts, host: own ?? '0.0.0.0' }) : url;
     });
-    // A server cannot listen at 0.0.0.0 and at another address with the same port, so keep only the
-    // former.
+    // A server cannot listen at 0.0.0.0 and at another address with the same port. So if the
+    // correction is 0.0.0.0, drop the other URLs.
     const kept = own ? corrected : corrected.filter((url) => url.includes('//0.0.0.0:'));
     return setSteps(subject, setting, [...new Set(kept)].join());
   });

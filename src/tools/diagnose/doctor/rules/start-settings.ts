@@ -21,7 +21,8 @@ import { isSameUrl, isWildcard, urlParts, urlText } from '../urls.js';
 import type { Step } from '../verdict.js';
 
 /**
- * The ratio to propose for the election timeout. etcd demands at least 5, and its defaults have 10.
+ * The election timeout that is proposed, as a multiple of the heartbeat interval. etcd demands at
+ * least 5, and its defaults have 10.
  */
 const HEARTBEATS_PER_ELECTION = 10;
 const DEFAULT_HEARTBEAT_MILLIS = 100;
@@ -90,7 +91,9 @@ function remedies(subject: Subject, settings: SettingsFacts): readonly Step[] {
   return [...steps, ...keep.map((step) => ({ ...step, text: `${step.text}, to keep its effect` }))];
 }
 
-/** Returns the steps that correct an invalid setting: to a definite value, if one can be derived. */
+/**
+ * Returns the steps that correct an invalid setting: to a definite value, if one can be derived.
+ */
 function correction(
   subject: Subject,
   settings: SettingsFacts,
@@ -103,8 +106,8 @@ function correction(
   if (value !== undefined) return setSteps(subject, setting.name, value);
 
   const correct = `In ${placeText(setting)}, correct ${setting.spelling}`;
-  // Do not offer to remove one of these. The start would then succeed, but as another member or
-  // with other data.
+  // Do not offer to remove a setting that names the member, its files or its addresses. The start
+  // would then succeed with the default, but as another member or with other data.
   const isEssential = /^(name|.*-dir|initial-.*|.*-urls|.*-file)$/.test(setting.name);
   if (isEssential || text.includes('not a valid flag')) return [{ text: correct }];
   return [{ ...removeStep(subject, setting), text: `${correct}, or remove it to get its default` }];
@@ -214,8 +217,8 @@ interface Fault {
 }
 
 /**
- * Whether the doctor cannot tell the value of a setting. One that is absent usually has its default,
- * but if the user gave only a file of variables, a unit may add it as a flag.
+ * Whether the doctor cannot tell the value of a setting. One that is absent usually has its
+ * default, but if the user gave only a file of variables, a unit may add it as a flag.
  */
 function isValueUnknown(settings: SettingsFacts, name: string): boolean {
   const setting = settingOf(settings, name);
@@ -267,7 +270,8 @@ function ownUrlDiffers(subject: Subject, settings: SettingsFacts): Fault | undef
   const isAdvertised = (url: string) => includesUrl(settings, advertised, url);
   if (listed.length === advertised.length && listed.every(isAdvertised)) return undefined;
 
-  // Correct the list only if the member listens at the advertised URL and not at the listed one.
+  // Either of the two settings may be the wrong one. Correct `--initial-cluster` only if the member
+  // listens at the advertised URL and not at the listed one. Otherwise correct the advertised URL.
   const isListenedAt = (url: string) =>
     includesUrl(settings, urlsOf(settings, 'listen-peer-urls'), url);
   const isListWrong = advertised.some(isListenedAt) && !listed.some(isListenedAt);

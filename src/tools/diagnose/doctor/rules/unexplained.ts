@@ -32,7 +32,8 @@ export function checkedTexts(facts: Facts, subject: Subject | undefined): readon
       ? [`the view of ${listText(others.map((each) => serverName(facts, each)))}`]
       : []),
   ];
-  // The files of a running member cannot be checked, so such a directory is in neither list.
+  // The files of a running member cannot be checked, so its directory is listed neither as checked
+  // nor as unchecked.
   const unchecked = [
     ...(settings ? [] : ['its settings']),
     ...(directory ? [] : ['its files']),

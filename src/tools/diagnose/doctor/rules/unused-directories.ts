@@ -87,7 +87,7 @@ function unusedEvidence(
 /**
  * Whether a member should be running on a directory that it does not use. Users keep old copies of
  * data directories, so belonging to the member is not enough. The directory must also be a fresh
- * restore, or be better than what the member uses.
+ * restore, have a higher revision than the member serves, or hold the data that the member lacks.
  */
 function isMeantFor(subject: Subject, directory: DirectoryFacts, facts: Facts): boolean {
   const { settings, server, member, name, peerUrls } = subject;
@@ -96,7 +96,8 @@ function isMeantFor(subject: Subject, directory: DirectoryFacts, facts: Facts): 
   const isOwn =
     self.id === member?.id || self.name === name || shareAddress(self.peerUrls, peerUrls);
   const isAhead = server !== undefined && revision > (server.status?.revision ?? 0);
-  // If the member's data directory is unknown, only a higher revision proves that it uses another.
+  // It is unknown which directory the member uses. So only a revision above the one that it serves
+  // proves that it does not use this directory.
   if (settings === undefined || fileOf(settings, 'data-dir') === undefined) return isOwn && isAhead;
   // A restore without --name makes a directory for the member "default".
   if (isFreshlyRestored) return isOwn || (self.name === 'default' && facts.settings?.length === 1);

@@ -45,7 +45,9 @@ export const versions: Rule = (facts) => {
 
 const minorOf = (version: string): number => Number(version.split('.')[1]);
 
-/** Reports a member whose release is older than its cluster's, or more than one step ahead of it. */
+/**
+ * Reports a member whose release is older than its cluster's, or more than one step ahead of it.
+ */
 export const versionStep: SubjectRule = (subject, facts) => {
   const { name, settings, condition, log } = subject;
   const own = settings?.version ?? log?.version;

@@ -62,7 +62,8 @@ export async function examineSettings(
   const version = program === 'etcd' ? (versionInTag(image?.name) ?? loggedVersion) : undefined;
   const checked = checkSettings(written, version ?? program, knowledge);
   const hosts = await hostsOf(checked);
-  // `pathOf` returns undefined for a path with a variable in it, which stands for "not set" here.
+  // If `data-dir` is not set, pass a path with a variable in it. `pathOf` returns undefined for
+  // such a path, so the directory counts as unknown.
   const dataDirectory = pathOf(launch, textOf(checked, 'data-dir') ?? '$UNKNOWN');
   const account = await accountFor(fs, launch, dataDirectory);
   const files = await examineFiles(checked, launch, account, { fs, omissions });
@@ -143,9 +144,9 @@ async function hostsOf(settings: Pick<SettingsFacts, 'settings'>): Promise<Setti
 }
 
 /**
- * Returns the user that the member runs as; undefined for root or an unknown user. A manifest and a
- * unit name that user. A configuration file or a file of variables does not, so the member is
- * assumed to run as the owner of its data directory.
+ * Returns the user that the member runs as; undefined for root or an unknown user. A pod's manifest
+ * and a systemd unit name that user. A configuration file or a file of variables does not, so the
+ * member is assumed to run as the owner of its data directory.
  */
 async function accountFor(
   fs: Fs,
@@ -206,7 +207,9 @@ function neededPaths(path: string, isDirectory: boolean, exists: boolean): reado
   return exists ? [path, `${path}/member`] : [dirname(path)];
 }
 
-/** Reads the certificates in a file. Of a key or a revocation list, only checks that it is readable. */
+/**
+ * Reads the certificates in a file. Of a key or a revocation list, only checks that it is readable.
+ */
 async function contentOf(fs: Fs, setting: string, path: string): Promise<Partial<NamedFile>> {
   try {
     const bytes = (await readSmallFile(fs, path)) ?? Buffer.alloc(0);

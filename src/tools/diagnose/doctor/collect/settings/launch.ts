@@ -1,8 +1,9 @@
 /**
- * A `Launch` is the command line, the environment and the user with which a member is started,
- * whatever kind of file says so. `manifest.ts` and `service.ts` build one. This file has the type
- * and what both need: a small parser for shell words that remembers the line of each word, so that
- * advice can name the line to change.
+ * A `Launch` is the command line, the environment and the user with which a member is started, in a
+ * form that does not depend on the file they were read from. `manifest.ts` builds one from the
+ * manifest of a pod, and `service.ts` from a systemd unit. This file has the type and what both
+ * need: a small parser for shell words that remembers the line of each word, so that advice can
+ * name the line to change.
  */
 
 import type { Fs } from '../../../../../base/platform/files/fs.js';
@@ -60,7 +61,10 @@ export async function readSmallFile(fs: Fs, path: string): Promise<Buffer | unde
   }
 }
 
-/** Finds the server in a command line, and returns its arguments. Undefined if it starts none. */
+/**
+ * Finds the word that starts etcd or `etcdkit serve` in a command line, and returns the arguments
+ * after it. Returns undefined if the line starts neither.
+ */
 export function serverIn(words: readonly Word[]): Pick<Launch, 'program' | 'words'> | undefined {
   for (const [at, { text }] of words.entries()) {
     const next = words[at + 1]?.text ?? '-';

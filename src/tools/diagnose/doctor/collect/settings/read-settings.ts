@@ -16,8 +16,8 @@ import { SECRET_NAME, withoutSecrets } from './secrets.js';
 import { launchOfUnit, plainText, variablesIn } from './service.js';
 
 /**
- * What the doctor needs to know about etcd's flags. `server/config/check-settings.ts` implements it.
- * `tools/` may not import from `server/`, so the command passes it in.
+ * What the doctor needs to know about etcd's flags. `server/config/check-settings.ts` implements
+ * it. `tools/` may not import from `server/`, so the command passes it in.
  */
 export interface SettingKnowledge {
   /** Whether a flag takes the next word as its value; undefined if no release has the flag. */
@@ -198,7 +198,8 @@ export function checkSettings(
     ...(configuration?.keys ?? variables).filter((setting) => !isKnown(setting)),
     ...overruled.filter(({ name }) => name !== 'config-file'),
   ];
-  // Returns a setting in the form that may be printed and written to a bundle.
+  // Returns a setting in the form that may be printed, and written to the file of
+  // `doctor --bundle`: without secrets.
   const shown = (setting: Setting): Setting => {
     const { name, value = '', spelling } = setting;
     // Hide the value of an unknown setting too: it may be a password under a misspelled name.

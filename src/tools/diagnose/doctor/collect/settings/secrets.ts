@@ -1,6 +1,7 @@
 /**
- * Keeps secrets out of the doctor's report and bundle, which users paste into tickets. Both quote
- * settings and log lines, and those may contain passwords, tokens and private keys.
+ * Keeps secrets out of the doctor's report and out of the file that `doctor --bundle` writes, which
+ * users paste into tickets. Both quote settings and log lines, and those may contain passwords,
+ * tokens and private keys.
  */
 
 /** The names of settings and fields whose values may be secret. */
@@ -28,7 +29,8 @@ const PATTERNS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * Masks passwords, tokens, private keys and the keys of the store in a text from settings or a log.
+ * Masks passwords, tokens, private keys, and the keys and values of logged requests in a text from
+ * settings or a log.
  * @param known values that are secret, wherever they stand
  */
 export function withoutSecrets(text: string, known: readonly string[] = []): string {
