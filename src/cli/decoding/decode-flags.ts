@@ -59,9 +59,11 @@ const known = new WeakMap<
 
 /**
  * Returns the decoding options for those of {@link DECODE_FLAGS} that the command has.
- * @param keysOfCluster supplies the encryption keys if the flag names no file. These are known only
- *   once a session is open. Every call returns the same object, so a caller that has asked before
- *   then gets the keys too.
+ *
+ * All calls for one command line return the same object. This matters because `keysOfCluster` can
+ * only be passed once the command has opened its session: the keys are then filled in, and reach
+ * the callers that fetched the options earlier too.
+ * @param keysOfCluster supplies the encryption keys if the flag names no file
  * @throws CommandFailure if the configuration cannot be read
  */
 export async function decodeOptions(

@@ -6,6 +6,11 @@ import type { DecodedRow } from '../../tools/files/database/decode-row.js';
 import { JsonObject } from '../output/go-json.js';
 import { enumName, leaseId } from '../output/go-text.js';
 
+/*
+ * Formats the rows of a database file for `dump-db`: as text in the exact form of etcd's tool
+ * etcd-dump-db, or as JSON. With `--decode`, a row is shown by its fields and not as bytes.
+ */
+
 /** Formats a row like etcd-dump-db without `--decode`. */
 export function rowText([key, value]: Row): string {
   return `key=${quoteGo(key)}, value=${quoteGo(value)}`;

@@ -14,8 +14,8 @@ interface NamedSelection {
 /**
  * Lets users name an object as they do with kubectl: `history -n shop deployment/web`. If
  * `--namespace` is given and the first argument has the form KIND/NAME, the argument is moved into
- * the selection. An argument that is an existing file, or begins like the registry prefix, is left
- * alone.
+ * the selection. An argument is left alone if it is an existing file, or if it looks like a
+ * Kubernetes key without its leading slash, such as `registry/pods`.
  * @throws CommandFailure
  */
 export function withNamedObject(

@@ -1,8 +1,8 @@
 import { valueFlag } from '../../base/flags/declaration.js';
 
 /*
- * The flags that select Kubernetes objects. `selection-flags.ts` interprets them. This file has only
- * their declarations, so that a plain `get` starts without loading the code for selections.
+ * The flags that select Kubernetes objects. `selection-flags.ts` interprets them. This file has
+ * only their declarations, so that a plain `get` starts without loading the code for selections.
  */
 
 const NOT_EMPTY = { mayBeEmpty: false };

@@ -29,8 +29,9 @@ export const OBJECT_RESTORE_FLAGS = {
 };
 
 /**
- * Returns the objects to restore, or undefined if keys are to be restored.
- * @param keyFlags the flags that only make sense for keys
+ * Tells the two kinds of restore apart. Returns the selection if flags such as `--namespace` choose
+ * Kubernetes objects, and undefined if the command is to restore a key or a range of keys.
+ * @param keyFlags the names of the flags that only make sense for keys, and so exclude a selection
  * @throws CommandFailure
  */
 export function restoredSelection(

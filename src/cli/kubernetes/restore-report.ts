@@ -25,7 +25,8 @@ import type { ObjectReport } from '../../tools/write/write-report.js';
  */
 
 /**
- * Returns a plan as text: its steps, followed by the remarks.
+ * Returns a plan as text: the steps in which the objects are written, followed by
+ * {@link remarksText}.
  * @param listsAll whether to name every object that is to be written
  */
 export function planText(source: string, plan: RestorePlan, listsAll: boolean): string {
@@ -53,7 +54,10 @@ export function planText(source: string, plan: RestorePlan, listsAll: boolean): 
   return linesText([lines]) + remarksText(plan);
 }
 
-/** Returns the lines of a plan that are not about its writes. */
+/**
+ * Returns the remarks on a plan: which objects are already there, left out, needed or refused, and
+ * the warnings.
+ */
 export function remarksText(plan: RestorePlan): string {
   const lines: string[] = [];
   const changed = new Set(plan.changed);
@@ -98,7 +102,7 @@ export function namespacesWarning(plan: RestorePlan): string {
   return `Warning: these keys touch ${count} (${list}), and include what was deleted on purpose; --namespace, --kind and --name select objects\n`;
 }
 
-/** Says how to go on after incomplete restores. */
+/** Returns advice on what to do next, when a restore could not bring back all objects. */
 export function incompleteHint(plans: readonly RestorePlan[]): string {
   const next = plans.some((plan) => unmetDependencies(plan).length > 0)
     ? 'to restore what is needed too, repeat the command with --with-dependencies'
@@ -108,8 +112,9 @@ export function incompleteHint(plans: readonly RestorePlan[]): string {
   );
   const [revision, other] = new Set(displaced.map(({ object }) => object.revision));
   if (revision === undefined) return next;
-  // If the user deletes the new object and repeats the command without a revision, the command
-  // undoes the last deletion, which is then that of the new object.
+  // Some objects were refused because a new object has taken their name. The user may delete the
+  // new one and repeat the command. Without `--rev`, the command would then undo the last deletion,
+  // which is that of the new object, so the hint names the flag.
   const flag = other === undefined ? `--rev ${revision}` : '--rev';
   return `${next}\n--overwrite replaces an object that exists again; if you delete it instead, repeat the command with ${flag}, or the new object may come back\ndeleting an object also deletes what it owns or contains, and may erase the volumes of such claims`;
 }

@@ -54,7 +54,10 @@ export function requireDecided(
   });
 }
 
-/** Returns the keys that must be readable to find the objects of a selection. */
+/**
+ * Returns the range of keys that a source must make readable for a selection: those below
+ * `--registry-prefix`, or all keys if the exact prefix still has to be found among them.
+ */
 export function selectionScope({ registryPrefix }: Selection): SourceRange {
   if (!registryPrefix?.startsWith('/')) return ALL_KEYS;
   return prefixRange(Buffer.from(registryPrefix.replace(/\/?$/, '/')));

@@ -19,8 +19,8 @@ import { entryJson, entryRow, marksText } from './entry-rows.js';
  */
 
 /**
- * Fields with ids that are printed in hexadecimal, the form that commands accept. Request ids stay
- * decimal.
+ * The fields with the ids of leases and members. They are printed in hexadecimal, because that is
+ * the form in which commands accept them. The id of a request stays decimal.
  */
 const ID_FIELDS = new Set(['ID', 'lease', 'member_ID']);
 /** Fields that hold a put, either as a standalone request or as an operation of a transaction. */

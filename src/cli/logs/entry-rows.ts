@@ -217,8 +217,9 @@ function addChange(
 }
 
 /**
- * Returns the context of a membership change unchanged if it is a JSON object. Parsing it and
- * writing it again would change ids beyond 2^53.
+ * A membership change has a field `context`, in which etcd describes the member as JSON. Returns
+ * that text unchanged if it is a JSON object on one line, and otherwise undefined. Parsing the text
+ * and writing it again would round ids beyond 2^53.
  */
 function contextJson(context: Buffer): string | undefined {
   const text = context.toString().trim();

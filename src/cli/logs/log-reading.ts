@@ -68,7 +68,8 @@ export class LogDisplay {
   };
 
   readonly onProgress = (done: number, total: number): void => {
-    // A command makes several passes, so the bytes per second would mislead.
+    // Show a percentage in place of the usual bytes per second, which would mislead because a
+    // command reads the log several times.
     this.#progress?.update(done, total, `${Math.floor((100 * done) / Math.max(1, total))}%`);
   };
 
@@ -123,7 +124,7 @@ export class LogDisplay {
     if (limits.faults.length > 0) throw incompleteLog();
   }
 
-  /** Erases the bar until the next progress. */
+  /** Erases the progress bar. It appears again at the next report of progress. */
   end(): void {
     this.#progress?.end();
   }

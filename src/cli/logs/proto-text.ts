@@ -8,7 +8,7 @@ import {
 import { BinaryReader } from '../../protocol/proto/wire/reader.js';
 import { TextBytes } from './text-bytes.js';
 
-/** Enough for most requests. */
+/** The initial size of the text buffer, which is enough for most requests. It grows if needed. */
 const TEXT_BYTES = 1024;
 
 /**

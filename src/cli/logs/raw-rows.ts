@@ -19,6 +19,12 @@ import { entryJson } from './entry-rows.js';
 import { messageJson } from './message-json.js';
 import { protoText } from './proto-text.js';
 
+/*
+ * Formats the records of a write-ahead log for `dump-logs --raw` (`raw-dump.ts`). Unlike the normal
+ * dump, which has only the entries, this shows every record as it is stored: also checksums,
+ * metadata, Raft's state and snapshots.
+ */
+
 /** How `dump-logs --raw` prints one kind of record. */
 interface Form {
   readonly label: string;

@@ -1,7 +1,10 @@
 import { shellWord } from '../../base/shell-word.js';
 import type { ReplayCounts } from '../../tools/write/wal-replay/log-replay.js';
 
-/** The summary reports that the cluster fell behind if the delay reached this many milliseconds. */
+/**
+ * `wal replay` can send requests at a set pace. If the target cluster was so slow that a request
+ * went out at least this many milliseconds late, the summary says so.
+ */
 const LATE_MILLIS = 1_000;
 
 /** Summarizes `wal replay`: what was sent, and where the target cluster behaved differently. */

@@ -36,8 +36,8 @@ export function searchOf(flags: Values, { key, isPrefix }: ChosenKeys): EntrySea
 }
 
 /**
- * Returns the kind with this name, or all kinds whose names start with `name`, for example with
- * `lease`.
+ * Returns the kinds of entries that a word of `--kind` means: the kind with exactly this name, or
+ * else all that start with it. For example, `lease` includes `lease_grant` and `lease_revoke`.
  */
 export function entryKindsOf(name: string): string[] {
   if (SEARCH_KINDS.includes(name)) return [name];

@@ -6,7 +6,10 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 /** The decoder's stderr is collected until it has this many characters; the rest is dropped. */
 const MAX_STDERR = 1 << 16;
 
-/** The answer of a decoder. Non-UTF-8 bytes are represented the same way as in `argumentText`. */
+/**
+ * The answer of a decoder. It need not be UTF-8: other bytes are escaped in the strings, and
+ * `argumentBytes` in `base/argument-bytes.ts` turns them back for the output.
+ */
 export interface DecoderAnswer {
   readonly status: string;
   readonly data: string;

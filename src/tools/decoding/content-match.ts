@@ -23,9 +23,9 @@ export function recordedRelease(key: Buffer): { namespace: string; name: string 
 }
 
 /**
- * Whether an object has the labels of a selection and belongs to its Helm releases. An object that
- * is not decrypted does not match. Its key is added to `content.undecided`, so that the command can
- * say that its result may be incomplete.
+ * Whether an object has the labels of a selection and belongs to its Helm releases. An encrypted
+ * object that we cannot decrypt does not match, because its labels are unknown. Its key is added to
+ * `content.undecided`, so that the command can say that its result may be incomplete.
  */
 export function matchesContent(
   { content }: Selection,
@@ -46,7 +46,8 @@ export function matchesContent(
   if (decoded === undefined) return false;
   if (decoded.storage === 'encrypted') {
     const key = keyValue.key.toString();
-    // To keep the warning relevant, objects outside the namespaces of the release are not noted.
+    // An encrypted object outside the namespaces of the release is unlikely to belong to it, and is
+    // not reported.
     const isNear =
       releaseNamespaces.length === 0 || releaseNamespaces.includes(key.split('/').at(-2) ?? '');
     if (isNear && undecided.size < MAX_UNDECIDED) undecided.add(key);

@@ -18,8 +18,8 @@ import { Damage, readFields, type WireFields } from './wire-fields.js';
 const PROTOBUF_MAGIC = Buffer.from('k8s\0');
 const OPENING_BRACE = 0x7b;
 /**
- * The bytes with which an object can begin. Testing them rules out most other values cheaply. An
- * encrypted value begins with the same letter as protobuf.
+ * The bytes with which an object can begin. Testing them rules out most other values cheaply.
+ * Encrypted values (`k8s:enc:`) need no entry, because they also begin with `k`.
  */
 const FIRST_BYTES = [PROTOBUF_MAGIC[0], CBOR_MAGIC[0], OPENING_BRACE];
 /** The end of the keys under which Kubernetes stores Secrets: `secrets/NAMESPACE/NAME`. */
@@ -28,11 +28,17 @@ const SECRET_KEY = /(^|\/)secrets\/[^/]+\/[^/]+$/;
 export interface DecodeOptions {
   /** Include the contents of Secrets. By default only their sizes are shown. */
   readonly showSecrets?: boolean | undefined;
-  /** An earlier value of the key. The hidden parts of a Secret that differ from it are marked. */
+  /**
+   * An earlier value of the key, for a diff. The contents of a Secret are hidden, so those that
+   * differ from the earlier value are marked: `<hidden, 12 bytes, changed>`.
+   */
   readonly earlier?: Buffer | undefined;
   /** The keys of the API server's EncryptionConfiguration. */
   readonly decryption?: DecryptionKeys | undefined;
-  /** If set, it is told about each unknown field of a known type, and the field is left out. */
+  /**
+   * If set, this is called for each protobuf field that the schema lacks, and the field is left
+   * out. Otherwise such a field is shown under its number.
+   */
   readonly onUnknownField?: ((field: string) => void) | undefined;
 }
 

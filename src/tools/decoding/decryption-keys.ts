@@ -79,8 +79,10 @@ export interface ProviderKey {
 }
 
 /**
- * Decrypts with any key that has the provider and the name that a value asks for. The resources
- * that a key is configured for do not matter: an old value may be from an earlier configuration.
+ * The keys of an EncryptionConfiguration. An encrypted value names its provider and key in a prefix
+ * such as `k8s:enc:aescbc:v1:key1:`, and every key that matches is tried. The configuration lists
+ * keys by resource, but that is ignored, because an old value may have been written under an
+ * earlier configuration.
  */
 export class ProviderKeys implements DecryptionKeys {
   readonly #keys: readonly (ProviderKey & { readonly prefix: Buffer })[];

@@ -2,10 +2,17 @@ import { isPlainList, isPlainObject } from '../../base/plain-value.js';
 import { type DecodeOptions, decodeValue } from './decode-value.js';
 import type { Resource } from './resources.js';
 
+/*
+ * Reads the names of a custom resource from its stored CustomResourceDefinition, so that `--kind`
+ * accepts its kind and short names as kubectl does.
+ */
+
 /** The directory of the CustomResourceDefinitions. Each is named `PLURAL.GROUP`. */
 export const DEFINITIONS_DIRECTORY = 'apiextensions.k8s.io/customresourcedefinitions';
 
-/** Returns the resource that a stored CustomResourceDefinition defines; undefined for other values. */
+/**
+ * Returns the resource that a stored CustomResourceDefinition defines; undefined for other values.
+ */
 export function definedResource(
   key: Buffer,
   value: Buffer,

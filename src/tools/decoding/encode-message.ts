@@ -39,7 +39,7 @@ const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Length of `k8s\0`, which precedes the envelope of an object that is stored as protobuf. */
 const MAGIC_BYTES = 4;
-/** The field of the envelope that has the object. */
+/** The number of the field `raw`, which holds the object in the envelope (`runtime.Unknown`). */
 const RAW = 2;
 
 /** A field's number and values, and whether they are doubles. */
@@ -54,11 +54,12 @@ interface Stored {
 const NOTHING: Stored = { value: undefined, wire: [] };
 
 /**
- * Encodes an object in the format in which another version of it is stored. In place of CBOR it
- * writes JSON, which API servers also read.
- * @param stored the other version, decrypted
- * @param other a further version. Where a top-level field such as `spec` or `status` equals that of
- *   `object`, its bytes are copied from here, which preserves fields that our schema lacks.
+ * Encodes an object in the same format, JSON or protobuf, as a stored version of it. In place of
+ * CBOR it writes JSON, which API servers also read.
+ * @param stored the stored version, decrypted
+ * @param other a second stored version, for an `object` that combines two, such as an earlier
+ *   `spec` with the present `status`. A top-level field that is equal in `object` and `other` is
+ *   copied from the bytes of `other`, which preserves the fields in it that our schema lacks.
  * @throws ToolError that names an invalid field
  */
 export function encodeObject(object: PlainObject, stored: Buffer, other?: Buffer): Buffer {
@@ -89,7 +90,8 @@ export function encodeObject(object: PlainObject, stored: Buffer, other?: Buffer
 
 /**
  * Encodes the JSON form of a message.
- * @param stored the message before the edit. Its unknown fields are kept if the object still has them.
+ * @param stored the message before the edit. Its unknown fields are kept if the object still has
+ *   them.
  * @throws ToolError that names an invalid field
  */
 export function encodeMessage(type: string, object: PlainValue, stored: Buffer, path = ''): Buffer {

@@ -33,8 +33,9 @@ interface Claim {
 }
 
 /**
- * Returns the writer of a change, as the one manager whose entry has got the newest time. The times
- * have whole seconds, so two writes within a second may leave the writer unknown.
+ * Returns the writer of a change, judging by the times in `managedFields`: the writer is the one
+ * manager whose entry has just received the newest time. The times have whole seconds, so two
+ * writes within a second may leave the writer unknown.
  */
 export function renewedWriter(
   before: PlainObject | undefined,
@@ -46,8 +47,9 @@ export function renewedWriter(
     ['manager', 'operation', 'subresource'].map((field) => textAt(entry, field)).join();
   const fieldsOf = (entry: Value): number =>
     JSON.stringify(valueAt(entry, 'fieldsV1') ?? '').length;
-  // The entries of all other managers keep their times, and can only lose fields. So an entry that
-  // has grown is the writer's too, even if its time has not moved.
+  // A write leaves the times of the other managers' entries alone, and can only take fields from
+  // them. So an entry that has gained fields is the writer's, even if its time is unchanged because
+  // the manager wrote twice within one second.
   const writers = entries.filter((entry) => {
     const earlier = old.find((other) => idOf(other) === idOf(entry));
     const isRenewed = earlier === undefined || timeOf(earlier) < millis;

@@ -10,8 +10,8 @@ import { valueAt } from './object-fields.js';
 /*
  * Recognizes heartbeats, the writes that programs repeat every few seconds to show that they are
  * alive, so that `history` can hide them. There is no list of such programs. A heartbeat is
- * recognized by its effect: it moves times and positions forward, and changes nothing else. Patroni,
- * for example, keeps noting how far each member has come in PostgreSQL's log.
+ * recognized by its effect: it moves times and positions forward, and changes nothing else.
+ * Patroni, for example, keeps noting how far each member has come in PostgreSQL's log.
  */
 
 /** Smaller numbers are not taken for a Unix time or a position in a log. */
@@ -28,7 +28,11 @@ type Value = PlainValue | undefined;
  */
 type Progress = 'clocks' | 'counters';
 
-/** Returns undefined if the values differ in anything but rising times and numbers. */
+/**
+ * Compares two versions of a value, and says what has moved forward in it. Returns undefined if
+ * they differ in anything but rising times and numbers, so that the change is no heartbeat. Equal
+ * values count as `clocks`.
+ */
 export function progressOf(before: Value, after: Value, depth = 0): Progress | undefined {
   if (isSameValue(before, after)) return 'clocks';
   const pairs = depth < MAX_DEPTH ? membersOf(before, after) : undefined;

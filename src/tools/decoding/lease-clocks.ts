@@ -14,10 +14,13 @@ const MAX_HOLDERS = 64;
 const MAX_RENEWALS = 20_000;
 /** Clocks may differ by this much without being wrong, in ms. */
 const MARGIN_MILLIS = 500;
-/** A running cluster whose last renewal is older than this gets a note, in ms. */
+/** If the last renewal in a running cluster is more than this many ms old, the user is told. */
 const STALE_MILLIS = 120_000;
 
-/** The renewals of one Lease by one holder, in order, with the times of that holder's clock. */
+/**
+ * The renewals of one Lease by one holder (the program that keeps renewing it), in order. Each span
+ * has the earliest and the latest time of one renewal's revision, by that holder's clock.
+ */
 interface Witness {
   readonly holder: string;
   spans: TimeSpan[];
@@ -112,7 +115,10 @@ function latestOf({ spans }: Witness): number {
   return spans.at(-1)?.notBefore ?? 0;
 }
 
-/** Leaves out every second span of the older half. The bounds of the others stay true. */
+/**
+ * Saves memory by dropping every second span of the older half. The remaining spans are still
+ * correct, so old times only become less precise.
+ */
 function thinned(spans: readonly TimeSpan[]): TimeSpan[] {
   return spans.filter((_, index) => index % 2 === 0 || index > spans.length / 2);
 }

@@ -48,7 +48,8 @@ export class NamespaceLife {
   see(keyValue: KeyValue | undefined, revision: number): void {
     const last = this.#last;
     const isSame = keyValue !== undefined && keyValue.createRevision === last?.createRevision;
-    // The namespace that was last seen may be gone, and another may have taken its name.
+    // The namespace that was last seen is gone: its key is deleted, or now holds a new namespace of
+    // the same name.
     if (last !== undefined && !isSame) {
       const begun = this.#isTerminating ? this.#deletion : undefined;
       const gone = keyValue?.createRevision ?? revision;

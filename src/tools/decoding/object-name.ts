@@ -22,7 +22,9 @@ export function objectNameOf(key: Buffer, value: DecodedValue | undefined): Obje
   return { kind: kind.toLowerCase(), resource, namespace, name };
 }
 
-/** Returns the namespace that an object is in, or is itself. Empty for other cluster-wide objects. */
+/**
+ * Returns the namespace that an object is in, or is itself. Empty for other cluster-wide objects.
+ */
 export function namespaceOf({ kind, namespace, name }: ObjectName): string {
   return kind === 'namespace' ? name : namespace;
 }

@@ -75,7 +75,9 @@ export class ObjectSelector {
   readonly selection: Selection;
   /** The registry prefix, with a slash at its end. */
   readonly prefix: string;
-  /** The directories of the kinds that are built in or defined. */
+  /**
+   * The directories of the selected kinds: built-in ones, and custom ones with a known definition.
+   */
   readonly #directories = new Set<string>();
   readonly #customKinds: KindName[] = [];
   /**
@@ -99,7 +101,10 @@ export class ObjectSelector {
     for (const resource of defined) this.define(resource);
   }
 
-  /** Makes the names of a custom resource known. */
+  /**
+   * Takes a custom resource whose CustomResourceDefinition was found. If the selection names it by
+   * any of its names, its directory is selected from now on.
+   */
   define(resource: Resource): void {
     if (!this.#customKinds.some((kind) => kind.means(resource))) return;
     this.#defined.set(resource.directory, resource);
@@ -163,7 +168,10 @@ export class ObjectSelector {
     return [...possible].map((namespace) => `${start}${namespace}/`);
   }
 
-  /** Returns the kinds, as typed, that are neither built in, nor defined, nor in `directories`. */
+  /**
+   * Returns the selected kinds that seem misspelled, as the user typed them: they are not built in,
+   * no CustomResourceDefinition has their name, and they match none of the existing `directories`.
+   */
   unknownKinds(directories: Iterable<string>): string[] {
     const known = [...this.defined, ...[...directories].map(undefinedResource)];
     return this.#customKinds

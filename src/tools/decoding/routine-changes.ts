@@ -6,13 +6,13 @@ import { listAt, objectAt, textAt, valueAt } from './object-fields.js';
 import { directoryOf } from './object-key.js';
 
 /*
- * Tells the changes that people and their tools make from routine ones, which Kubernetes keeps making
- * by itself, such as renewed Leases and status updates. By default, `history` folds routine changes
- * into counts, and `revert` does not take them back. A routine change has a category, such as
- * `leases`, under which it is counted.
+ * Tells the changes that people and their tools make from routine ones, which Kubernetes keeps
+ * making by itself, such as renewed Leases and status updates. By default, `history` folds routine
+ * changes into counts, and `revert` does not take them back. A routine change has a category, such
+ * as `leases`, under which it is counted.
  *
- * Each change is judged by its writer and by the fields that it touches, and not only by its object:
- * a person can still change an object that is being deleted, or that an autoscaler manages.
+ * Each change is judged by its writer and by the fields that it touches, and not only by its
+ * object: a person can still change an object that is being deleted, or that an autoscaler manages.
  */
 
 /** The directories in which every change is routine, with their categories. */
@@ -25,7 +25,10 @@ const ROUTINE_DIRECTORIES: ReadonlyMap<string, string> = new Map([
   ['ranges', 'allocations'],
   ['ipaddresses', 'allocations'],
 ]);
-/** The commonest of these objects by their types, for a registry whose prefix is not known. */
+/**
+ * The commonest objects of {@link ROUTINE_DIRECTORIES} by API version and kind. This recognizes
+ * them by their value, if the registry's prefix is not known and so their key tells nothing.
+ */
 const ROUTINE_TYPES: ReadonlyMap<string, string> = new Map([
   ['coordination.k8s.io/v1 Lease', 'leases'],
   ['v1 Event', 'events'],
@@ -110,8 +113,8 @@ function routineOfControllersObject(
   const [kind = '', name] = [textAt(object, 'kind'), textAt(object, 'metadata', 'name')];
   const derived = hasController(object) ? DERIVED_KINDS.get(kind) : undefined;
   if (derived !== undefined) return derived;
-  // For any other kind with a controller, such as an operator's ConfigMap, the creation is routine:
-  // an owner takes care of what it has created.
+  // For any other kind that names a controller as its owner, such as an operator's ConfigMap, only
+  // the creation counts as routine here. A later update may be a person's.
   if (before === undefined && hasController(after)) return OWNED_OBJECTS;
   const managers = listAt(object, 'metadata', 'managedFields').map((one) => textAt(one, 'manager'));
   if (managers.some((manager) => manager !== CONTROLLER_MANAGER)) return undefined;
@@ -138,7 +141,10 @@ function routineOfUpdate(before: PlainObject, after: PlainObject): string | unde
   return replicasOf(before) === replicasOf(after) ? 'updates by controllers' : AUTOSCALING;
 }
 
-/** Whether only the number of replicas has changed, and the managed fields do not say by whom. */
+/**
+ * Whether only the number of replicas has changed, and `managedFields` does not say by whom. Such a
+ * change may be a person's or an autoscaler's.
+ */
 export function isAnonymousScaling(before: PlainObject, after: PlainObject): boolean {
   const replicas = valueAt(after, 'spec', 'replicas');
   if (replicas === undefined || replicas === valueAt(before, 'spec', 'replicas')) return false;

@@ -14,8 +14,9 @@ import { objectAt, valueAt } from './object-fields.js';
 
 const DATA_FIELDS = new Set(['data', 'stringData']);
 /**
- * The fields that are shown. All that this list and the next two do not name is hidden, because any
- * program may put secret data anywhere else.
+ * The top-level fields that are shown. This list, `OPEN_METADATA` and `OPEN_ANNOTATIONS` are
+ * allowlists: apart from labels, everything else is hidden, because a program may put secret data
+ * anywhere.
  */
 const OPEN_FIELDS = new Set(['apiVersion', 'kind', 'type', 'immutable']);
 const OPEN_METADATA = new Set([

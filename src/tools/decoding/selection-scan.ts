@@ -25,13 +25,17 @@ export class SelectionScan {
   readonly #options: DecodeOptions;
   readonly #hasCustomKinds: boolean;
   /**
-   * The spellings of the typed or default prefix, the preferred one first. A single key with such a
-   * prefix is enough to choose it. Any other prefix must be recognized by its directories.
+   * The prefixes that are expected: `/registry/`, or the spellings of `--registry-prefix`, the
+   * preferred one first. A single key with such a prefix is enough to choose it. Any other prefix
+   * is chosen only if it has several of Kubernetes' directories, such as `pods` and `namespaces`.
    */
   readonly #expected: readonly string[];
   readonly #seen = new Set<string>();
   readonly #registries = new RegistryKeys();
-  /** Collects the definitions of the selected custom kinds. Its prefix is not used. */
+  /**
+   * A selector that only serves to collect the definitions of the selected custom kinds. The
+   * registry prefix is not known yet, so it has an empty one and never tests keys.
+   */
   readonly #names: ObjectSelector;
   readonly #directories = new Set<string>();
 

@@ -47,7 +47,7 @@ const EMPTY_VALUES: Readonly<Record<string, PlainValue>> = { y: '', '<': [] };
 /** Where the decoder reports what it cannot convert. */
 export interface Reading {
   readonly damage: Damage;
-  /** If set, it is told about each unknown field, and the field is left out. */
+  /** If set, this is called for each field that the schema lacks, and the field is left out. */
   readonly onUnknownField?: ((field: string) => void) | undefined;
 }
 

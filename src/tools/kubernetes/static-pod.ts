@@ -22,7 +22,7 @@ export interface PodConnection {
 
 /** The settings of one container, from its flags, its environment and its configuration file. */
 export interface ProgramSettings {
-  /** By the names of flags and of variables. */
+  /** The values by the name of a flag (`etcd-servers`) or of a variable (`ETCDCTL_CERT`). */
   readonly values: ReadonlyMap<string, string>;
   /** Returns the path on the machine of the file that a setting names, or ''. */
   file(name: string): string;
@@ -114,7 +114,9 @@ function configured(document: PlainValue): Map<string, string> {
   return values;
 }
 
-/** Returns the variables and flags of a container. etcd also takes flags from `ETCD_*` variables. */
+/**
+ * Returns the variables and flags of a container. etcd also takes flags from `ETCD_*` variables.
+ */
 function flagsOf(container: PlainValue): Map<string, string> {
   const flags = new Map<string, string>();
   for (const variable of listAt(container, 'env')) {
@@ -137,7 +139,10 @@ function flagsOf(container: PlainValue): Map<string, string> {
   return flags;
 }
 
-/** OpenShift starts its programs from shell scripts, which are only searched for flags. */
+/**
+ * Splits a shell script into words, without its comments and quotes. OpenShift starts its programs
+ * from such scripts. The script is not interpreted: its words are only searched for flags.
+ */
 function wordsOfScript(script: string): string[] {
   const words = script.replace(/(^|\s)#.*/g, '').match(/(?:"[^"\n]*"|'[^'\n]*'|[^\s\\;])+/g) ?? [];
   return words.map((word) => word.replace(/["']/g, ''));

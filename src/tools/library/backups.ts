@@ -48,7 +48,8 @@ export async function makeBackup(
   options: BackupOptions = {},
 ): Promise<Backup> {
   const { recipients, passphrase, onNotice, signal = new AbortController().signal } = options;
-  // An empty value usually comes from a variable that is not set.
+  // An empty value usually comes from an environment variable that is not set. It is refused, so
+  // that the backup is not silently left unencrypted or put in the wrong place.
   if (to === '' || passphrase === '' || recipients?.length === 0 || (recipients && passphrase)) {
     const message = 'a backup needs a place, and to be encrypted either recipients or a passphrase';
     throw new ToolError('invalid-argument', message);
@@ -128,7 +129,8 @@ export async function verifyBackup(
     if (location === '') throw new ToolError('invalid-argument', 'the location is empty');
     const settings = { keys: keysOf(options), signal, onProgress, onNotice };
     for await (const check of checkBackups(location, settings)) {
-      // This part judges the time that a whole store covers, and not the backup.
+      // The check `window` is about the period that the whole store covers. It says nothing about
+      // whether this backup is sound.
       if (check.part === 'window') continue;
       const subject = `the backup ${check.name}`;
       if (check.state === 'refused') {

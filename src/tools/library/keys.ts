@@ -133,7 +133,10 @@ export interface RestoreOptions {
   readonly overwrite?: boolean | undefined;
   /** Whether keys that only the cluster has are deleted. Default: false. */
   readonly deleteCreated?: boolean | undefined;
-  /** For a key whose lease is gone: leave it out (the default), drop the lease, or grant it again. */
+  /**
+   * What to do with a key whose lease no longer exists in the cluster: `skip` the key (the
+   * default), `drop` the lease and write the key without one, or `grant` the lease again.
+   */
   readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -152,7 +155,10 @@ export interface ApplyOptions extends OperationOptions {
    * restored; see docs/reference/tools.md.
    */
   readonly onKey?: ((key: Buffer, outcome: string) => void) | undefined;
-  /** Gets each key that `overwrite` or `deleteCreated` takes from a live lease. */
+  /**
+   * Is called for each key that is attached to a live lease in the cluster, and that `overwrite` or
+   * `deleteCreated` replaces or deletes all the same. A running program may depend on such a key.
+   */
   readonly onTaken?: ((key: Buffer, lease: bigint) => void) | undefined;
 }
 

@@ -58,7 +58,8 @@ export function partsOf(source: Source): SourceParts {
 }
 
 /**
- * Checks an answer after it has been read. What it may lack is reported through `onNotice`.
+ * Is called after keys or changes have been read, with the list of what the result may lack. Lesser
+ * problems, such as a backup that could not be used, are only reported through `onNotice`.
  * @throws ToolError if the answer may be wrong or out of date
  */
 export function requireCurrent(

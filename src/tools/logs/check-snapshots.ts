@@ -16,7 +16,10 @@ export interface SnapshotFacts {
   readonly fault: string | undefined;
 }
 
-/** Adds the index of the snapshot's last entry, which is 0 if the log does not record the file. */
+/**
+ * The facts about a file, with the index of its snapshot's last entry; 0 if the log does not record
+ * the file.
+ */
 interface Checked extends SnapshotFacts {
   readonly index: number;
 }

@@ -30,7 +30,10 @@ const COPIED_CHANGE_FIELDS: readonly FieldSchema[] = [
   { name: 'put', number: 2, type: () => PUT, rule: 'oneof' },
   { name: 'delete_range', number: 3, type: () => DELETE_RANGE, rule: 'oneof' },
 ];
-/** The form in which {@link withCopiedChanges} shows a row. No such message is ever stored. */
+/**
+ * A made-up message type, in which {@link withCopiedChanges} shows a change that a standby has
+ * copied from its source cluster. No such message is ever stored in a log.
+ */
 const COPIED_CHANGE: MessageSchema = {
   fields: COPIED_CHANGE_FIELDS,
   byNumber: new Map(COPIED_CHANGE_FIELDS.map((field) => [field.number, field])),

@@ -149,8 +149,9 @@ export class LogCheck {
   }
 
   /**
-   * Handles a snapshot record. If the log does not contain the snapshot's last entry and does not
-   * begin after that entry, the snapshot came from the leader and replaces the whole log.
+   * Handles a snapshot record. A snapshot that the member made itself ends at an entry that its log
+   * has, or that lies before the log's first entry. Any other snapshot came from the leader, and
+   * replaces the whole log.
    */
   #takeSnapshot(snapshot: SnapshotRecord): void {
     const { index, term } = snapshot;

@@ -25,8 +25,8 @@ export function lastSoundIndex({ runs }: LogOutline, index: number): number {
 }
 
 /**
- * Returns the index at which the log ends. That is its last entry, unless the leader has sent a
- * snapshot since, which then counts instead.
+ * Returns the index at which the log ends: that of its last entry, or of a later snapshot that the
+ * leader has sent in place of entries.
  */
 export function endOf({ lastIndex, snapshots }: LogOutline): number {
   return snapshots.reduce((end, { index }) => Math.max(end, index), lastIndex);

@@ -21,7 +21,7 @@ export interface LogLimits {
 
 /**
  * Describes what is wrong with a range of a log's entries, or missing from it.
- * @param allGaps replaces the log's own gaps, if the caller knows of more
+ * @param allGaps the ranges of missing entries. Default: those that the log itself shows.
  */
 export function limitsOf(
   { outline, files }: Pick<LogReader, 'outline' | 'files'>,

@@ -24,7 +24,10 @@ import type { LogDamage, ScanEnd, ScannedRecord } from './scan-records.js';
  * old entries 12 to 14 stay in the file, but are *replaced*.
  */
 
-/** Maximum number of runs and of snapshot records. A log with more is read only up to there. */
+/**
+ * Maximum total number of runs ({@link EntryRun}) and snapshot records in an outline, which limits
+ * its memory. The rest of a log that has more is not read, and is reported as damage.
+ */
 const MAX_PARTS = 200_000;
 /** Maximum number of damaged places that are listed. The last one then stands for all others. */
 const MAX_DAMAGE = 1_000;
@@ -41,8 +44,9 @@ export interface EntryRun {
   /** The last index that was written in this run. The entries above `lastIndex` were replaced. */
   readonly writtenIndex: number;
   /**
-   * The entries above this index may have been replaced in a part of the log that is missing,
-   * because they were not committed yet. Infinite if there is no such risk.
+   * The entries of the run up to this index are certain. Those above it were not committed yet when
+   * a part of the log went missing, and a new leader may have replaced them in that part. Infinite
+   * if there is no such risk.
    */
   readonly certainIndex: number;
   /** False for an entry whose checksum is wrong or cannot be compared. It is a run by itself. */
@@ -186,7 +190,8 @@ export class OutlineBuilder {
       const state = decodeHardState(data);
       if (state.commit >= (this.#pendingSnapshot?.index ?? Number.POSITIVE_INFINITY))
         this.#confirmSnapshot();
-      // A commit index never falls. After damage, a lower one is taken for old data.
+      // A commit index never falls. If a record that is found after damage has a lower one, it is
+      // taken for leftover old data and ignored.
       const isStale = this.#commitAtDamage !== undefined && state.commit < this.#hardState.commit;
       if (!isStale) this.#hardState = state;
     } else if (type === RecordType.Snapshot) {
@@ -210,9 +215,10 @@ export class OutlineBuilder {
     if (index - 1 === this.#pendingSnapshot?.index && isVerified) this.#confirmSnapshot();
     const last = this.#runs.at(-1)?.lastIndex;
     if (!isVerified) {
-      // The index of an unverified entry may be wrong too, so the entry must not replace others. If
-      // its checksum is wrong, it is accepted only as the very next entry. If its checksum could
-      // not be compared and its index is too high, the next entry will replace it.
+      // The index of an unverified entry may itself be damaged, so the entry must never replace
+      // earlier ones. If its checksum is wrong (`computedCrc` is set), it is accepted only if its
+      // index is the very next one. If its checksum just could not be compared, any higher index is
+      // accepted: should that be too high, the next verified entry replaces it.
       const isInPlace = record.computedCrc === undefined || index === (last ?? index - 1) + 1;
       if (index <= (last ?? 0) || !isInPlace) return;
     } else if (this.#commitAtDamage !== undefined) {

@@ -9,7 +9,10 @@ import { KeptSegments } from './log-directory.js';
 import { type EntryRun, type LogOutline, OutlineBuilder } from './log-outline.js';
 import { type LogDamage, PROGRESS_BYTES, type ScannedRecord, scanRecords } from './scan-records.js';
 
-/** Runs of at most this many entries are read in small chunks. */
+/**
+ * A run is a series of consecutive entries of one term in one file. If at most this many entries of
+ * it must be read, the file is read in small chunks, so that little is read in vain.
+ */
 const SHORT_RUN = 16;
 const SHORT_CHUNK_BYTES = 16 * 1024;
 
@@ -149,7 +152,8 @@ export class LogReader {
         const frame: Frame = window.peek(offset) ?? (await window.read(offset));
         if (frame.kind !== 'record') throw changed(file.name, offset);
         // The checksum of each record continues that of the record before. The outline has the
-        // first one of the run, so a file that has changed since the first pass is noticed.
+        // checksum of the run's first record, so recomputing them shows whether the file has
+        // changed since it was opened.
         if (offset > run.offset) crc = crc32c(frame.data, crc);
         if (frame.crc !== crc) throw changed(file.name, offset);
         offset = frame.end;

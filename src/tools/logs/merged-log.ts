@@ -79,9 +79,13 @@ function chosenRuns(logs: readonly EntryLog[], committed: number): MemberRun[] {
   /** The term of the last linked entry. */
   let term = Math.max(...runsByLog.map((runs) => runs.at(-1)?.term ?? 0));
   // If a member has seen a later term than that of any entry, the leader of that term may have
-  // committed other entries in place of the last ones that we have.
+  // committed other entries in place of the last ones that we have. So in that case the last
+  // entries start out as uncertain.
   let isCertain = logs.every(({ outline }) => outline.hardState.term <= term);
-  /** The logs that have the linked entry which follows the current range. */
+  /**
+   * The logs that have the linked entry right after the current range of indexes. By log matching,
+   * their entries in this range are linked too.
+   */
   let holders: readonly EntryLog[] = [];
   for (const [at, lastIndex] of ends.entries()) {
     const next = chosen.at(-1);
@@ -95,8 +99,9 @@ function chosenRuns(logs: readonly EntryLog[], committed: number): MemberRun[] {
     const run = linked ?? (next && candidates.find((each) => each.term < term));
     holders = candidates.filter((each) => each.term === linked?.term).map(({ log }) => log);
     if (run === undefined) continue;
-    // That risk ends at an entry which its own member knows to be committed. It also does not apply
-    // if our entries reach beyond the last one that is known to be committed.
+    // Once `isCertain` is set, it holds for all earlier linked entries. It is set at an entry that
+    // its own member knows to be committed, or at one beyond the highest index known to be
+    // committed.
     isCertain ||= knownCommitted !== undefined || lastIndex > committed;
     const certainIndex = linked && isCertain ? Number.POSITIVE_INFINITY : 0;
     chosen.push({ ...run, firstIndex: (ends[at + 1] ?? 0) + 1, lastIndex, certainIndex });

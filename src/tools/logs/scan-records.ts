@@ -17,6 +17,9 @@ import type { LogFile } from './find-log.js';
  * The checksum of each record continues that of the record before it, also from one file to the
  * next. After damage this chain is broken, and is taken up again from the next record that is
  * found.
+ *
+ * A frame is what the file has at some offset: normally a record with its length before it, but
+ * possibly the unused end of the file, or damaged bytes.
  */
 
 /** Progress is reported after this many bytes. */
@@ -324,8 +327,8 @@ class SegmentScan {
       return undefined;
     }
     this.#report(kind, offset, end, REASONS[kind]);
-    // The checksum is at the start of a record, and may have survived. If so, the next record can
-    // still be verified.
+    // A record stores its checksum before its data, so the checksum may have survived the damage.
+    // If the next record continues that checksum, it has, and the next record counts as verified.
     const survives =
       frame.kind === 'record' &&
       next === frame.end &&

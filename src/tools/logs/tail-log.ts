@@ -112,7 +112,10 @@ class LogTailer {
     return isAtEnd;
   }
 
-  /** A restored member starts a new log whose first file has the same name as the old one's. */
+  /**
+   * Throws if the log has been replaced, as a restore of the member does. The new log's first file
+   * has the same name as the old one's, so the last bytes that were read are compared instead.
+   */
   async #requireSameLog(): Promise<void> {
     if (this.#lastBytes === undefined) return;
     if (this.#lastBytes.equals(await lastBytesBefore(this.#fs, this.#directory, this.#end))) return;

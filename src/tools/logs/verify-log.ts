@@ -129,7 +129,8 @@ async function verdictOf(
   const { check, damage, behind } = records;
   const isWhole = damage === undefined;
   const { commit } = check.hardState;
-  // A single file may begin with a state whose entries are in the file before it.
+  // A log is too short if it says that entries are committed which it lacks. But if the user named
+  // a single file without any entries, its commit index may refer to entries of the file before it.
   const isShort = isWhole && commit > check.lastIndex && (files.isWhole || check.lastIndex > 0);
   const found = snap === undefined ? undefined : await checkSnapshots(fs, snap, outline, isWhole);
   const problems = [
@@ -193,7 +194,8 @@ class RecordCheck {
   }
 
   /**
-   * Adds the record's number to the location of a fault that directly follows the sound records.
+   * Returns the location of a fault with the number of its record in the file. The fault is taken
+   * to follow directly on the sound records that have been counted so far.
    */
   siteOf({ file, offset, reason }: Omit<LogDamage, 'record'>): LogDamage {
     return { file, offset, record: (file === this.#file ? this.#records : 0) + 1, reason };

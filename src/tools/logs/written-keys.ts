@@ -65,8 +65,9 @@ export function withWrites(
     const kept = values.flatMap((value): typeof values => {
       if (typeof value !== 'object' || Buffer.isBuffer(value)) return [value];
       const isLeftOut = OPERATIONS.has(name) && ![...writtenKeys(value)].some(isWanted);
-      // A standby's request has a field `rows` whose message has the list `rows`. Only the items of
-      // the inner list are operations.
+      // In a standby's request, the field `rows` holds a message that again has a field `rows`,
+      // with the copied changes. The outer field is only a wrapper and always stays. Only the items
+      // of the inner one are filtered.
       const isList = name === 'rows' && value.values.has('rows');
       return isLeftOut && !isList ? [] : [withWrites(value, isWanted)];
     });

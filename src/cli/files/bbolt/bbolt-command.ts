@@ -15,7 +15,7 @@ import type { ProgramName } from '../../frame/catalog/programs.js';
 
 /**
  * Base of the commands of `etcdutl bbolt`, which read the files of etcd's storage engine (bbolt:
- * cmd/bbolt). They take no lock, so a server may be using the file.
+ * cmd/bbolt). They do not lock the file, so they also work while a server is using it.
  */
 export abstract class BboltCommand<
   Declared extends Flags = NoFlags,

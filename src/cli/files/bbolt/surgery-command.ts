@@ -22,8 +22,9 @@ type OutputFlags = Flags & { readonly output: Flag<'string'> };
  * (bbolt: cmd/bbolt/command/command_surgery.go).
  */
 export abstract class SurgeryCommand<Declared extends OutputFlags> extends BboltCommand<Declared> {
-  // This repeats the value of the base class. oclif collects inherited static properties for its
-  // manifest, but stops at the first class that declares none.
+  // This repeats the value of the base class on purpose. When oclif lists the commands at build
+  // time, it collects their static properties by walking up the base classes, and stops at the
+  // first class that declares no static property of its own.
   static override programs: readonly ProgramName[] = ['etcdkit', 'etcdutl'];
 
   /**

@@ -1,10 +1,10 @@
 /*
- * The JSON that the server of `etcdkit ui` (the folder above) sends to its page in the browser. Both
- * sides import these types.
+ * The JSON that the server of `etcdkit ui` (the folder above) sends to its page in the browser.
+ * Both sides import these types.
  *
  * Keys and prefixes have one character for each byte (Latin-1), because a key need not be UTF-8.
- * Times are in milliseconds since 1970. A gap is a range of revisions whose single changes no source
- * has, so that only the net difference across it is known.
+ * Times are in milliseconds since 1970. A gap is a range of revisions whose single changes no
+ * source has, so that only the net difference across it is known.
  */
 
 /** The answer of each path below `api/`. */
@@ -40,20 +40,31 @@ export interface Overview {
   readonly showsSecrets: boolean;
   /** Undefined if the keys cannot be read now. */
   readonly revisions: { readonly current: number; readonly compacted: number } | undefined;
-  /** Whether backups or a log that have not been read yet may have compacted revisions. */
+  /**
+   * Whether changes that the source has lost to a compaction may still be found in backups or in a
+   * log, which the server opens only when older revisions are asked for.
+   */
   readonly mayHaveOlder: boolean;
   readonly failure: Failure | undefined;
   readonly damage: readonly string[];
-  /** What the source lacks. */
+  /**
+   * Messages that say why the shown data may be incomplete, such as a backup that cannot be used.
+   */
   readonly missing: readonly string[];
   readonly notices: readonly string[];
   /** The fraction of a file that has been read; undefined if none is being read. */
   readonly progress: number | undefined;
-  /** Grows whenever the times of more revisions are known. */
+  /**
+   * A counter that rises whenever the server has learned the times of more revisions. The views
+   * then fetch their data again.
+   */
   readonly timesVersion: number;
 }
 
-/** When a revision was written. */
+/**
+ * When a revision was written. etcd stores no times, so only an earliest and a latest possible time
+ * are known. A bound is undefined if there is no evidence for it.
+ */
 export interface Time {
   readonly notBefore: number | undefined;
   readonly notAfter: number | undefined;
@@ -83,20 +94,21 @@ export interface Activity extends Span {
   readonly lanes: readonly Lane[];
   /** Revisions of which only the net difference is known, with their first and last column. */
   readonly gaps: readonly (Span & { readonly columns: readonly [number, number] })[];
-  /** Some namespaces of Kubernetes that have changes. */
+  /** Kubernetes namespaces that have changes, as suggestions for the filter. It need not be all. */
   readonly namespaces: readonly string[];
   /** Where the times come from. Empty if there are none; undefined while they are read. */
   readonly evidence: readonly string[] | undefined;
   /**
-   * Set if the changes before this revision were too many to decode. Their counts then include the
-   * status updates of Kubernetes, which are left out of the later counts.
+   * Kubernetes' status updates are normally left out of the counts, which requires decoding each
+   * change. If there were too many changes for that, this is the revision before which the counts
+   * still include the status updates.
    */
   readonly countsStatusesBefore: number | undefined;
   /** Whether the time of some change is not known to a second. */
   readonly isEstimate: boolean;
 }
 
-/** The changes of a prefix, counted for each column. */
+/** One row of the timeline chart: the changes of a prefix, counted for each column. */
 export interface Lane {
   /** Undefined for all prefixes that have no lane of their own. */
   readonly prefix: string | undefined;
@@ -112,13 +124,14 @@ export interface Change {
   /** Set for the net difference across a gap. */
   readonly gap?: Span | undefined;
   readonly user: string | undefined;
-  /** Kubernetes' field manager. */
+  /** The client that made the change according to the object's `managedFields`, such as `helm`. */
   readonly manager: string | undefined;
   readonly fields: readonly {
     readonly path: string;
     readonly before: string | undefined;
     readonly after: string | undefined;
   }[];
+  /** The number of further changed fields, which are not in `fields`. */
   readonly moreFields: number;
 }
 
@@ -129,8 +142,12 @@ export interface ChangeList {
    * The routine changes that were left out of the list, such as heartbeats, counted by category.
    */
   readonly folded: readonly { readonly name: string; readonly count: number }[];
-  /** Where the list continues; undefined after the oldest change. */
+  /**
+   * The value of the parameter `before` that fetches the next, older page of the list. Undefined if
+   * there are no older changes.
+   */
   readonly next: string | undefined;
+  /** Whether the span includes a gap, so that the list may lack changes. */
   readonly hasGap: boolean;
   /** The command that takes back all changes of the span. */
   readonly takeBack?: TakeBack | undefined;
@@ -146,7 +163,7 @@ export interface ActionList {
 export interface ShownAction {
   readonly title: string;
   readonly user: string | undefined;
-  /** The revision with which it began. */
+  /** The revision of the first change of the action. */
   readonly revision: number;
   readonly time: Time;
   readonly changes: readonly {
@@ -181,7 +198,10 @@ export interface ChangeDetail {
 /** The revision that a user means by a number or a time. */
 export interface Point {
   readonly revision: number;
-  /** For a time: the last revision that may have been current then. */
+  /**
+   * Times of revisions are often estimates. If the user gave a time, any revision from `revision`
+   * up to this one may have been the current one then.
+   */
   readonly latest: number;
   readonly time: Time;
 }
@@ -195,12 +215,14 @@ export interface LevelEntry {
   readonly isEstimate: boolean;
 }
 
+/** One page of the keys and prefixes directly below a prefix, like the listing of a directory. */
 export interface Level {
   readonly revision: number;
   readonly entries: readonly LevelEntry[];
   readonly next: string | undefined;
 }
 
+/** The deleted keys below a prefix, which the tree shows among the existing ones. */
 export interface DeletedKeys {
   /** The first revision whose deletions were read. */
   readonly since: number;
@@ -216,7 +238,7 @@ export interface SearchResult {
     readonly lines: readonly string[];
   }[];
   readonly hasMore: boolean;
-  /** What was not searched. */
+  /** Messages that say which parts of the source were not searched. */
   readonly notes: readonly string[];
 }
 
@@ -226,7 +248,10 @@ export interface KeyState {
     | {
         readonly text: string;
         readonly notes: readonly string[];
-        /** Whether it has `managedFields`, which the text includes only on request. */
+        /**
+         * Whether the value is an object with `managedFields`, which `text` includes only on
+         * request.
+         */
         readonly hasBookkeeping: boolean;
         readonly bytes: number;
         readonly version: number;
@@ -254,7 +279,7 @@ export interface Usage {
   readonly isDirectory: boolean;
   readonly keys: number;
   readonly live: number;
-  /** Values that were replaced or deleted; undefined if only current values were measured. */
+  /** The bytes of replaced and deleted values; undefined if only current values were measured. */
   readonly history: number | undefined;
   readonly isEstimate: boolean;
   /** Whether this is the sum of the keys below `name` that have no entry of their own. */
@@ -295,6 +320,7 @@ export interface Finding {
   readonly next: readonly {
     readonly text: string;
     readonly command?: string | undefined;
+    /** A rule to paste into the server's limits file. */
     readonly rule?: string | undefined;
   }[];
 }
@@ -302,6 +328,8 @@ export interface Finding {
 export interface Health {
   readonly members: readonly Member[];
   readonly findings: readonly Finding[];
-  /** The result if there are no findings, and what was not examined. */
+  /**
+   * Sentences for the user: that all is well if there are no findings, and what was not examined.
+   */
   readonly notes: readonly string[];
 }

@@ -30,7 +30,8 @@ const WINDOWS = [
 const NAMED_GAPS = 3;
 
 /**
- * Clears the selected span and the position in the list, when the timeline shows another period.
+ * The change of the URL that clears the selected span (`span`) and returns to the first page of the
+ * list (`before`). It is applied whenever the timeline switches to another period.
  */
 const NO_SELECTION: Query = { span: undefined, before: undefined };
 
@@ -52,8 +53,8 @@ export function ChangesView({ overview, query }: ViewProps) {
   const [, first, last] = /^(\d+)-(\d+)$/.exec(query.span ?? '') ?? [];
   const selected = first && last ? { from: Number(first), to: Number(last) } : undefined;
   const { timesVersion, revisions } = overview;
-  // An answer is fetched again whenever its version changes: when more times are known, and, if the
-  // period is open at its end, at each new revision.
+  // `useAnswer` fetches again whenever its last argument changes. This value changes when the
+  // server has learned more times, and also at each new revision if the period reaches up to now.
   const liveVersion = `${timesVersion} ${to === undefined && revisions?.current}`;
   const activity = useAnswer(
     'activity',

@@ -11,7 +11,7 @@ interface KeyDetailProps {
   readonly at: string | undefined;
   /** The revision of the change whose difference is shown. */
   readonly opened: string | undefined;
-  /** Set to include `managedFields` and the like in the value of a Kubernetes object. */
+  /** Any text if the value of a Kubernetes object is to be shown with its `managedFields`. */
   readonly routine: string | undefined;
   /** The revision from which the history is read. Undefined leaves that to the server. */
   readonly since: string | undefined;
@@ -26,7 +26,8 @@ export function KeyDetail({ name: key, at, opened, routine, since, overview }: K
   const version = `${overview.timesVersion > 0} ${state.data?.value?.modRevision}`;
   const isAnswered = state.data ?? state.failure;
   const history = useAnswer('history', isAnswered && { key, from: since }, version);
-  // If the key is deleted, its deletion is opened at once, because that shows the last value.
+  // If the key is deleted, the entry of its deletion in the history starts expanded, because its
+  // diff shows the last value.
   const deletion = history.data?.changes.find(({ revision }) => revision <= Number(at ?? Infinity));
   const isGone = state.data && !state.data.value && deletion?.action === 'deleted';
   const open = opened ?? (isGone ? String(deletion.revision) : undefined);

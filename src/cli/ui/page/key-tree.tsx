@@ -19,7 +19,10 @@ interface Tree {
   readonly compacted: number;
 }
 
-/** A row of the tree. `live` is set if it exists, and `deleted` counts its deleted keys. */
+/**
+ * A row of the tree: a key, or a prefix with keys below it. `live` is set if the key or any key
+ * below the prefix exists. `deleted` is the number of such keys that were deleted.
+ */
 type Entry = Pick<LevelEntry, 'name' | 'isDirectory'> & {
   readonly live?: LevelEntry;
   readonly deleted?: number;
@@ -64,11 +67,11 @@ function Level({ tree, prefix, isTop }: LevelProps) {
 interface EntriesProps extends LevelProps {
   readonly deleted: DeletedKeys | undefined;
   readonly rev: string | undefined;
-  /** The name of the first entry. */
+  /** The name at which this page of the level begins. Default: the start of the level. */
   readonly from?: string;
 }
 
-/** One page of a level, and the pages after it that the user has asked for. */
+/** Shows one page of the rows of a level. After a click on "More keys", it adds the next page. */
 function Entries({ tree, prefix, deleted, rev, from = '' }: EntriesProps) {
   const [showsNext, setShowsNext] = useState(false);
   return (

@@ -89,7 +89,7 @@ interface CrumbsProps {
   readonly linkOf: (prefix: string) => string;
 }
 
-/** Links to each part of a prefix. */
+/** Breadcrumbs for a prefix: `/app/web/` gets links to all keys, to `/app/` and to `/app/web/`. */
 export function Crumbs({ overview, prefix, linkOf }: CrumbsProps) {
   const { prefix: root, separator } = overview;
   const prefixes = [root];
@@ -140,7 +140,10 @@ export function moveFocus(event: KeyboardEvent & { readonly currentTarget: HTMLE
   next.focus();
 }
 
-/** Closes the details, which cover the list in a narrow window. */
+/**
+ * A link that closes the pane of the selected key or change, which covers the list in a narrow
+ * window.
+ */
 export function CloseLink() {
   return (
     <a class="close" href={linkWith({ key: undefined, rev: undefined })}>

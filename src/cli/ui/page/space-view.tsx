@@ -7,7 +7,7 @@ import { bytesText, countText, numberText, shownKey } from './text.js';
 import { useAnswer } from './use-answer.js';
 
 const HEIGHT = 420;
-/** The height of the title of a tile that holds others. */
+/** The height in pixels of the title bar of a treemap tile that has other tiles inside it. */
 const TITLE = 24;
 /** The number of colours in page.css. */
 const COLOURS = 8;

@@ -62,7 +62,7 @@ export function spanText({ from, to }: Span): string {
 // The Swedish locale is used because it writes dates and times as ISO 8601 does.
 const dayOf = (millis: number): string => new Date(millis).toLocaleDateString('sv');
 
-/** Returns a local time, with its date unless that is the day of `beside`. */
+/** Formats a time in the local zone. The date is left out if it is on the same day as `beside`. */
 export function clockText(millis: number, beside = Date.now()): string {
   const clock = new Date(millis).toLocaleTimeString('sv');
   return dayOf(millis) === dayOf(beside) ? clock : `${dayOf(millis)} ${clock}`;
@@ -88,9 +88,9 @@ export function withZone(typed: string): string {
   const local = `${day}T${clock?.replace(/^\d:/, '0$&')}`;
   const minutes = -new Date(local).getTimezoneOffset();
   if (Number.isNaN(minutes)) {
-    // The text is not a plain clock time. If it ends with a day or a time of day, such as
-    // `yesterday` or `3pm`, it gets the zone's name. A revision, a duration or a text with its own
-    // zone stays as it is.
+    // The text is not of the form `14:30` or `2026-01-31 14:30`. If it ends with a day or a time of
+    // day, such as `yesterday` or `3pm`, it gets the zone's name. A revision, a duration or a text
+    // with its own zone stays as it is.
     const isLocal =
       /((yester|to|mon|tues|nes|thurs|fri|tur|sun)day|noon|\d ?[ap]m|[-/.]\d\d?[-/.]\d+|^[a-z]+ +\d\d?|[ T]\d\d?:[\d:.,]+)$/i;
     return isLocal.test(typed)

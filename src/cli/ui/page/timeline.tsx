@@ -3,7 +3,10 @@ import { useState } from 'preact/hooks';
 import type { Activity, Lane, Span } from './api.js';
 import { clockText, countText, numberText, shownKey, spanText } from './text.js';
 
-/** Half the height of a lane. Writes rise from its middle, and deletions hang from it. */
+/**
+ * Half the height of a lane, the row of the chart for one prefix. The bars of writes go up from the
+ * lane's middle line, and those of deletions go down.
+ */
 const HALF_LANE = 13;
 const MIN_BAR = 2;
 const TICKS = 6;
@@ -28,7 +31,8 @@ export function Timeline({ activity, selected, onSelect, linkOf }: TimelineProps
   const { columns, lanes, axis, gaps } = activity;
   const [dragged, setDragged] = useState<Columns>();
   const [hovered, setHovered] = useState<number>();
-  // Whether the keyboard has extended the selection to the left, so that its head is its left end.
+  // Whether the keyboard has extended the selection to the left. The arrow keys then move its left
+  // end (the head), and its right end (the anchor) stays.
   const [growsLeft, setGrowsLeft] = useState(false);
   const filled = columns.flatMap((column, at) => (column === null ? [] : [at]));
   const inside = filled.filter((at) => {

@@ -7,7 +7,10 @@ const STOPPED: Failure = {
   hint: 'If it has ended, start it again and open the new address.',
 };
 
-/** Neither field is set before the first answer. After a failed refresh, both are. */
+/**
+ * The state of a request. Neither field is set until the server answers. If fetching again fails,
+ * `failure` is set and `data` keeps the earlier answer.
+ */
 export interface Answer<Data> {
   readonly data?: Data | undefined;
   readonly failure?: Failure | undefined;

@@ -1,6 +1,12 @@
 import { diffArrays } from 'diff';
 import type { Merged, Versions } from './merge-values.js';
 
+/*
+ * The fallback of `revert` for texts that cannot be merged by fields, such as an nginx
+ * configuration. It works on three versions of the text: before the change that is taken back,
+ * right after it, and now.
+ */
+
 /** Texts that differ in more lines than this are not merged. */
 const MAX_EDITS = 2000;
 const LINE = /[^\n]*\n|[^\n]+/g;
@@ -81,7 +87,10 @@ function regionsOf(edits: readonly Edit[]): Region[] {
   return regions;
 }
 
-/** Returns what one side has made of a region. */
+/**
+ * Returns the lines of a region after the edits of one side: its earlier lines for `undo`, and its
+ * present lines for `later`.
+ */
 function linesOf({ start, end, edits }: Region, side: Edit['side'], base: string[]): string[] {
   const parts: (readonly string[])[] = [];
   let at = start;

@@ -29,7 +29,11 @@ import { type Entry, flowText, readWritten, VERBATIM, type Written } from './wri
 const BYTE_ORDER_MARK = /^\ufeff?/;
 const LINE_END = /\r?\n|$/g;
 
-/** Takes a change back by fields if the texts are JSON or YAML, and otherwise by lines. */
+/**
+ * Takes a change back in a text: by fields if it is JSON or YAML, and otherwise by lines. Returns
+ * undefined if neither works.
+ * @param versions the text before the change, right after it, and now
+ */
 export function mergeFile(versions: Versions<string>): Merged<string> | undefined {
   const byFields = mergeText(versions);
   if (byFields !== undefined) return byFields;
@@ -105,8 +109,10 @@ class TextWriter {
   }
 
   /**
-   * Returns the text that replaces the node `now`. Undefined if the value cannot simply take that
-   * place, so that its whole entry, with the name or dash, must be written anew.
+   * Returns the text for a merged value, to be put where the node `now` is in the present text.
+   * Returns undefined if only replacing the node is not enough. The caller then writes the whole
+   * entry anew, including its name or dash.
+   * @param before the same node in the earlier text, if it has one
    */
   inPlace(value: PlainValue, now: Written, before: Written | undefined): string | undefined {
     const present = this.#now.slice(now.start, endOf(now, this.#now));
@@ -202,8 +208,9 @@ class TextWriter {
     const parts = members.map((member, at) => {
       let lead = leads.get(member.now) ?? (member.before && earlier?.get(member.before)) ?? '';
       if (member.now === undefined) {
-        // An entry that comes back brings its earlier comment. If the comment was not deleted with
-        // the entry, it must not appear twice.
+        // An entry that comes back brings the comment that it had in the earlier text. But the
+        // comment may have stayed in the present text when the entry was deleted, and must then not
+        // be doubled.
         const next = members[at + 1]?.now;
         const left = leads.get(next);
         if (left?.startsWith(lead)) leads.set(next, left.slice(lead.length));

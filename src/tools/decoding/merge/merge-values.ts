@@ -44,11 +44,15 @@ export interface Merged<T> {
 
 export interface MergeRules {
   /**
-   * The names of the maps that the format leaves out when they are empty, so that a missing one
-   * counts as empty. If this is set, a missing list counts as empty too.
+   * For formats that leave out empty collections, as Kubernetes does with `labels`: the names of
+   * the maps that count as empty when they are missing. If this is set, any missing list counts as
+   * empty too.
    */
   readonly omitted?: ReadonlySet<string>;
-  /** Merges a string that was changed again, by its own fields or lines. Undefined if it cannot. */
+  /**
+   * Is called for a string that was changed again after the change, such as a file in a ConfigMap.
+   * It merges the text by its fields or lines, or returns undefined if it cannot.
+   */
   readonly mergeText?: (texts: Versions<string>) => Merged<string> | undefined;
   /** Is called with each merged list or map, and the three versions that it was made from. */
   readonly onMerged?: (merged: PlainValue, versions: Versions<PlainValue>) => void;
@@ -104,7 +108,8 @@ class Merge {
     const merged = this.#collection(filled, path);
     if (merged === undefined) return isUntouched ? before : this.#changedAgain(versions, path);
     this.#rules.onMerged?.(merged, filled);
-    // A collection that ends up empty is left out again, unless it was there before and is now.
+    // If the format leaves out empty collections (`rules.omitted`), an empty result is left out
+    // too, unless both the earlier and the present version have the field.
     const isOmitted = empty && Object.keys(merged).length === 0 && !(before && now);
     return isOmitted ? undefined : merged;
   }
@@ -169,8 +174,9 @@ class Merge {
     const [before, after, now] = mapVersions(versions, (items) => [...items.keys()]);
     const countOf = (id: string): number => versions.filter((items) => items.has(id)).length;
     const hasOwnItem = (ids: readonly string[]): boolean => ids.some((id) => countOf(id) === 1);
-    // If each version has an id that the others lack, one item may have been renamed twice. Merging
-    // by ids would then leave two copies of it.
+    // If each version has an id that the others lack, one item may have been renamed twice: from
+    // `a` to `b` by the change, and later to `c`. Merging by ids would bring `a` back and keep `c`,
+    // which leaves two copies of the item.
     if ([before, after, now].every(hasOwnItem)) return undefined;
     // The order of the common items stays as it is now, unless the change reordered them. If they
     // were reordered once more after that, the two orders cannot be merged.
@@ -195,6 +201,8 @@ class Merge {
    * no conflict. Returns undefined if the edits cannot be combined.
    */
   #sequence([before, after, now]: Versions<List>, path: string): List | undefined {
+    // Both lists of hunks edit `after`: `undoing` turns it back into `before`, and `later` turns it
+    // into `now`. The merge applies both.
     const [undoing, later] = [hunksOf(after, before), hunksOf(after, now)];
     if (sharesMovedItem(after, undoing, later) || sharesMovedItem(after, later, undoing))
       return undefined;
@@ -213,8 +221,8 @@ class Merge {
       const versions = [items[0], after[start], rival ? rival.items[0] : after[start]] as const;
       hunks.add({ start, end, items: [this.value(versions, `${path}[${start}]`) ?? null] });
     }
-    // The undoing hunks were added last. Reversed, an item that comes back precedes an item that
-    // was inserted later at the same place.
+    // Hunks at the same place are applied in the given order, and the undoing ones were added last.
+    // Reversing them puts an item that comes back before an item that was inserted there later.
     return withHunks(after, [...hunks].reverse());
   }
 }

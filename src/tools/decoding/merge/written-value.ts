@@ -50,7 +50,10 @@ export interface Entry {
   readonly node: Written;
 }
 
-/** The text has something that a merge could not keep. */
+/**
+ * Thrown for YAML that a merge could not write back faithfully, such as a repeated name, a key that
+ * is no scalar, or too deep nesting.
+ */
 class UnsupportedText extends Error {}
 
 /** Returns the documents of a JSON or YAML text, or undefined if it has no mapping and no list. */

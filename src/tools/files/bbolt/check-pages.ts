@@ -3,8 +3,8 @@ import { PageUse } from '../../../storage/bbolt/page-use.js';
 import { BboltError } from './read-bbolt.js';
 
 /**
- * Whether all pages of a file, or all pages of the tree below one page, are undamaged. To find out
- * what is wrong, use `pageFaults`, which takes longer.
+ * The quick path of `bbolt check`: whether all pages of a file, or all pages of the tree below one
+ * page, are undamaged. To find out what is wrong, use `pageFaults`, which takes longer.
  * @param fromPage root of the tree; 0 for the whole file
  */
 export async function hasSoundPages(file: BboltFile, fromPage: number): Promise<boolean> {

@@ -7,6 +7,10 @@ import { META_PAGE_BYTES } from '../../../storage/bbolt/meta.js';
 import { PAGE_HEADER_BYTES, PageKind } from '../../../storage/bbolt/page.js';
 import type { StoredPage } from '../../../storage/bbolt/page-reader.js';
 
+/*
+ * Formats one page of a bbolt file for `bbolt page`, with the same output as bbolt's own tool.
+ */
+
 const KIND_NAMES: ReadonlyMap<number, string> = new Map([
   [PageKind.branch, 'branch'],
   [PageKind.leaf, 'leaf'],

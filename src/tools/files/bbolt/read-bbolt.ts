@@ -5,7 +5,8 @@ export { BboltError } from '../../../storage/bbolt/bbolt-error.js';
 export type { BboltBucket, BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 
 /**
- * Opens a file, passes it to `work`, and closes it afterwards.
+ * Opens a bbolt file (etcd's database or a snapshot) for reading, passes it to `work`, and closes
+ * it afterwards.
  * @throws BboltError, ErrnoException
  */
 export async function readBboltFile<Result>(

@@ -9,7 +9,7 @@ import { DatabaseRowError } from './row-error.js';
 /** Pages 0 and 1 hold metadata and belong to no tree. */
 const META_PAGES = 2;
 
-/** Size of a bucket. */
+/** The name and the size of a bucket. */
 interface BucketSummary {
   readonly name: string;
   readonly rows: number;
@@ -98,7 +98,8 @@ function contradiction(row: DecodedRow, [key, value]: Row): string | undefined {
   switch (row.kind) {
     case 'key': {
       const { modRevision } = row.keyValue;
-      // A restore that bumps the revision leaves a row with an empty value.
+      // `snapshot restore --bump-revision` adds a row with an empty value, only to raise the
+      // revision.
       const isRight = row.isTombstone || value.length === 0 || modRevision === row.main;
       return isRight ? undefined : `its value has revision ${modRevision}`;
     }

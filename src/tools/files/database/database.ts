@@ -51,8 +51,8 @@ export class DatabaseChangedError extends Error {
 }
 
 /**
- * Called for each run of consecutive pages. Only LMDB, which stores large values in their own
- * pages, sets `kind`.
+ * Is called for each page that is read, with the number of consecutive pages that it occupies. LMDB
+ * stores a large value in pages of its own, and `kind` is `value` for those. bbolt sets no `kind`.
  */
 export type PageVisit = (firstPage: number, count: number, kind?: 'page' | 'value') => void;
 
@@ -86,8 +86,9 @@ export interface DatabaseBucket {
 
 /**
  * A database file of etcd (bbolt) or etcdkit (LMDB), open for reading. The file is never written,
- * and locks of a running server are ignored. The server of an LMDB file is asked to keep the pages
- * that are being read. The methods throw {@link DatabaseDamage} if the file is damaged.
+ * and locks of a running server are ignored. If an etcdkit server is using the file, it is asked
+ * not to reuse the pages that are being read (a pin). The methods throw {@link DatabaseDamage} if
+ * the file is damaged.
  */
 export interface Database {
   readonly kind: 'bbolt' | 'lmdb';
@@ -376,8 +377,9 @@ class LmdbDatabase implements Database {
   }
 
   /**
-   * Returns the first key of an unfinished commit, or undefined if there is none. Rows from that
-   * key on must be ignored (see `written-ahead.ts`).
+   * The server commits a very large batch of rows in several transactions, and keeps the batch's
+   * first key in the bucket `meta` until the last one (`storage/backend/written-ahead.ts`). Returns
+   * that key, or undefined if no batch is unfinished. Rows from that key on must be ignored.
    */
   async #aheadFrom(): Promise<Buffer | undefined> {
     for await (const { name, tree } of this.#file.tables()) {

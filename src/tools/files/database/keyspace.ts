@@ -36,7 +36,8 @@ export interface Keyspace {
 export async function openKeyspace(database: Database): Promise<Keyspace> {
   const meta = await findBucket(database, 'meta');
   const bucket = await findBucket(database, 'key');
-  // The last row may be older than the current revision, because a compaction can delete rows.
+  // A compaction can remove the newest row, if that is a deletion. The compaction's revision is
+  // then higher than that of the last row, so it counts towards the current revision too.
   const finished = compactionRevision(await meta?.get(FINISHED), database, FINISHED);
   const scheduled = compactionRevision(await meta?.get(SCHEDULED), database, SCHEDULED);
   const last = bucket === undefined ? 0 : await lastRevision(database, bucket);

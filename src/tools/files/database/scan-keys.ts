@@ -55,7 +55,8 @@ export type ScannedPage =
  * part of a tree. This finds the surviving rows of a damaged file, and deleted rows that were not
  * overwritten. In an LMDB file, only the rows of the bucket `key` are found, and a row that does
  * not match its checksum is reported as a problem. Rows are valid until the next leaf is requested.
- * @param kind the file's format; if it is given, the meta pages may be damaged
+ * @param kind the file's format, if the caller knows it. The scan then works even if the first
+ *   pages, which normally tell the format and the size, are damaged.
  * @throws BboltError if the first page of a bbolt file is damaged
  * @throws ErrnoException, and any error from `databasePath`
  */

@@ -5,7 +5,8 @@ import { findBucket, openDatabase } from './database.js';
 export type AlarmName = Exclude<keyof typeof AlarmType, 'NONE'>;
 
 /**
- * Returns the alarms that were active when a snapshot was taken. A restore keeps them, as in etcd.
+ * Returns the alarms that were active when a snapshot was taken. A restored cluster still has these
+ * alarms, as in etcd, so the user is warned of them.
  * @throws the errors of `openDatabase`
  */
 export async function storedAlarms(fs: Fs, path: string): Promise<readonly AlarmName[]> {

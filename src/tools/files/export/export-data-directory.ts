@@ -37,8 +37,9 @@ export interface ExportOptions {
   /** The new data directory. It must be absent or empty. */
   readonly outputDirectory: string;
   /**
-   * The oldest etcd release that must be able to use the result. The default is the target of a
-   * running downgrade, else the cluster version if there are other members, else 3.5.
+   * The oldest etcd release that must be able to use the result. If the cluster is being
+   * downgraded, the default is the release that it is going to. Otherwise it is the cluster
+   * version, or 3.5 for a cluster of one member.
    */
   readonly target?: ExportTarget | undefined;
   readonly decodeMember: MemberSource['decodeMember'];

@@ -15,7 +15,9 @@ import { ExportError } from './export-error.js';
 /**
  * Returns the content of the database file. The snapshot must stay open as long as the result is in
  * use.
- * @param leftOut rows of the buckets `meta` and `cluster`, as `bucket/key`
+ * @param snapshot a consistent view of the etcdkit database
+ * @param leftOut the rows to omit, such as `meta/storageVersion`; only of the buckets `meta` and
+ *   `cluster`
  */
 export function exportedImage(
   snapshot: BackendSnapshot,

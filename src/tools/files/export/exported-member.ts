@@ -48,8 +48,8 @@ export interface MemberSource {
 }
 
 /**
- * Reads the log and the database of the member to export. The log is not repaired, because nothing
- * after a torn record was ever acknowledged.
+ * Reads the log and the database of the member to export. A torn record at the end of the log is
+ * ignored and left as it is. That loses nothing, because its write was never acknowledged.
  * @throws ExportError, WalError
  */
 export async function readExportedMember(source: MemberSource): Promise<ExportedMember> {

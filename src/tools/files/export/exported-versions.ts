@@ -10,13 +10,20 @@ export type ExportTarget = (typeof EXPORT_TARGETS)[number];
 /** What an export keeps of the rows that depend on a release. */
 export interface ExportedVersions {
   readonly target: ExportTarget;
-  /** The rows that would keep the target from starting, as `bucket/key`. */
+  /**
+   * The rows to omit because the target release would refuse to start with them, as `bucket/key`.
+   */
   readonly leftOut: ReadonlySet<string>;
   /** The cluster version for the `.snap` file, which is where etcd 3.4 and 3.5 read it. */
   readonly storeVersion: string | undefined;
-  /** The cluster version, if it is left out although the cluster has other members. */
+  /**
+   * For a warning: the cluster version, if the export omits it although the cluster has other
+   * members.
+   */
   readonly droppedClusterVersion: string | undefined;
-  /** The target of a running downgrade that is left out. */
+  /**
+   * For a warning: the release that the cluster is being downgraded to, if the export omits that.
+   */
   readonly droppedDowngrade: string | undefined;
 }
 
@@ -44,12 +51,15 @@ export function exportedVersions(
   if (isTooNew(cluster)) leftOut.add('cluster/clusterVersion');
   if (isTooNew(downgrade)) leftOut.add('cluster/downgrade');
   if (isTooNew(storage) || isTooNew('3.6')) leftOut.add('meta/storageVersion');
-  // Some patch releases of 3.4 conclude from these rows that a later release wrote the data.
+  // etcd 3.5 introduced these two rows. Some patch releases of 3.4 conclude from them that a later
+  // release wrote the data, so they are left out if the target is 3.4.
   if (isTooNew('3.5')) leftOut.add('meta/term').add('meta/confState');
 
-  // etcd 3.6 and later, which write a storage version, read the cluster version from the database.
-  // The copy in the `.snap` file is then left out. Older releases read only that copy, so a cluster
-  // whose members are all exported together can also start on one of those.
+  // The cluster version is stored twice: etcd 3.6 and later read it from the database, and older
+  // releases from the `.snap` file. If the export keeps a storage version, it is meant for 3.6 or
+  // later, and the copy in the `.snap` file is left out. An older release then finds no cluster
+  // version that is too new for it, so a cluster whose members are all exported together can also
+  // start on such a release.
   const isInDatabaseOnly =
     minorOf(cluster) > minorOf('3.5') && storage !== undefined && !isTooNew(storage);
   return {
@@ -62,8 +72,9 @@ export function exportedVersions(
 }
 
 /**
- * Returns the target for a member that must run at least `needed`. A single member needs no
- * version, because it decides the cluster version again when it starts.
+ * Returns the default target: the release of `needed`, but at least 3.5.
+ * @param needed the version that the member's cluster requires. It is undefined for a cluster of
+ *   one member, because that decides the cluster version anew when it starts.
  */
 function defaultTarget(needed: string | undefined): ExportTarget {
   const minor = Math.max(minorOf(needed), minorOf('3.5'));

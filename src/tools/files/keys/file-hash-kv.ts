@@ -36,9 +36,9 @@ export function fileHashKv(
     const hashed = revisionToHash(revision, currentRevision, compactRevision);
     if (bucket === undefined) return new KeyValueHasher(compactRevision, hashed, undefined).result;
     const readRows = () => bucket.rows({ visit: pageProgress(database, onProgress), reuses: true });
-    // Rows up to the compacted revision are hashed only if they are visible at the requested
-    // revision. All other rows are always hashed, so the rows need to be classified only if there
-    // was a compaction.
+    // As in etcd, a row at or below the compacted revision is hashed only if it holds the value
+    // that its key has at the requested revision. All later rows are hashed. So the extra pass that
+    // finds those rows (`classifyRows`) is needed only if there was a compaction.
     const classes =
       compactRevision > 0 ? await classifyRows(readRows, userKeyOf, hashed) : undefined;
     let ordinal = 0;

@@ -7,8 +7,8 @@ import { PackedRows } from './packed-rows.js';
 /** Maximum size in bytes of the rows that are sorted in memory at a time. */
 const MEMORY_BYTES = 24 * 1024 * 1024;
 /**
- * The first sorted part uses only this fraction of the memory, so that its rows are available
- * early.
+ * Rows are sorted in parts, and can be read once their part is written. The first part gets only
+ * this fraction of the memory, so that readers can begin early. Later parts double in size.
  */
 const FIRST_PART = 1 / 16;
 

@@ -174,8 +174,8 @@ export class KeyRowSorter {
     const file = this.#file;
     if (file === undefined) return;
     const runs = this.#sections.flatMap(({ marks, end }) => {
-      // Start one mark earlier, because rows with this key may precede the first mark that has this
-      // key.
+      // Start at the last mark below `key`. The rows between that mark and the next may already
+      // have `key`.
       const mark = marks[Math.max(0, firstIndex(marks, (each) => each.key >= key) - 1)];
       return mark === undefined ? [] : [new Run(file, mark.position, end)];
     });

@@ -29,8 +29,9 @@ export interface LiveEntriesOptions {
 }
 
 /**
- * Yields the keys of a database in order, as a read at the current revision returns them. The file
- * is sorted by revision, so the keys are sorted in runs that fit into memory and then merged.
+ * Yields the keys of a database in order, as a read at the current revision returns them, for
+ * `snapshot diff`. The file is sorted by revision, so the keys are sorted in runs that fit into
+ * memory and then merged.
  * @throws DatabaseRowError, and any error from `readDatabase`
  */
 export async function* liveEntries(

@@ -5,8 +5,8 @@ const FIRST_CAPACITY = 2048;
 const MAX_LOAD = 0.7;
 const FIRST_BYTES = 1024 * 1024;
 /**
- * The factor by which the slots grow. It is large, so that they grow in few steps, because the
- * garbage collector frees the replaced arrays only much later.
+ * The factor by which the hash table's array of slots grows. A large factor means few replaced
+ * arrays, which matters because the garbage collector frees them only much later.
  */
 const GROWTH = 4;
 /**
@@ -29,7 +29,8 @@ export interface LiveKeyLimits {
 const LIVE_KEY_LIMITS: LiveKeyLimits = { bytes: 40 * 1024 * 1024, keys: 1_450_000 };
 
 /**
- * A subset of the keys. A key belongs to it if the lowest `bits` bits of its hash equal `value`.
+ * The subset of the keys that one pass over the rows counts. A key belongs to it if the lowest
+ * `bits` bits of its hash equal `value`. With 0 bits, that is all keys.
  */
 interface Share {
   readonly bits: number;

@@ -15,7 +15,10 @@ import { type CheckedDatabase, checkDatabase } from '../database/check-database.
 import { type Database, readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
 
-/** The name begins with `db.tmp`, because a server removes such files when it starts. */
+/**
+ * The name of the temporary copy. It begins with `db.tmp` because a server removes such files when
+ * it starts, which cleans up after an interrupted run.
+ */
 const COPY_NAME = 'db.tmp.defragment';
 
 /** Location of a member's database, in the format of etcd or of etcdkit. */
@@ -57,8 +60,8 @@ export async function memberDatabase(dataDirectory: string): Promise<MemberDatab
 }
 
 /**
- * Rewrites the database of a data directory without its free pages. The new file is synced and read
- * back before it replaces the old one.
+ * Rewrites the database of a stopped member without its free pages, for `defrag --data-dir`. The
+ * new file is synced and read back before it replaces the old one.
  * @returns the sizes after the defragmentation
  * @throws FileLockError, DirectoryLockedError if a server uses the directory
  * @throws DefragmentError, DatabaseDamage, DatabaseRowError, BackendOpenError, ErrnoException
@@ -107,7 +110,8 @@ async function replaceByCopy(
 ): Promise<DatabaseSize> {
   const copy = join(place.snap, COPY_NAME);
   try {
-    // A killed run may have left a copy that belongs to another user.
+    // An interrupted run may have left a copy behind. It is removed and not overwritten, because it
+    // may belong to another user.
     await removeIfPresent(nodeFs, copy);
     if (place.kind === 'bbolt') await copyBbolt(place.path, copy, onProgress);
     else await copyLmdb(place.path, copy);

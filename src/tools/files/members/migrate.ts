@@ -25,7 +25,10 @@ import {
 import { type MemberDatabase, memberDatabase } from './defragment.js';
 import { type LogFacts, readLogFacts } from './verify-member.js';
 
-/** The name begins with `db.tmp`, because a server removes such files when it starts. */
+/**
+ * The name of the temporary copy. It begins with `db.tmp` because a server removes such files when
+ * it starts, which cleans up after an interrupted run.
+ */
 const COPY_NAME = 'db.tmp.migrate';
 
 /** A version of the storage schema. */

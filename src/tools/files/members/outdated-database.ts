@@ -21,8 +21,9 @@ export async function outdatedPhrase(fs: Fs, file: string): Promise<string | und
   const names = await fs.readDirectory(snap);
   const applied = Number(await appliedIndexOf(fs, file));
   const later = names.filter((name) => snapshotIndexOf(name) > applied);
-  // The file does not matter if the next start replaces it: with an import of etcd's database
-  // (`db`), or, as checked below, with the database that came with a leader's snapshot.
+  // An old `db.lmdb` does no harm if the member's next start replaces it. That happens if etcd's
+  // database (`db`) lies beside it and is imported, or, as checked below, if a database that came
+  // with a leader's snapshot does.
   if (later.length === 0 || names.includes('db')) return undefined;
   const needed = Math.max(0, ...(await recorded(fs, snap, later)).map(snapshotIndexOf));
   const received = [snapshotDatabaseName(needed), snapshotDatabaseName(needed, 'lmdb')];

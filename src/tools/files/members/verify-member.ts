@@ -27,7 +27,10 @@ import { storageVersionOf, UnknownStorageVersionError } from '../database/storag
 
 const DOWNGRADE_TEST = fieldOf('etcdserverpb.InternalRaftRequest', 'downgrade_version_test');
 const DOWNGRADE_TEST_TAG = new BinaryWriter().uint32(DOWNGRADE_TEST.tag).finish();
-/** Maximum number of DowngradeVersionTest entries whose versions are remembered. */
+/**
+ * A DowngradeVersionTest is a request that only etcd's tests write. It states the release that is
+ * needed to read the log, which `migrate` must respect. At most this many of them are remembered.
+ */
 const MAX_DEMANDS = 1000;
 
 /** Facts from the log of a member. */

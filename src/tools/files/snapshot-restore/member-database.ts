@@ -21,7 +21,10 @@ export interface MemberDatabaseOptions {
   readonly from: string;
   readonly to: string;
   readonly format: 'etcdkit' | 'etcd';
-  /** Returns the changes, given the present rows and the latest revision. */
+  /**
+   * Decides which rows the restore changes, such as the list of members (`restored-rows.ts`). It
+   * gets the source's rows of the buckets `meta` and `auth`, and its latest revision.
+   */
   readonly plan: (rows: SettingRows, latestRevision: number) => RowChanges;
   readonly onProgress: (read: number, total: number) => void;
 }

@@ -30,8 +30,9 @@ export async function restoreSource(fs: Fs, path: string): Promise<RestoreSource
 }
 
 /**
- * Checks that an etcd database is not outdated. If an etcdkit database is beside it, the etcdkit
- * database is usually newer, unless etcd has run in the directory afterwards.
+ * Refuses etcd's file `db` if a newer `db.lmdb` lies beside it. When etcdkit takes over a member of
+ * etcd, it imports `db` and writes only to `db.lmdb` from then on. But etcd may have run in the
+ * directory again since, so the applied indexes decide which file is newer.
  */
 async function requireCurrent(fs: Fs, path: string): Promise<void> {
   const own = join(dirname(path), OWN_DATABASE);

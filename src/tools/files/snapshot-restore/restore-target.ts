@@ -20,7 +20,7 @@ export class RestoreError extends Error {
 const STAGE_SUFFIX = '.restore.tmp';
 /** The start of the name of a directory in which a snapshot is unpacked for a restore. */
 const UNPACKED_PREFIX = '.etcdkit-unpacked-';
-/** A new ext4 volume has this directory. */
+/** A new ext4 volume has this directory, and still counts as an empty data directory. */
 const LOST_AND_FOUND = 'lost+found';
 const DIRECTORY_MODE = 0o700;
 
@@ -28,10 +28,13 @@ const DIRECTORY_MODE = 0o700;
 export type TakeDirectory = (path: string) => Promise<{ release(): Promise<void> }>;
 
 /**
- * The temporary directory in which a member is created. It is normally beside the data directory.
- * If the data directory exists and is empty, the temporary directory is inside it, because a
- * mounted volume cannot be replaced by renaming. A separate WAL directory is created beside its
- * final location.
+ * Makes a new data directory appear either complete or not at all, for restores and for `export`.
+ * The caller writes the member's files into a temporary directory (a stage), and {@link finish}
+ * renames that into place.
+ *
+ * The stage is normally beside the data directory. If the data directory exists and is empty, the
+ * stage is inside it, because a mounted volume cannot be replaced by renaming. A separate WAL
+ * directory gets a stage of its own, beside its final location.
  */
 export class RestoreTarget {
   /** Temporary paths of the snap directory and the WAL directory. Their parents exist. */
@@ -136,7 +139,10 @@ interface StagePlan {
   readonly snapDirectory: string;
   readonly walDirectory: string;
   readonly moves: readonly Move[];
-  /** Gives the result to the user who runs the member. */
+  /**
+   * If root runs the restore, gives the new files to the owner of the directory that they are in,
+   * so that a member which runs as that user can open them.
+   */
   readonly handOver: () => Promise<void>;
 }
 
@@ -183,8 +189,10 @@ async function isFree(fs: Fs, directory: string): Promise<boolean> {
 }
 
 /**
- * Returns the start of the path of a temporary directory, from which a restore can move a snapshot
- * into the data directory. Returns undefined if the restore is going to refuse that directory.
+ * Returns the path prefix for a temporary directory in which a backup is unpacked before a restore.
+ * It is in the data directory or its nearest existing parent, and so on the same file system: the
+ * restore can then move the snapshot instead of copying it. Returns undefined if the data directory
+ * is not empty or cannot be examined, which the restore itself will report.
  */
 export async function unpackingPrefix(fs: Fs, dataDirectory: string): Promise<string | undefined> {
   try {

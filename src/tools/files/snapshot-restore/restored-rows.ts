@@ -45,7 +45,7 @@ export type SettingRows = Readonly<Record<'meta' | 'auth', readonly Row[]>>;
 export interface RowChanges {
   /** New contents of whole buckets, sorted by key. */
   readonly replaced: ReadonlyMap<Bucket, readonly Row[]>;
-  /** A row to append to the bucket `key`, if revisions are bumped. */
+  /** With `--bump-revision`, the row that is appended to the bucket `key` to raise the revision. */
   readonly lastKeyRow: Row | undefined;
 }
 
@@ -65,9 +65,10 @@ export async function latestRevision(file: BboltFile): Promise<number> {
 }
 
 /**
- * Returns the revision of its source that a standby had reached, or 0 for any other cluster. A
- * standby may copy only some prefixes. If the source has since changed only other keys, this
- * revision is higher than that of the standby's last row.
+ * For the snapshot of a standby (`serve --follow`), returns the revision up to which it had copied
+ * its source cluster. Returns 0 for any other snapshot. This can be higher than the revision of the
+ * last row, because a standby may copy only some prefixes while the source changes other keys.
+ * `--bump-revision` counts from the higher of the two.
  */
 export function standbyRevision(meta: readonly Row[]): number {
   const row = meta.find(([key]) => key.equals(FOLLOW_STATE_KEY));
@@ -99,8 +100,8 @@ export function planChanges(
 }
 
 /**
- * Adds what `auth disable` writes: the switch, and the next revision of the permissions, which
- * outdates the tokens that were issued before.
+ * For `--disable-auth`, adds the changes that `auth disable` would make: it clears `authEnabled`,
+ * and raises `authRevision` so that tokens issued before are outdated.
  * @param auth rows of the bucket `auth`
  */
 export function withAuthDisabled(changes: RowChanges, auth: readonly Row[]): RowChanges {
@@ -130,8 +131,8 @@ function restoredMeta(
   );
   rows.set('consistent_index', u64(peers.length));
   rows.set('term', u64(RESTORED_TERM));
-  // Replace the members in this row. etcd keeps the old members, although they do not exist in the
-  // new cluster.
+  // `confState` lists Raft's voters. etcd's own restore leaves the old ones in it, but they do not
+  // exist in the new cluster, so we write the new ones.
   if (rows.has('confState')) rows.set('confState', confStateJson(peers));
   if (compacted !== undefined) rows.set('scheduledCompactRev', compacted);
   return sorted([...rows].map(([key, value]): Row => [Buffer.from(key, 'latin1'), value]));

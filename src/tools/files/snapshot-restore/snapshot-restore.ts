@@ -208,7 +208,11 @@ async function restoreOwn(path: string, options: SnapshotRestoreOptions): Promis
   else await checkLmdbFile(fs, path, { leaves: true });
 }
 
-/** Takes over the pages unchanged and checks them, then appends and checks the few modified pages. */
+/**
+ * Restores a snapshot in etcd's format without rewriting its rows. The file is copied or moved as
+ * it is, and checked. Then the few pages that a restore changes, such as those of the members, are
+ * appended to it and checked too.
+ */
 async function restoreBbolt(
   source: FileHandle,
   path: string,
@@ -231,7 +235,8 @@ async function restoreBbolt(
     await copy.close();
   }
   await amendBboltFile(fs, path, amendment);
-  // Of the large bucket, only the pages that lead to its last row can have changed.
+  // The bucket `key` is large, and was checked above. At most a last row has been added to it
+  // since, so reading that row is enough.
   await checkBbolt(fs, path, (name) => name !== 'key', signal);
   const amended = await BboltFile.open(fs, path);
   await latestRevision(amended).finally(() => amended.close());

@@ -9,8 +9,8 @@ type BucketListener = (name: string) => (leaf: LeafPlaces) => void;
 
 /**
  * Reads every page of a bbolt file, checks the tree like bbolt's own check, and checks the rows of
- * the bucket `key`. Whatever else is computed from the rows shares this one pass. Returns the number
- * of keys that exist.
+ * the bucket `key`. Whatever else is computed from the rows shares this one pass. Returns the
+ * number of keys that exist.
  * @throws BboltError if the file is damaged
  */
 export async function scanSnapshot(

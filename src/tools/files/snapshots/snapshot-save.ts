@@ -27,8 +27,9 @@ export interface SnapshotFileOptions extends WholeFileOptions {
 }
 
 /**
- * Writes a snapshot as a {@link WholeFile}, which gets its name only if the checksum is correct.
- * After a failure the caller calls {@link SnapshotFile.discard}.
+ * The file into which `snapshot save` and backups download a snapshot. It is written under a
+ * temporary name, and gets its real name only if the hash at its end is correct. After a failure
+ * the caller calls {@link SnapshotFile.discard}.
  */
 export class SnapshotFile {
   readonly path: string;

@@ -26,6 +26,6 @@ export interface SnapshotStatus extends SnapshotSummary {
 export interface SnapshotStatusOptions {
   /** Called periodically with the bytes read so far and the total. */
   readonly onProgress?: (read: number, total: number) => void;
-  /** Limits on the keys that are kept in memory. Default: {@link LIVE_KEY_LIMITS}. */
+  /** Limits on the keys that are kept in memory. The defaults are in `keys/live-key-count.ts`. */
   readonly liveKeyLimits?: LiveKeyLimits;
 }

@@ -14,8 +14,9 @@ import { type BboltFile, readBboltFile } from '../bbolt/read-bbolt.js';
 const ID_BYTES = 8;
 
 /**
- * Finds the free pages of a file that has no stored freelist, and stores a new freelist. Like a
- * bbolt transaction, this replaces the older meta page.
+ * `bbolt surgery freelist rebuild`: finds the unused pages of a file that has no stored list of
+ * them (a freelist), and stores a new list. A bbolt file begins with two meta pages, which
+ * transactions overwrite in turn. As a transaction would, this records the list in the older one.
  * @param file the same file as `path`, open for writing
  * @throws BboltError if a tree is damaged, because the free pages are then unknown
  */

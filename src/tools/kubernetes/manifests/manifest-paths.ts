@@ -10,7 +10,9 @@ import type { ObjectKey } from '../../decoding/object-key.js';
 /** The directory of the CustomResourceDefinitions, which must be applied before all else. */
 export const DEFINITIONS_FOLDER = '1-definitions';
 
-/** Maximum length of a file name before its hash and its extension. File systems allow 255 bytes. */
+/**
+ * Maximum length of a file name before its hash and its extension. File systems allow 255 bytes.
+ */
 const MAX_NAME = 200;
 const HASH_DIGITS = 16;
 
@@ -42,7 +44,10 @@ const RANKS: ReadonlyMap<string, number> = new Map([
 ]);
 const DEFAULT_RANK = 3;
 
-/** Returns the path of an object's file as a list of names. No name can leave its directory. */
+/**
+ * Returns the path of an object's file as a list of names. The names are escaped, so that an object
+ * called `../x` cannot be written outside the output directory.
+ */
 export function manifestPath({ resource, namespace, name }: ObjectKey): string[] {
   const file = `${fileName(name)}.yaml`;
   if (namespace !== '') {

@@ -57,7 +57,10 @@ export type ResourceCounts = ReadonlyMap<string, number>;
 
 export interface ManifestSummary {
   readonly written: ResourceCounts;
-  /** Those of the written objects that are not selected, but needed. */
+  /**
+   * The written objects that were not selected, but that selected ones need, such as their
+   * namespace.
+   */
   readonly needed: ResourceCounts;
   /** The needed objects that the source lacks, or that cannot be read. */
   readonly missing: ResourceCounts;
@@ -83,7 +86,9 @@ export class ManifestWriter {
   /** The objects that get a manifest only if their owner is not selected. */
   readonly #owned: { key: Buffer; resource: string; uid: string; owner: string }[] = [];
   readonly #neededKeys = new Set<string>();
-  /** For each `RESOURCE API_VERSION` of custom objects, whether their authors write `status`. */
+  /**
+   * Caches the answers of {@link #hasOwnStatus} for custom resources, by `RESOURCE API_VERSION`.
+   */
   readonly #keepsStatus = new Map<string, boolean>();
   readonly #written = new Map<string, number>();
   readonly #needed = new Map<string, number>();
@@ -200,9 +205,10 @@ export class ManifestWriter {
   /** Decodes an object. If it cannot become a manifest, reports why and returns undefined. */
   #decode(key: ObjectKey, keyValue: KeyValue): PlainObject | undefined {
     const unknown = new Set<string>();
-    // Nothing is hidden while decoding, because a custom kind that is also called Secret would get
-    // placeholders in its manifest. Real Secrets are left out by their key or, below, by their
-    // type.
+    // Decode with `showSecrets`, because the decoder would otherwise also hide the contents of a
+    // custom kind that happens to be called Secret, and its manifest would get placeholders.
+    // Without `--show-secrets`, real Secrets are left out entirely: by their key in `add`, or by
+    // their type below.
     const options = {
       ...this.#options.decoding,
       showSecrets: true,

@@ -99,7 +99,10 @@ function portableVolume(volume: PlainObject): PlainObject {
   );
 }
 
-/** A token is valid only in the cluster that made it. The other cluster fills in its own. */
+/**
+ * Removes the token from a ServiceAccount's token Secret. It is valid only in the cluster that made
+ * it, and the other cluster fills in its own.
+ */
 function portableSecret(secret: PlainObject): PlainObject {
   const isToken = secret.type === 'kubernetes.io/service-account-token';
   return isToken ? without(secret, [], ['data']) : secret;

@@ -25,7 +25,10 @@ export interface Reservation {
   readonly refused: ReadonlyMap<StoredObject, string>;
 }
 
-/** One of the API server's bitmaps, with the key that stores it. */
+/**
+ * One of the bitmaps in which the API server records the node ports or cluster IPs that are in use
+ * (one bit each), with the key that stores it.
+ */
 interface Pool {
   readonly path: string;
   readonly stored: KeyValue;
@@ -49,15 +52,18 @@ export class Allocations {
   readonly #now: Registry;
   /** The Service that has an item, or that is going to get it. */
   readonly #holders = new Map<Item, StoredObject>();
-  /** The past IPAddress objects of the admitted Services. */
+  /** The IPAddress objects that the Services to restore had in the past, by address. */
   readonly #addresses = new Map<Item, KeyValue>();
   /**
-   * Items whose bits are still set for the very Service that gets them back, and not for another.
+   * The items whose bit is already set in a bitmap, but on behalf of the very Service that is being
+   * restored or overwritten. A set bit normally means that another Service has the item; for these
+   * it does not.
    */
   readonly #inherited = new Set<Item>();
   /**
-   * For each bitmap, the value for which {@link #inherited} was worked out. If another client
-   * changes the bitmap, a set bit may have a new owner, so its entry here is removed.
+   * For each bitmap's path, the bytes that it had when {@link #inherited} was worked out. If
+   * another client changes the bitmap, a set bit may have a new owner. The bitmap is then removed
+   * from this map, and `#inherited` no longer counts for it.
    */
   readonly #trusted = new Map<string, Buffer>();
   #pools: readonly Pool[] | undefined;
@@ -172,8 +178,10 @@ export class Allocations {
   }
 
   /**
-   * Notes an item whose bit the Service itself has left behind, as it does when it is deleted
-   * directly in etcd. The proof is that the bitmap still has the bytes of the past state.
+   * Adds an item to {@link #inherited} if its bit is a leftover of the deleted Service. That
+   * happens if the Service was deleted directly in etcd, so that no API server has cleared the bit.
+   * The proof is that the bitmap has not changed since the state from which the Service is
+   * restored.
    */
   async #inherit(item: Item, service: StoredObject, pools: readonly Pool[]): Promise<void> {
     for (const { stored, bitmap } of pools) {
@@ -225,9 +233,9 @@ function bitmapPuts(items: readonly Item[], pools: readonly Pool[]): Conditional
 }
 
 /**
- * Returns an IPAddress with a new `creationTimestamp`. An API server deletes an IPAddress that is
- * older than a minute if it has not yet seen the address's Service. The result is JSON, which API
- * servers read even where they write protobuf.
+ * Returns an IPAddress with a new `creationTimestamp`. With its old time it could be deleted at
+ * once: an API server deletes an IPAddress that is older than a minute if it has not yet seen the
+ * address's Service. The result is JSON, which API servers read even where they write protobuf.
  */
 function createdAt({ key, value }: KeyValue, millis: number): Buffer {
   const decoded = decodeValue(key, value);

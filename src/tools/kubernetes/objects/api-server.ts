@@ -80,9 +80,9 @@ class Refusal extends Error {
 }
 
 /**
- * Whether the change can be sent to an API server. The server must be able to read the present
- * value, and an update must keep the UID. A value that is not decrypted has no known UID, and can
- * then only be deleted, and only if it is a Secret or a ConfigMap.
+ * Whether a change can be sent to an API server. The server must be able to read the present value,
+ * and an update must keep the object's UID. If we cannot decrypt the value, we do not know its UID.
+ * Then only a deletion can be sent, and only of a Secret or a ConfigMap.
  */
 export function canAskApiServer({ current, wanted }: Omit<ObjectChange, 'now'>): boolean {
   if (current.fault !== undefined) return false;
@@ -90,7 +90,10 @@ export function canAskApiServer({ current, wanted }: Omit<ObjectChange, 'now'>):
   return current.uid !== '' && wanted.uid === current.uid;
 }
 
-/** Changes and deletes objects by the rules of Kubernetes. */
+/**
+ * Updates and deletes objects through an API server, so that its validation, webhooks and
+ * finalizers apply.
+ */
 export class ApiServer {
   /** The flags that aim a suggested `kubectl` or `helm` command at this server. */
   readonly flags: readonly string[];
@@ -258,7 +261,8 @@ export class ApiServer {
   async #requireSameCluster({ now, current }: ObjectChange): Promise<void> {
     const namespace = await now.get(`${NAMESPACES}/${current.namespace || 'default'}`);
     let reason = 'it does not use this etcd';
-    // The namespace is a second chance, in case the server refuses to list the object.
+    // The test is made with the object itself. If the server refuses to list that, or the answer
+    // does not match, it is repeated with the object's namespace.
     for (const witness of namespace ? [current, namespace] : [current]) {
       const { current: before } = await now.source.revisions();
       const list = await this.#list(witness, now).catch((error: unknown) => {
@@ -329,7 +333,7 @@ export class ApiServer {
     const text = shownText(
       (message ?? stderr).trim().replace(/\s+/g, ' ').slice(0, MAX_REASON_CHARACTERS),
     );
-    // A broken webhook also refuses the change that would repair it.
+    // A broken webhook may refuse the very change that would repair it, so name the way around it.
     const advice = WEBHOOK_ERROR.test(stderr) ? `; if the webhook is broken, ${WITHOUT_IT}` : '';
     if (message !== undefined)
       throw new Refusal(`the API server refuses: ${text}${advice}`, status);

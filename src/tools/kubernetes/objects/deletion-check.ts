@@ -24,9 +24,15 @@ import {
  * Decides which Kubernetes objects a command may delete, for example when `revert` takes their
  * creation back. An object must stay if others still use it, if its deletion would erase the data
  * of a volume, or if Kubernetes has to clean up after it and no API server can be asked.
+ *
+ * A path is the key of an object without the registry prefix, such as `pods/shop/web-0`. The users
+ * of an object are the objects that refer to it, as a pod does to a Secret.
  */
 
-/** The controllers of these API groups update the objects that they own to match the owner. */
+/**
+ * The API groups of Deployments, Jobs and the like. An object that only such workloads own is
+ * updated to match them, so only the workload itself counts as a user of what both refer to.
+ */
 const WORKLOAD_GROUPS = ['apps', 'batch'];
 
 export interface DeletionOptions {
@@ -178,7 +184,9 @@ class DeletionCheck {
     const users: Neighbour[] = [];
     for (const user of this.#neighbours.get(object.path) ?? []) {
       if (user.isDerived || this.#goes(user, new Set())) continue;
-      // A user that already named the object before the object was created can do without it.
+      // If `user` referred to the object even before the object was created, as a pod may to an
+      // optional Secret, the deletion only brings back that earlier state. So `user` is no reason
+      // to keep it.
       const earlier = isContainer(object)
         ? undefined
         : await this.#options.before?.(object, user.path);

@@ -5,10 +5,16 @@ import type { Verdict } from './harm-check.js';
 import type { Registry } from './registry.js';
 import type { StoredObject } from './stored-object.js';
 
-/** Maximum number of the cluster's values that are looked up in the source. */
+/**
+ * The search for a value with the same encryption key gives up after this many values whose key
+ * only has the same name.
+ */
 const MAX_COMPARED_VALUES = 32;
 
-/** How the objects of a resource are encrypted, if none is known to have the wanted key. */
+/**
+ * What was seen of the cluster's objects of one resource, when none of them could be shown to use
+ * the same encryption key as the restored value.
+ */
 interface OtherKeys {
   /** Number of objects whose key has the same name as the wanted one. */
   namesakes: number;
@@ -94,7 +100,9 @@ export class EncryptionCheck {
         continue;
       }
       // An equal name proves nothing, because two clusters often have different keys of one name.
-      // Either our configuration decrypts both values, or both come from the same source.
+      // The key counts as the same if the user's configuration decrypts both values. If the
+      // restored value is not decrypted, it counts as the same if the neighbour's bytes are also in
+      // the source that is being restored from.
       const isSameKey =
         object.hiddenBy === undefined
           ? neighbour.hiddenBy === undefined

@@ -9,8 +9,8 @@ import { isSameObject, JOBS, PODS, type StoredObject } from './stored-object.js'
  * Keeps a restore from repeating work. A Job that was running in the chosen state may have finished
  * before it was deleted, and would run again if it came back with its earlier status.
  *
- * So in `objects`, a deleted Job gets the status with which it ended, and a deleted CronJob or
- * custom resource gets its last status.
+ * So this changes `objects`, the past versions that are to be restored: a deleted Job gets the
+ * status with which it ended, and a deleted CronJob or custom resource gets its last status.
  * @param present what the cluster has at the paths of the objects
  * @returns the pods of Jobs that were still running in the chosen state, but whose work has been
  *   done since. They must not be restored.
@@ -36,7 +36,8 @@ export async function keepJobsFinished(
     finishedUids.add(object.uid);
   };
 
-  // If the past is a backup, the cluster's own history may have still later versions.
+  // If the objects come from a backup, the cluster's own history may have later versions of them,
+  // so both are searched.
   const histories = past.source === now.source ? [past] : [past, now];
   const custom = unfinished.map(({ directory }) => directory).filter((one) => !builtInAt(one));
   for (const directory of new Set([JOBS, 'cronjobs', ...custom])) {

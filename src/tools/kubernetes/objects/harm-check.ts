@@ -34,7 +34,10 @@ export interface Verdict {
   readonly deletesFirst?: boolean;
 }
 
-/** What the check must know about a plan. */
+/**
+ * What the checks must know about a plan. `past` is where the objects are read from, and `now` is
+ * the cluster that gets them. A path is a key without the registry prefix: `pods/shop/web-0`.
+ */
 export interface PlannedState {
   readonly past: Registry;
   readonly now: Registry;
@@ -192,8 +195,8 @@ export class HarmCheck {
     const isUnknown = volume.hiddenBy !== undefined;
     if (!isUnknown && (volume.holder !== claim.path || volume.holderUid !== claim.uid)) return {};
     const planned = this.#state.plannedAt(volume.path);
-    // The plan also resets this volume, which binds it to the restored claim. So it is not
-    // released.
+    // If the plan also writes the earlier version of this volume, that binds the volume to the
+    // restored claim, and Kubernetes does not release it.
     if (planned !== undefined && isSameObject(planned, volume)) return {};
     const what = `${shownObject(volume)}, which the present ${shownObject(claim)} uses`;
     if (volume.isReclaimed || isUnknown) {
@@ -269,7 +272,10 @@ export function retainAdvice({ name }: StoredObject, flags: readonly string[] = 
   return `to keep its data, first run: kubectl patch pv ${shellWord(shownText(name))} -p ${[patch, ...flags.map(shellWord)].join(' ')}`;
 }
 
-/** Returns what a definition does not allow in an object, as the rest of a sentence. */
+/**
+ * Returns why a custom resource does not fit its CustomResourceDefinition, as words that follow the
+ * object's name: `is stored as v1, which the definition lacks`. Undefined if it fits.
+ */
 function misfitOf(object: StoredObject, { definition }: StoredObject): string | undefined {
   if (definition === undefined) return undefined;
   const { kind, scope, versions } = definition;

@@ -45,7 +45,8 @@ export async function deletedNamespace(past: Registry, name: string): Promise<St
 
 /**
  * Returns the objects of a selection that were deleted, each in its last version, and those that
- * are terminating now. The search stops at the newest part of the history that has any.
+ * are terminating now. The history may be joined from several parts, such as the cluster and some
+ * backups. They are searched newest first, up to the first one that has such a deletion.
  * @throws StateNotFoundError
  */
 export async function deletedObjects(
@@ -117,7 +118,8 @@ export async function lastVersions(
   }
   const objects: StoredObject[] = [];
   for (const [path, revision] of deletions) {
-    // A compaction keeps a deletion at its own revision, but not the value before it.
+    // If the history is compacted exactly at a deletion, the deletion is still listed, but the
+    // value before it is gone. Such an object is skipped.
     const object = await past.get(path, revision).catch((error: unknown) => {
       if (!isEtcdError(error, 'Compacted')) throw error;
     });

@@ -49,7 +49,9 @@ export async function lastUninstall(
   let later: RevisionSpan | undefined;
   for await (const span of newestFirst(source)) {
     const found = await uninstallIn(source, span, selection, decoding);
-    // The uninstall may continue in the next newer part of the history, so read both parts as one.
+    // The history is read in spans, newest first, one for each backup or other place that it comes
+    // from. An uninstall that begins in this span may end in the next newer one, so both are read
+    // again as one.
     if (found && later) return uninstallIn(source, { ...span, to: later.to }, selection, decoding);
     if (found) return found;
     later = span;

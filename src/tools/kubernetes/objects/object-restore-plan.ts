@@ -41,6 +41,10 @@ import { type Step, writeOrder } from './write-order.js';
  * out as unnecessary, or refused. It also finds what else the objects need, such as their owners
  * and volumes. Nothing is written here: `object-writer.ts` carries the plan out, and a dry run only
  * prints it.
+ *
+ * `past` is the state that the objects are read from, and `now` is the cluster that gets them. A
+ * path is a key without the registry prefix, such as `pods/shop/web-0`. A definition is a
+ * CustomResourceDefinition, and a claim is a PersistentVolumeClaim.
  */
 
 /** The directories whose objects a running controller replaces by itself when they are deleted. */
@@ -90,13 +94,18 @@ export interface RestorePlan {
   readonly allocations: Allocations;
   /** The objects that exist with their UID, and are kept as they are. */
   readonly present: readonly StoredObject[];
-  /** Those of the present objects that users have changed since. */
+  /** The objects of `present` whose content users have changed since the past state. */
   readonly changed: readonly StoredObject[];
-  /** Not written, which is no loss. */
+  /**
+   * Objects that are not written, and need not be, such as Events. The restore is still complete.
+   */
   readonly leftOut: readonly Finding[];
-  /** Not written, which makes the restore incomplete. */
+  /** Objects that cannot be written safely. They make the restore incomplete. */
   readonly refused: readonly Finding[];
-  /** Written, but unable to work, which also makes the restore incomplete. */
+  /**
+   * Objects that are written but cannot work, such as a claim whose volume now belongs to another
+   * claim. They also make the restore incomplete.
+   */
   readonly impaired: readonly Finding[];
   /** Warnings about the written or kept objects, and about others that are missing or in danger. */
   readonly warnings: readonly Finding[];
@@ -122,13 +131,13 @@ export interface PlanOptions {
   /** The paths of the objects that are deleted after the restore. */
   readonly deleted?: ReadonlySet<string>;
   /**
-   * Whether to leave out the pods and EndpointSlices of owners that were never deleted, and so have
-   * replaced them.
+   * Whether to leave out the pods and EndpointSlices whose owner was never deleted. Its controller
+   * has already made new ones in their place.
    */
   readonly skipsReplaced: boolean;
   /**
-   * The names that the user has selected. If absent, the plan does not report which of the kept
-   * objects have changed since.
+   * The values of `--name`, which may be an empty list. If this is undefined, the plan does not
+   * look for changes in the objects that it keeps, and its `changed` is empty.
    */
   readonly names?: readonly string[];
 }
@@ -158,9 +167,16 @@ interface Exclusion {
 const leftOut = (reason: string): Exclusion => ({ kind: 'left-out', reason });
 const refused = (reason: string): Exclusion => ({ kind: 'refused', reason });
 
+/**
+ * Makes a plan in three passes. It *admits* each object, which decides about it by itself. It
+ * *links* each to the objects that it needs. Then it drops the writes that would harm the cluster.
+ */
 class Planner {
   readonly #options: PlanOptions;
   readonly #objects: ObjectSet;
+  /**
+   * The paths of terminating objects whose deletion began before the oldest revision of the source.
+   */
   readonly #tooLate: ReadonlySet<string>;
   readonly #allocations: Allocations;
   readonly #encryption: EncryptionCheck;
@@ -356,7 +372,11 @@ class Planner {
     return hasSameOwner && this.#isReplaceable(object) ? leftOut(REPLACED) : refused(EXISTS_AGAIN);
   }
 
-  /** Plans a put to etcd, after the checks that an API server would otherwise make needless. */
+  /**
+   * Plans to write an object directly to etcd. No API server sees such a write, so this first
+   * checks that the value can be decrypted there, and that a Service's ports and addresses are
+   * free.
+   */
   async #admitDirectWrite(
     object: StoredObject,
     current: StoredObject | undefined,
@@ -413,8 +433,9 @@ class Planner {
   }
 
   /**
-   * Finds what an object to write needs: its namespace and definition, the Service of Endpoints,
-   * its node, its owners, and the objects that it refers to. Drops the object if it could not stay.
+   * Finds what an object to write needs: its namespace and definition, its node, its owners, the
+   * objects that it refers to, and for Endpoints their Service. Drops the object if Kubernetes
+   * would delete it again, as it does a pod whose node is gone.
    */
   async #link(object: StoredObject): Promise<void> {
     const { directory, namespace, name, node } = object;
@@ -427,7 +448,9 @@ class Planner {
       const supply = await this.#supply(object, path);
       if (typeof supply === 'string') continue;
       addTo(this.#requirements, object, [supply]);
-      // A Namespace is the exception: it is written after its contents (see DESIGN.md).
+      // A Namespace is the exception: it is written after its contents. While it is missing,
+      // controllers cannot create anything in it, and so cannot make substitutes for objects that
+      // are not back yet.
       if (supply.directory !== NAMESPACES) this.#writeAfter(object, supply);
     }
     if (node !== undefined && (await this.#isNodeGone(object, `minions/${node}`))) {
@@ -440,7 +463,10 @@ class Planner {
     if (directory === VOLUMES) await this.#linkClaim(object);
   }
 
-  /** Finds what a kept object needs. An earlier restore may have brought it back without that. */
+  /**
+   * Finds what a kept object needs. An earlier restore may have brought the object back without its
+   * dependencies.
+   */
   async #linkPresent(object: StoredObject): Promise<void> {
     const current = await this.#currentAt(object.path);
     if (current === undefined || isRemade(object)) return;
@@ -453,7 +479,8 @@ class Planner {
     for (const path of references) {
       const supply = await this.#supply(object, path);
       if (path.startsWith(`${VOLUMES}/`)) await this.#checkVolume(object, path, supply);
-      // An earlier restore may have written the claim of a workload, but not its volume.
+      // A claim or ServiceAccount that the cluster has may itself lack something: an earlier
+      // restore may have written a claim but not its volume. So its needs are looked up too.
       if (supply === 'present' && [CLAIMS, ACCOUNTS].some((one) => path.startsWith(`${one}/`))) {
         await this.#visit(await this.#pastAt(path, object.revision));
       }
@@ -726,9 +753,10 @@ class Planner {
   }
 
   /**
-   * Returns warnings about volumes that the advice for a refusal would put in danger. A user who
-   * waits for a terminating claim or namespace to go, or who deletes one that exists again, would
-   * have Kubernetes erase its volume.
+   * Returns warnings about volumes that Kubernetes may soon erase. If a claim or namespace is
+   * refused, the user is told to wait until the terminating one is gone, or may delete the one that
+   * has taken its name. Either removes the claim, which erases its volume unless the reclaim policy
+   * is Retain.
    */
   async #endangeredVolumes(): Promise<Finding[]> {
     const doomed = await this.#doomedHolders();

@@ -1,7 +1,10 @@
 import { ToolError } from '../../../base/tool-error.js';
 import type { StoredObject } from './stored-object.js';
 
-/** A restore keeps its objects in memory, so that a compaction cannot stop it half-way. */
+/**
+ * A restore reads all its objects into memory first, so that a compaction of the source cannot stop
+ * it half-way. These are the limits for their number and their total size.
+ */
 const MAX_RESTORED_OBJECTS = 250_000;
 const MAX_RESTORED_BYTES = 1024 * 1024 * 1024;
 
@@ -14,7 +17,10 @@ export class RestoreTooLargeError extends ToolError {
   }
 }
 
-/** The objects of one restore by their paths, with a limit on their number and size. */
+/**
+ * The objects of one restore by their paths (keys without the registry prefix), with a limit on
+ * their number and size.
+ */
 export class ObjectSet {
   readonly #objects = new Map<string, StoredObject>();
   #bytes = 0;

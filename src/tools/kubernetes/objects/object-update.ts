@@ -49,8 +49,8 @@ const TEMPLATE_GENERATION = 'deprecated.daemonset.template.generation';
 /** Annotations in which controllers count rollouts. They must never go back. */
 const COUNTERS = ['deployment.kubernetes.io/revision', TEMPLATE_GENERATION];
 /**
- * The maps whose entries are independent of each other. Kubernetes omits such a map when it is
- * empty, so a merge treats a missing one like an empty one.
+ * The names of the maps, such as `labels`, that Kubernetes leaves out when they are empty. A merge
+ * treats a missing one like an empty one, so that its entries can still be merged one by one.
  */
 const OMITTED = new Set(
   'metadata labels annotations data binaryData nodeSelector matchLabels resources limits requests hard'.split(
@@ -109,8 +109,9 @@ export function mergeObjects(
   if (isEnding(now) && !isEnding(after)) return undefined;
   const rules = { omitted: OMITTED, mergeText: mergeFile };
   const { value, conflicts } = mergeValues(mapVersions(objects, userContent), rules);
-  // kubectl's copy of the last applied manifest is merged by itself. If that fails, the present
-  // copy stays, which is not reported as a conflict.
+  // `kubectl apply` keeps a copy of the applied manifest in an annotation. It is merged separately,
+  // so that a conflict in it does not count as a conflict of the object: the present copy then
+  // stays.
   const applied = mapVersions(objects, (one) =>
     textAt(one, 'metadata', 'annotations', LAST_APPLIED),
   );
@@ -136,7 +137,7 @@ export function directUpdate(
   current: StoredObject,
   options: DecodeOptions,
 ): Buffer | string {
-  // A present value that no API server can read has no status to keep.
+  // If the present value is damaged or otherwise unreadable, it has no status that could be kept.
   if (current.fault !== undefined) return wanted.keyValue.value;
   if (wanted.hiddenBy ?? current.hiddenBy) {
     if (isSecretOrConfigMap(wanted)) return wanted.keyValue.value;

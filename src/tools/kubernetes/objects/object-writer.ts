@@ -28,11 +28,17 @@ type Transaction = readonly StoredObject[];
 
 type Predecessors = ReadonlyMap<StoredObject, readonly StoredObject[]>;
 
-/** How often a transaction is tried while API servers keep changing the bitmaps. */
+/**
+ * How often a conditional write is tried while others keep changing its keys: the object's status,
+ * or the bitmaps in which API servers record the node ports and addresses that are in use.
+ */
 const MAX_ATTEMPTS = 20;
 /** How often an object is written again after the control plane has deleted it. */
 const MAX_REWRITES = 2;
-/** How many pauses to wait for the finalizers of a deleted object whose key is needed. */
+/**
+ * If another object has the name of a restored one and is deleted to make room, the writer waits at
+ * most this many pauses ({@link WriterOptions.pause}) for its finalizers.
+ */
 const MAX_DELETION_PAUSES = 15;
 const TOO_LARGE = 'it is too large for the --max-request-bytes of the cluster';
 
@@ -47,7 +53,7 @@ export interface WriterOptions {
 }
 
 export interface RestoreResult {
-  /** Written, and still there at the check. */
+  /** The objects that were written, and were still there when all were read again at the end. */
   readonly restored: readonly StoredObject[];
   /** Written, and then replaced by their controllers, which is no loss. */
   readonly replaced: readonly Finding[];
@@ -111,8 +117,8 @@ export class ObjectWriter {
   async #rewriteLost(steps: readonly Step[]): Promise<void> {
     for (let round = 0; round < MAX_REWRITES; round++) {
       const current = await this.#readWritten();
-      // If we have only updated an object, the original deletion cannot be what removed it.
-      // Somebody has deleted it on purpose, so it is not written again.
+      // An object that we only updated was not being deleted before the restore. If it is gone now,
+      // somebody has just deleted it on purpose, so it is not written again.
       const lost = [...this.#written].filter(
         (object) => !current.has(object.path) && !this.#isUpdateOfLiveObject(object),
       );
@@ -126,9 +132,10 @@ export class ObjectWriter {
   }
 
   /**
-   * Returns the cluster's present versions of the written objects, by path. An EndpointSlice that
-   * is gone while its Service has a new one is counted as replaced, and not as lost (see
-   * DESIGN.md).
+   * Returns the cluster's present versions of the written objects, by path (the key without the
+   * registry prefix). An EndpointSlice that is gone while its Service has a new one counts as
+   * replaced, and is not written again. If its UID came back, the controller could take its own
+   * cache for stale, and stop updating the Service's slices.
    */
   async #readWritten(): Promise<Map<string, StoredObject>> {
     const objects = [...this.#written];
@@ -158,7 +165,9 @@ export class ObjectWriter {
     if (this.#written.size > before) await this.#options.pause();
   }
 
-  /** Writes one transaction. The packer splits it if the cluster refuses its size. */
+  /**
+   * Writes one transaction. `Packer` splits it into smaller ones if the cluster refuses its size.
+   */
   async #write(batch: Transaction): Promise<void> {
     for (const object of batch) {
       if (this.#stillWanted([object]).length > 0) await this.#prepare(object);
@@ -376,8 +385,9 @@ function* transactionsOf(step: Step, predecessors: Predecessors): Generator<Tran
 }
 
 /**
- * Divides a family into transactions. The owner shares the first one with the first dependent of
- * each resource, as far as they fit. Every other dependent gets a transaction of its own.
+ * Divides a family (an owner and the dependents that must directly follow it, see `write-order.ts`)
+ * into transactions. The owner shares the first one with the first dependent of each resource, as
+ * far as they fit. Every other dependent gets a transaction of its own.
  */
 function split(family: Family, predecessors: Predecessors): Transaction[] {
   const together: StoredObject[] = [];
@@ -409,7 +419,8 @@ function mayJoin(
   return (
     group.length < MAX_CONCURRENT_TRANSACTIONS &&
     sent[0]?.directory === transaction[0]?.directory &&
-    // Services are written one at a time, because each changes the same bitmaps of allocations.
+    // Services are written one at a time, because each changes the same keys, the bitmaps of the
+    // node ports and addresses that are in use.
     !transaction.some(({ directory }) => directory === SERVICES) &&
     !transaction.some((object) => predecessors.get(object)?.some((one) => sent.includes(one)))
   );

@@ -23,9 +23,16 @@ import {
  * Writing back its very last version would only resume the deletion. So this file goes back to the
  * state before the deletion began, and adds the objects that were deleted along with the selected
  * ones.
+ *
+ * `past` is the source that is read, and `now` is the cluster. A path is a key without the registry
+ * prefix, such as `pods/shop/web-0`. A container is a Namespace or a CustomResourceDefinition (a
+ * definition), because deleting one deletes the objects in it.
  */
 
-/** Maximum number of past states that are searched for what was deleted with an object. */
+/**
+ * Maximum number of past revisions at which objects are listed, to find what was deleted along with
+ * the selected ones. Each such listing is costly.
+ */
 const MAX_STATES = 500;
 
 /**
@@ -69,7 +76,8 @@ export async function selectedPastObjects(search: ObjectSearch): Promise<PastObj
   const isWholeNamespaces = names.length === 0 && namespaces.length > 0 && content === undefined;
   if (isWholeNamespaces) await selectNamespaces(finder, search, revision);
   else await selectObjects(finder, search, revision);
-  // A filter matches an owner such as a Deployment, but not the ReplicaSets and pods that it owned.
+  // `--kind`, `--name` or a label may select an owner, such as a Deployment, without the
+  // ReplicaSets and pods that it owned. Those must then be added.
   const isFiltered = kinds.length + names.length > 0 || content !== undefined;
   return finder.finish(isFiltered);
 }
@@ -109,8 +117,9 @@ async function selectObjects(
   if (revision !== undefined) await finder.select({}, revision);
   const matches = new SelectionMatches(selection);
   for (const object of finder.objects.all()) matches.see(object);
-  // The search stays at a revision that the user chose. It goes back from the latest state of a
-  // backup only for objects that are asked for by name.
+  // If a part of the selection has no object at `revision`, earlier deletions are searched only for
+  // objects that are asked for by name, and never if the user has chosen the revision. Otherwise
+  // the missing part is an error.
   const staysAtRevision = search.revision !== undefined || selection.names.length === 0;
   // The loop ends, because each round either matches more of the selection or throws.
   for (let part = matches.unmatched(); part !== undefined; part = matches.unmatched()) {
@@ -268,8 +277,8 @@ class Finder {
     deleted: ReadonlyMap<string, StoredObject>,
   ): Promise<StoredObject> {
     if (!object.isTerminating) return object;
-    // An object that was already terminating while its namespace was not had been deleted on
-    // purpose, and is no part of the accident.
+    // If the object was already terminating before the deletion of its namespace or definition
+    // began, somebody had deleted it separately. That deletion is not the one that is being undone.
     const isSeparate = containersOf(object).some(
       (path) => deleted.get(path)?.isTerminating === false,
     );
@@ -298,8 +307,8 @@ class Finder {
 
   /**
    * Returns the paths of all objects that the owners own or contain, directly or through others.
-   * The owners have the same revision and the same {@link namespaceOfDependents}, so that one listing serves them
-   * all.
+   * The owners have the same revision and the same {@link namespaceOfDependents}, so that one
+   * listing serves them all.
    */
   async #dependents(owners: readonly StoredObject[]): Promise<string[]> {
     const [first] = owners;
@@ -334,7 +343,9 @@ class Finder {
   }
 }
 
-/** Returns the namespace in which the dependents of an object are, or '' if they can be anywhere. */
+/**
+ * Returns the namespace in which the dependents of an object are, or '' if they can be anywhere.
+ */
 export function namespaceOfDependents({ directory, namespace, name }: StoredObject): string {
   return directory === NAMESPACES ? name : namespace;
 }

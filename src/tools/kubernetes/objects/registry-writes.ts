@@ -17,12 +17,14 @@ const MAX_REJECTED_PREFIXES = 10_000;
 export interface RegistryWritesSettings {
   readonly past: SourceState;
   /**
-   * The state that shows what is a registry: a prefix counts as one if this state has namespaces
-   * below it.
+   * The state, of the source or of the cluster, that decides whether a prefix is a Kubernetes
+   * registry. It is one if this state has keys below `PREFIX/namespaces/`.
    */
   readonly witness: SourceState;
   readonly options: DecodeOptions;
-  /** Whether keys with a lease, such as events, are restored like those of other programs. */
+  /**
+   * Whether objects with an etcd lease, such as Events, count as plain keys, and so are not taken.
+   */
   readonly keepsLeased: boolean;
 }
 
@@ -33,7 +35,7 @@ export interface RegistryWritesSettings {
  * restore.
  */
 export class RegistryWrites {
-  /** The objects that were taken, for each registry of the past state. */
+  /** The objects that were taken out of the writes, for each registry of the past state. */
   readonly taken = new Map<Registry, ObjectSet>();
   readonly #settings: RegistryWritesSettings;
   readonly #rejected = new Set<string>();
@@ -68,8 +70,9 @@ export class RegistryWrites {
   }
 
   /**
-   * Also takes the objects of a range that the cluster still has, if they may need others. They are
-   * not written, but `--with-dependencies` restores what they lack, such as the volume of a claim.
+   * For `--with-dependencies`: also adds to {@link taken} the objects of a range that were never
+   * lost, if they may need other objects. They are not written again, but the plan then restores
+   * what they lack, such as the volume of a PersistentVolumeClaim.
    * @throws RestoreTooLargeError
    */
   async takePresent(range: SourceRange, cluster: KeySource): Promise<void> {
@@ -145,8 +148,8 @@ export class RegistryWrites {
     const { past, witness } = this.#settings;
     const { source, revision } = witness;
     const range = prefixRange(Buffer.from(`${prefix}${NAMESPACES}/`));
-    // The source may have been opened for the restored range only, and the namespaces lie outside
-    // it.
+    // The source may have been told to read only the restored range (its scope). The namespaces may
+    // lie outside that range, so the limit is lifted.
     past.source.liftScope();
     try {
       const page = await source.page({ range, revision, limit: 1, keysOnly: true });

@@ -92,10 +92,10 @@ export class Registry {
   }
 
   /**
-   * Returns a terminating object without its deletion. The result's `revision` is the last one
-   * before the object got its `deletionTimestamp`, and its content keeps what people have changed
-   * since. An object that is not terminating is returned as it is. Undefined if the source does not
-   * go back far enough.
+   * Returns a terminating object as it would be had its deletion never begun. The result's
+   * `revision` is the last one before the object got its `deletionTimestamp`. Edits that people
+   * made while it was terminating are kept. An object that is not terminating is returned as it is.
+   * Undefined if the source does not go back far enough.
    * @throws ToolError if the changes since then cannot be encoded, and would be lost
    */
   async beforeDeletion(object: StoredObject): Promise<StoredObject | undefined> {

@@ -54,8 +54,9 @@ export class ReleaseCheck {
     }
     const number = numberOf(object.path);
     const status = textAt(content, 'metadata', 'labels', 'status');
-    // The label of a record that is not decrypted is unknown. The newest of the restored records is
-    // then taken for the one that was deployed.
+    // Helm's label `status` says whether this revision was the deployed one. If the record is not
+    // decrypted, the label is unknown, and the newest of the restored records is taken for the
+    // deployed one.
     const isLast = plannedAt(object.path.replace(/\d+$/, String(number + 1))) === undefined;
     const wasDeployed = status === undefined ? isLast : status === 'deployed';
     if (last.number <= number || !wasDeployed) return {};
@@ -64,7 +65,8 @@ export class ReleaseCheck {
       .map(shellWord)
       .join(' ');
     const reason = `${fact}; to take back all that followed revision ${number}: ${command}`;
-    // A missing record is written all the same, because `helm rollback` needs it.
+    // An existing record is not overwritten. A missing one is written, because `helm rollback`
+    // needs it, but the restore is reported as incomplete.
     return exists ? { refusal: reason } : { impairment: reason };
   }
 

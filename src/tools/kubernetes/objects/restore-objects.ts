@@ -47,7 +47,7 @@ export interface SelectedRestore {
   readonly revision: number | undefined;
   /** Where to look if `source` is from after the deletion, newest first. */
   readonly olderSources: AsyncIterable<KeySource> | readonly KeySource[];
-  /** Throws if what was read from a source may be wrong. */
+  /** Throws if a file of the source is damaged, so that what was read from it may be wrong. */
   readonly requireSound: (source: KeySource) => Promise<void>;
 }
 
@@ -180,8 +180,9 @@ class SourceSearch {
 
   /**
    * Yields the selected objects in the latest state of a backup, and then before their last
-   * deletion in its history. The history matters because a backup may stand in for older ones,
-   * whose states it contains. The latest state of the first source has been tried already.
+   * deletion in its history. The history matters because a backup's own revisions may reach back to
+   * before the deletion. The latest state of the first source is skipped, because {@link plan} has
+   * already tried it.
    */
   async *#untriedStates(backup: KeySource): AsyncGenerator<PastState> {
     for (const skipsLatest of backup === this.#request.source ? [true] : [false, true]) {
@@ -274,8 +275,8 @@ async function* concatenated<T>(
 }
 
 /**
- * Whether Kubernetes does not delete such an object in normal operation, so that its absence points
- * to a user.
+ * Whether an object normally stays until a user deletes it. Events, Leases and the pods of a
+ * Deployment, for example, do not: they come and go by themselves.
  */
 function isLasting(object: StoredObject): boolean {
   const isShortLived = object.owners.length > 0 && SHORT_LIVED_DIRECTORIES.has(object.directory);
@@ -292,8 +293,8 @@ async function differs({ now, found }: PastState): Promise<boolean> {
     const current = present.get(object.path);
     if (current === undefined || current.isTerminating) return true;
     if (current.keyValue.createRevision !== object.keyValue.createRevision) return true;
-    // Another UID under the same create_revision is no user's change. Only an earlier restore from
-    // an older state replaces an object without deleting its key.
+    // If the UID differs although the key was never deleted (it has the same create_revision), an
+    // earlier restore has overwritten the object. That is no change by a user.
     const isComparable = object.owners.length === 0 && isSameObject(object, current);
     return isComparable && hasChanged(object, current, now.options);
   });

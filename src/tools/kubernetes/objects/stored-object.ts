@@ -65,8 +65,9 @@ const POD_REFERENCES: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 /**
- * For each directory, the fields of an Ingress that name an object of its namespace. These count as
- * `uses` but not as `references`, so an Ingress is restored even without them.
+ * For each directory, the fields of an Ingress that name an object of its namespace. These objects
+ * go into {@link StoredObject.uses}, which protects them from deletion, but not into `references`,
+ * so a restore of the Ingress does not ask for them.
  */
 const INGRESS_REFERENCES: Readonly<Record<string, readonly string[]>> = {
   [SERVICES]: ['spec.defaultBackend.service.name', 'spec.rules.http.paths.backend.service.name'],
@@ -96,9 +97,14 @@ export interface StoredObject extends ObjectKey {
   readonly keyValue: KeyValue;
   /** The revision of the state from which it was read. */
   readonly revision: number;
-  /** Why an API server could not read the value. */
+  /**
+   * Set if an API server could not read the value, for example because it is damaged: the reason.
+   */
   readonly fault: string | undefined;
-  /** The encryption of a value that was not decrypted. All following fields are then empty. */
+  /**
+   * Set if the value is encrypted and we have not decrypted it: its provider and key. The fields
+   * below are then empty or false, because they come from the value.
+   */
   readonly hiddenBy: Encryption | undefined;
   readonly uid: string;
   readonly kind: string;
@@ -251,7 +257,10 @@ export function hasLivedOn(past: StoredObject, present: StoredObject | undefined
   return isSameKey && isSameObject(past, present);
 }
 
-/** Whether Kubernetes makes such an object again by itself, as it does Events and Leases. */
+/**
+ * Whether Kubernetes makes such an object again by itself, so that it need not be restored: Events,
+ * Leases, and any key with an etcd lease.
+ */
 export function isRemade({ directory, keyValue }: StoredObject): boolean {
   return REMADE_DIRECTORIES.has(directory) || keyValue.lease !== 0n;
 }

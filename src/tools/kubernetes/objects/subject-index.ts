@@ -46,8 +46,8 @@ export class SubjectIndex {
 
   /**
    * Returns the objects that had named `object`, but were deleted before the revision from which it
-   * was read. If the history is joined from several places, only the part with that revision is
-   * searched.
+   * was read. If the history is joined from several parts, such as the cluster and some backups,
+   * only the part with that revision is searched.
    */
   async deletedBefore(object: StoredObject): Promise<StoredObject[]> {
     const past = this.#past;
@@ -80,8 +80,9 @@ export class SubjectIndex {
 }
 
 /**
- * Returns the entries of `subjects` that include an object: its own path, and the path that stands
- * for all objects of its directory and namespace.
+ * Returns the paths by which a binding or webhook can name an object in its `subjects`: the
+ * object's own, such as `serviceaccounts/shop/web`, and `serviceaccounts/shop/`, which stands for
+ * all of its kind in the namespace.
  */
 export function namesOf({ path, directory, namespace }: StoredObject): string[] {
   return [path, pathOf(directory, namespace, '')];

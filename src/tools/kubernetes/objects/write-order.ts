@@ -72,7 +72,8 @@ export interface WriteOrder {
 }
 
 /**
- * Sorts the objects topologically. CustomResourceDefinitions come first and Namespaces last.
+ * Sorts the objects topologically. CustomResourceDefinitions come first. Namespaces come last,
+ * because controllers cannot create substitutes in a namespace that does not exist yet.
  * @param predecessorsOf returns those of `objects` that must not be written after the given one
  */
 export function writeOrder(
@@ -140,10 +141,12 @@ export function writeOrder(
 
 /**
  * Whether the control plane must have seen `predecessor` before `successor` is written:
- * - An API server needs a moment until it serves the kind of a new definition.
- * - If the garbage collector sees a pod before its ReplicaSet, it examines the ReplicaSet,
- *   remembers the Deployment as gone, and deletes the ReplicaSet. This holds for every owner that
- *   has an owner itself. A volume never waits, because it must directly follow its claim.
+ * - An API server needs a moment until it serves the kind of a new CustomResourceDefinition.
+ * - The garbage collector remembers the UIDs of deleted owners. If it sees a restored pod before
+ *   the pod's ReplicaSet, it looks the ReplicaSet up, takes its Deployment for still deleted, and
+ *   deletes the ReplicaSet. The same holds for every owner that has an owner itself.
+ *
+ * A PersistentVolume never waits, because it must be written directly after its claim.
  */
 function needsPause(predecessor: StoredObject, successor: StoredObject): boolean {
   if (isDefinition(predecessor)) return true;
