@@ -30,6 +30,22 @@ async function start(argv: string) {
 const thenPrompt = (text: string): RegExp => new RegExp(`${text}\\n\\S+>\\s*$`);
 
 describe.skipIf(!hasTmux)('in a terminal', () => {
+  it.each(['undelete /app/3', 'batch'])('%s offers the rest of an action', async (line) => {
+    const etcd = await server();
+    const keys = Array.from({ length: 10 }, (_, index) => `/app/${index}`);
+    for (const key of keys) await etcd.client.put(key, 'value');
+    for (const key of keys) await etcd.client.delete(key);
+    const { tmux } = await start(`${line} --endpoints=${etcd.endpoint}`);
+    if (line === 'batch') {
+      await tmux.until(thenPrompt('Ctrl-D ends.'));
+      await tmux.press('undelete /app/3', 'Enter');
+    }
+    await tmux.until(/Include that\? \[y\/N\]\s*$/);
+    await tmux.press('y', 'Enter');
+    await tmux.until(/10 keys were taken back/);
+    expect(await etcd.client.list('/app/')).toHaveLength(keys.length);
+  });
+
   it('batch completes, edits and recalls lines, and saves no password', async () => {
     const etcd = await server(['--bcrypt-cost=4']);
     await etcd.change('app/first key=one', 'app/second=two');

@@ -7,7 +7,7 @@ import { StringDecoder } from 'node:string_decoder';
 import { badArguments, CommandFailure, ExitCode } from '../../exit.js';
 import type { Output } from '../../output/output.js';
 import { promptInterruption } from '../terminal/interruption.js';
-import type { Terminal } from '../terminal/terminal.js';
+import type { Terminal, WrappingTerminal } from '../terminal/terminal.js';
 
 /** Maximum number of bytes of a command's output that are kept in memory. */
 const MAX_CAPTURED_BYTES = 256 * 1024 * 1024;
@@ -50,7 +50,7 @@ export class CapturedOutput {
  * its own {@link CapturedOutput}, even if several run at the same time. Any other command writes to
  * the terminal of `batch` itself.
  */
-export class BatchTerminal implements Terminal {
+export class BatchTerminal implements WrappingTerminal {
   readonly environment: Terminal['environment'];
   readonly errorIsTerminal: boolean;
   readonly outIsTerminal: boolean;
@@ -74,6 +74,15 @@ export class BatchTerminal implements Terminal {
 
   get interruption(): AbortSignal | undefined {
     return promptInterruption();
+  }
+
+  /** Only at the prompt can a command ask a question, which it does through `keyboard`. */
+  get inIsTerminal(): boolean {
+    return this.keyboard !== undefined;
+  }
+
+  get columns(): number | undefined {
+    return this.outIsTerminal ? this.#terminal.columns : undefined;
   }
 
   get stdin(): Readable {

@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream';
 import type { Clock, Timer } from '../../../base/platform/time/clock.js';
 import { WIPE_LINE } from './status-line.js';
-import type { Terminal } from './terminal.js';
+import type { Terminal, WrappingTerminal } from './terminal.js';
 
 const TICK_MILLIS = 1_000;
 /** Number of ticks without output after which the notice appears. */
@@ -16,7 +16,7 @@ const NEWLINE = 0x0a;
  * good once the command writes to a pipe, because the reader of the pipe, such as `less`, may use
  * the screen.
  */
-export class SilenceNotice implements Terminal {
+export class SilenceNotice implements WrappingTerminal {
   readonly environment: Terminal['environment'];
   readonly #terminal: Terminal;
   readonly #isWanted: () => boolean;
@@ -59,6 +59,14 @@ export class SilenceNotice implements Terminal {
 
   get outIsTerminal(): boolean {
     return this.#terminal.outIsTerminal === true;
+  }
+
+  get inIsTerminal(): boolean {
+    return this.#terminal.inIsTerminal === true;
+  }
+
+  get columns(): number | undefined {
+    return this.#terminal.columns;
   }
 
   readonly out = (content: string | Uint8Array): void => {

@@ -45,8 +45,14 @@ export interface Terminal {
   readonly outDrained?: () => Promise<void>;
 }
 
+/**
+ * A terminal that wraps another. It must pass on every member, also the optional ones, or a command
+ * would take a real terminal for one that lacks them.
+ */
+export type WrappingTerminal = Required<Terminal>;
+
 /** Returns the same terminal with another way to write to stderr. */
-export function withErrorOutput(terminal: Terminal, error: Terminal['error']): Terminal {
+export function withErrorOutput(terminal: Terminal, error: Terminal['error']): WrappingTerminal {
   return {
     environment: terminal.environment,
     get stdin() {
@@ -54,6 +60,9 @@ export function withErrorOutput(terminal: Terminal, error: Terminal['error']): T
     },
     get keyboard() {
       return terminal.keyboard;
+    },
+    get interruption() {
+      return terminal.interruption;
     },
     errorIsTerminal: terminal.errorIsTerminal,
     outIsTerminal: terminal.outIsTerminal === true,
