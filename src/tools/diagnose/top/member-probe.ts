@@ -191,7 +191,8 @@ function statusFigures(status: StatusResponse, answerMillis: number): MemberFigu
     term: status.raftTerm,
     databaseBytes: status.dbSize,
     inUseBytes: status.dbSizeInUse || undefined,
-    quotaBytes: status.dbSizeQuota || undefined,
+    // Before etcd 3.6 the status lacks the quota, and the one from the metrics must stay.
+    ...(status.dbSizeQuota ? { quotaBytes: status.dbSizeQuota } : {}),
     answerMillis,
     ...(status.follow === undefined || status.follow.phase === 'promoted'
       ? {}
