@@ -19,7 +19,6 @@ import { createManifest, startConstants } from './oclif-manifest.js';
 const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
 
-const PAGE = 'src/cli/ui/page/';
 const COMMONJS = {
   platform: 'node',
   target: 'node20',
@@ -52,7 +51,7 @@ await build({
 function compileChanged() {
   const modifiedMillis = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
   const changed = sources.filter(
-    (path) => !path.startsWith(PAGE) && modifiedMillis(path) >= modifiedMillis(compiledPath(path)),
+    (path) => modifiedMillis(path) >= modifiedMillis(compiledPath(path)),
   );
   write('dist/dev/package.json', '{ "type": "commonjs" }\n');
   // The code finds other built files from the place that it has in a full build.
