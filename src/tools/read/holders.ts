@@ -32,7 +32,7 @@ const MAX_VALUE_BYTES = 1_000;
 /** Number of leases that are asked for at the same time. */
 const CONCURRENT_LEASES = 16;
 
-export interface Contender {
+interface Contender {
   readonly key: Buffer;
   /** What a candidate proclaims, or the identity in a Kubernetes Lease. A long one is cut. */
   readonly value: Buffer;
