@@ -41,8 +41,8 @@ type Finding =
   | { readonly kind: 'needs-older-backups' };
 
 /**
- * @throws ToolError if the source has never had the keys, or if the deletion that was found may
- * have been made on purpose
+ * @throws ToolError if the deletion may lie in revisions that the source lacks, or if the one that was
+ * found may have been made on purpose
  */
 export async function findDeletionInBackups(request: Request): Promise<Finding> {
   const { source, range, location } = request;
@@ -54,7 +54,9 @@ export async function findDeletionInBackups(request: Request): Promise<Finding> 
   if (deletion === undefined) {
     const backupCount = isJoined(source) ? 0 : ((await backupsAt(location))?.length ?? 0);
     if (backupCount > 1) return { kind: 'needs-older-backups' };
-    if (!isEmpty) return { kind: 'latest-state' };
+    const { compacted, gaps = [] } = await source.revisions();
+    // A whole history without such a deletion proves that there is nothing else to bring back.
+    if (!isEmpty || (compacted === 0 && gaps.length === 0)) return { kind: 'latest-state' };
     await requireSound(source);
     throw await noChangeError(search);
   }

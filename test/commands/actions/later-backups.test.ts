@@ -100,7 +100,7 @@ it('says how to reset a key that was created again before the latest backup', as
   expect(String((await member.client.get('/app/db/host'))?.value)).toBe('value');
 });
 
-it('fails if the source has never had the key', async () => {
+it('fails if the deletion may lie in revisions that the source lacks', async () => {
   const { member, snapshot, undelete } = await lose(['/app/mode2'], 'only as a gap');
   await member.save(snapshot);
   for (const result of [await undelete('/typo'), await undelete('/app/mode2', snapshot)])
