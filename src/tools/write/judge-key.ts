@@ -1,6 +1,7 @@
 import { shownText } from '../../base/shown-key.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { isSameObject, type StoredObject } from '../kubernetes/objects/stored-object.js';
+import { knownKey } from '../sources/gaps.js';
 import { type KeySource, keyAt } from '../sources/source.js';
 import { isSameContent, withoutChanges } from './merge-changes.js';
 import type { ChosenChanges, TouchedKey } from './touched-keys.js';
@@ -81,6 +82,8 @@ export class KeyJudge {
     }
     const hasLaterChanges = firstByOthers > 0 || lastByKubernetes > 0;
     if (!hasLaterChanges) return { kind: 'write' };
+    if (!overwrites && (await this.#wasDeletedAgain(sides, touched)))
+      return { kind: 'conflict', reason: conflictText(touched, undefined, false) };
     const resetsWholeKey = firstByOthers > 0 && overwrites && !merges;
     if (resetsWholeKey || (await this.#isNothingLost(sides, touched))) return { kind: 'write' };
     return this.#merge(sides, touched);
@@ -96,6 +99,25 @@ export class KeyJudge {
       isSameContent({ ...wanted, lease: 0n }, current, isObject, decoding) &&
       (await into.leaseSeconds(wanted.lease)) === undefined
     );
+  }
+
+  /**
+   * Whether the chosen changes have deleted a key that others have then created and deleted again.
+   * The key looks untouched, because it is still absent. But bringing it back would also take back
+   * the second deletion, and with an outdated value. That does not hold if the key had the wanted
+   * content in between, as after a revert and its undo.
+   */
+  async #wasDeletedAgain(
+    { key, wanted, current }: KeySides,
+    touched: TouchedKey,
+  ): Promise<boolean> {
+    const { source, decoding } = this.#options;
+    const { changeRanges, lastByOthers, isObject } = touched;
+    const last = changeRanges.at(-1)?.last ?? 0;
+    if (current !== undefined || lastByOthers <= last) return false;
+    if ((await keyAt(source, key, last)) !== undefined) return false;
+    const lastContent = await knownKey(source, key, lastByOthers - 1);
+    return !isSameContent(lastContent, wanted, isObject, decoding);
   }
 
   /** Whether others have changed the key later, but writing its earlier content loses none of that. */
