@@ -31,6 +31,8 @@ export interface ApiCredentials {
 }
 
 const MAX_CONNECTIONS = 8;
+/** The apiserver closes connections that are idle for 90 s, perhaps just as a request is sent. */
+const MAX_IDLE_MILLIS = 30_000;
 
 /** A client of an apiserver. A request costs far less than a run of kubectl. */
 export class KubernetesApi {
@@ -39,7 +41,12 @@ export class KubernetesApi {
 
   constructor(url: string, credentials: ApiCredentials) {
     this.#url = url;
-    this.#agent = new Agent({ ...credentials, keepAlive: true, maxSockets: MAX_CONNECTIONS });
+    this.#agent = new Agent({
+      ...credentials,
+      keepAlive: true,
+      maxSockets: MAX_CONNECTIONS,
+      timeout: MAX_IDLE_MILLIS,
+    });
   }
 
   /** Sends a request and returns the answer, whatever its status. PATCH sends a merge patch. */

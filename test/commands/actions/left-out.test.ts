@@ -1,8 +1,11 @@
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { tellLeftOut } from '../../../src/cli/write/left-out.js';
 import { CallError, canceledError } from '../../../src/client/errors.js';
+import Manifests from '../../../src/commands/manifests.js';
 import { GrpcCode } from '../../../src/protocol/proto/errors.js';
+import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { configFlag, encrypted, stored } from '../kubernetes/support.js';
 import { startMember, workplace } from '../past/support.js';
@@ -151,6 +154,20 @@ describe('an object that is named as for kubectl', () => {
     await scene.put(Object.fromEntries(paths.map((path) => [path, {}])));
     const text = await output(run(`diff -n=shop deployment/web --rev=${before} --summary`), 1);
     expect(paths.filter((path) => text.includes(path))).toEqual(['deployments/shop/web']);
+  });
+
+  it('is the only one that manifests writes', async () => {
+    const [member, directory] = [await startMember(), join(await tempDir(), 'files')];
+    await member.client.put('/registry/namespaces/shop', stored('Namespace', 'shop'));
+    for (const name of ['web', 'api'])
+      await member.client.put(
+        `/registry/configmaps/shop/${name}`,
+        stored('ConfigMap', `shop/${name}`),
+      );
+    const argv = [member.endpoints, '-n=shop', 'configmap/web', `--to=${directory}`];
+    await output(runCommand(Manifests, argv, { program: 'etcdkit' }));
+    const files = (await readdir(directory, { recursive: true })).join();
+    expect([files.includes('web'), files.includes('api')]).toEqual([true, false]);
   });
 
   it('is decrypted with the keys of the context', async () => {
