@@ -94,10 +94,10 @@ async function isLatestStateMeant(request: Request): Promise<boolean> {
 /**
  * Some keys of a prefix were deleted before the latest backup, and the others are still there. That
  * may have been done on purpose long ago, so the keys are named but not restored.
- * @throws ToolError if the cluster lacks one of the deleted keys
+ * @throws ToolError if the cluster lacks one of the deleted keys, and the source is a store
  */
 async function reportOldDeletion({ range, runs }: LastChange, request: Request): Promise<void> {
-  const { source, cluster, onNotice } = request;
+  const { source, cluster, location, onNotice } = request;
   let warning: string | undefined;
   for (const { first, last } of runs) {
     for await (const changes of source.changes({ range, from: first, to: last })) {
@@ -107,9 +107,10 @@ async function reportOldDeletion({ range, runs }: LastChange, request: Request):
         const present = await keyAt(cluster, key);
         if (present === undefined) {
           const message = `the cluster has all of these keys that the latest state of ${source.name} has`;
-          throw new ToolError('failed', message, {
-            hint: `deleted earlier: ${shownKey(key)}; --rev ${before} is from before that, and --since takes the deletions of a period`,
-          });
+          const hint = `deleted earlier: ${shownKey(key)}; --rev ${before} is from before that, and --since takes the deletions of a period`;
+          if (await backupsAt(location)) throw new ToolError('failed', message, { hint });
+          // By naming one file, the user has chosen its state, and the cluster has that state.
+          return onNotice?.(`Warning: ${message}; ${hint}`);
         }
         const deleted = warning ? undefined : await knownKey(source, key, before);
         if (deleted !== undefined && differenceOf(deleted, present, 'lease'))

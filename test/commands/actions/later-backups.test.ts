@@ -90,6 +90,16 @@ it('leaves an older deletion alone when a restore from the latest backup is repe
   }
 });
 
+it('only warns of an older deletion in a snapshot that the user has chosen', async () => {
+  const { member, snapshot, undelete } = await lose(['/app/db/port'], 'only as a gap');
+  await member.del('/app/mode');
+  await member.save(snapshot);
+  expect(await undelete('/app/ --prefix', snapshot)).toMatchObject({
+    exitCode: 0,
+    stderr: expect.stringMatching(/deleted earlier: \/app\/mode; --rev \d+/),
+  });
+});
+
 it('says how to reset a key that was created again before the latest backup', async () => {
   const { member, store, undelete } = await lose(['/app/db/host'], 'only as a gap');
   await member.put('/app/db/host', 'default');
