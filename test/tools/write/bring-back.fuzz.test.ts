@@ -365,8 +365,14 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
     expect(written.has(key), tell).toBe(false);
     const wanted = from.state.get(key);
     const isGone = wanted !== undefined && wanted.lease !== 0n && !leases.includes(wanted.lease);
-    const isConflict =
-      contentOf(was) !== contentOf(to.state.get(key)) && !flags.includes('--overwrite');
+    const isChangedAgain = contentOf(was) !== contentOf(to.state.get(key));
+    // A key that is absent at both ends may have had other content in between.
+    const between = states
+      .slice(end)
+      .findLast(({ state }) => state.has(key))
+      ?.state.get(key);
+    const isDeletedAgain = !was && !!between && contentOf(between) !== contentOf(wanted);
+    const isConflict = (isChangedAgain || isDeletedAgain) && !flags.includes('--overwrite');
     const target = isGone && flags.includes('--without-leases') ? { ...wanted, lease: 0n } : wanted;
     const isWanted = touched.includes(key) && contentOf(was) !== contentOf(target);
     const mayTake = flags.includes('--overwrite') || flags.includes('--take-leased');
