@@ -55,6 +55,8 @@ export function s3Client(
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     expectContinueHeader: false,
+    // The steps of a command are put in order once, and not for each of hundreds of small requests.
+    cacheMiddleware: true,
     // Backups are named and kept by their time, so a wrong clock must be noticed.
     disableClockSkewCorrection: true,
   });

@@ -3,6 +3,7 @@ import { EMPTY_BYTES } from '../../../base/bytes.js';
 import { crc32c } from '../../../base/crc32c.js';
 import { isError } from '../../../base/errors.js';
 import type { Row } from '../../../storage/backend/backend.js';
+import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { BackupDamage } from '../damage.js';
 
 /*
@@ -201,6 +202,28 @@ export function visitKeyRows(
   }
 }
 
+/**
+ * Calls `visit` with the revision of each row of the bucket `key`, and the time record before it.
+ * Like {@link visitKeyRows}, it creates no object for a row.
+ */
+export function visitTimes(
+  body: Buffer,
+  visit: (revision: number, time: TimeRecord) => void,
+): void {
+  let time: TimeRecord | undefined;
+  for (let at = 0; at < body.length; ) {
+    const keyAt = at + RECORD_HEADER_BYTES;
+    const valueAt = keyAt + (body[at + 1] as number);
+    if (body[at] === Kind.time) time = timeRecordAt(body, valueAt);
+    else if (body[at] === Kind.key && time !== undefined) visit(mainRevisionOf(body, keyAt), time);
+    at = valueAt + body.readUInt32BE(at + 2);
+  }
+}
+
+function timeRecordAt(body: Buffer, at: number): TimeRecord {
+  return { kind: 'time', millis: body.readDoubleBE(at), sinceMillis: body.readDoubleBE(at + 8) };
+}
+
 /** Decodes whole records. */
 export function* segmentRecords(body: Buffer): Generator<SegmentRecord> {
   for (let at = 0; at < body.length; ) {
@@ -209,8 +232,7 @@ export function* segmentRecords(body: Buffer): Generator<SegmentRecord> {
     const end = valueAt + body.readUInt32BE(at + 2);
     const kind = body.readUInt8(at);
     if (kind === Kind.time) {
-      const millis = body.readDoubleBE(valueAt);
-      yield { kind: 'time', millis, sinceMillis: body.readDoubleBE(valueAt + 8) };
+      yield timeRecordAt(body, valueAt);
     } else {
       const row = [body.subarray(keyAt, valueAt), body.subarray(valueAt, end)] as const;
       yield { kind: kind === Kind.lease ? 'lease' : 'key', row };

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
+import type { FileHandle } from '../../../base/platform/files/fs.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { EXACT_MILLIS, type TimeEvidence, type TimeSpan } from '../../../base/time-span.js';
@@ -22,6 +23,7 @@ import {
   type SegmentRecord,
   type TimeRecord,
   visitKeyRows,
+  visitTimes,
 } from '../../backup/segments/segment-content.js';
 import { indexFile } from '../../backup/segments/segment-index.js';
 import { SegmentReader } from '../../backup/segments/segment-store.js';
@@ -99,6 +101,8 @@ export interface Block extends RevisionSpan, Changes {
   readonly index?: BlockIndex | undefined;
   /** The changes of the keys that the index marks as extracted. */
   readonly extract: Changes;
+  /** Reads only the times of its changes, in the form of {@link Changes.receipts}. */
+  timing?: Promise<number[] | undefined>;
   searching?: Promise<void>;
   /**
    * Whether the block has been searched, so that its last row of each key of the search is known.
@@ -107,6 +111,12 @@ export interface Block extends RevisionSpan, Changes {
   skimming?: Promise<void>;
   /** Whether the block has been skimmed, so that its last row of every key is known. */
   isSkimmed?: boolean;
+}
+
+/** An unpacked full backup, opened as a database and as a plain file. */
+interface UnpackedBackup {
+  readonly database: BboltFile;
+  readonly file: FileHandle;
 }
 
 /** The rows of a full backup and of its stored changes. Each block is read when it is needed. */
@@ -128,8 +138,8 @@ export class ChainRows {
    * then serves them all.
    */
   #search: KeySearch | undefined;
-  /** The unpacked full backup. It stays open until all its rows are loaded. */
-  #database: Promise<BboltFile> | undefined;
+  /** The unpacked full backup. Loaded rows refer to their values in it, so it stays open. */
+  #database: Promise<UnpackedBackup> | undefined;
 
   constructor(chain: Chain, scope: RangeBounds, access: StoreAccess, readAhead: ReadAhead) {
     this.scope = scope;
@@ -281,6 +291,30 @@ export class ChainRows {
     return this.#leases.get(id);
   }
 
+  /** Returns when the changes of a block were received, in order. */
+  async timesOf(block: Block): Promise<TimeSpan[]> {
+    // A file with an index is seldom needed for anything else, so its rows are not kept.
+    if (block.index !== undefined && block.loading === undefined) {
+      block.timing ??= this.#readTimes(block);
+      const receipts = await block.timing;
+      if (receipts !== undefined) return receivedSpans(block.from, receipts);
+    }
+    await this.load(block);
+    return receivedSpans(block.from, block.receipts);
+  }
+
+  /** Returns undefined if the block's file is lost, and other files have supplied its changes. */
+  async #readTimes(block: Block): Promise<number[] | undefined> {
+    const receipts: number[] = [];
+    for await (const [, { body }] of this.#contentsOf(block)) {
+      if (body === undefined) return undefined;
+      visitTimes(body, (revision, time) => {
+        if (revision >= block.from) addReceipt(receipts, revision, time);
+      });
+    }
+    return receipts;
+  }
+
   /** Returns what Kubernetes' Leases tell about the changes in the full backup. */
   async leaseTimes(): Promise<TimeEvidence> {
     await this.load(this.blocks[0]);
@@ -290,7 +324,8 @@ export class ChainRows {
   async close(): Promise<void> {
     this.#closing.abort();
     await Promise.allSettled(
-      this.blocks.flatMap(({ loading, searching, skimming, index, extract }) => [
+      this.blocks.flatMap(({ loading, searching, skimming, timing, index, extract }) => [
+        timing,
         loading,
         searching,
         skimming,
@@ -410,7 +445,7 @@ export class ChainRows {
   }
 
   async #eachLeaf(name: string, take: (leaf: LeafPlaces) => unknown): Promise<void> {
-    const database = await this.#openDatabase();
+    const { database } = await this.#openDatabase();
     const bucket = await database.bucket(name);
     if (bucket !== undefined) await database.eachLeaf(bucket, undefined, take);
   }
@@ -450,13 +485,13 @@ export class ChainRows {
   }
 
   /** Fetches and unpacks the full backup, once. */
-  #openDatabase(): Promise<BboltFile> {
+  #openDatabase(): Promise<UnpackedBackup> {
     const { store, temporaryDirectory } = this.#access;
     this.#database ??= temporaryDirectory().then(async (directory) => {
       const plan = planWith(this.#chain, this.blocks[0].to);
       try {
         const options = { ...this.#access, directory, signal: this.#closing.signal };
-        return await BboltFile.open(nodeFs, await unpackPlan(store, plan, options));
+        return await openUnpacked(await unpackPlan(store, plan, options));
       } finally {
         // The unpacked file is unlinked at once, so that a killed process leaves nothing decrypted
         // behind. It stays readable while it is open.
@@ -471,24 +506,39 @@ export class ChainRows {
     const opening = this.#database;
     this.#database = undefined;
     // If unpacking has failed, the reads that needed the backup have reported that.
-    await (await opening?.catch(() => undefined))?.close();
+    const unpacked = await opening?.catch(() => undefined);
+    await Promise.all([unpacked?.database.close(), unpacked?.file.close()]);
   }
 
   async #readBackup(block: Block): Promise<void> {
     await block.searching;
+    const { file } = await this.#openDatabase();
     await this.#eachLeaf('key', (leaf) => {
       const start = this.file.count;
-      for (const { key, value } of elementsOf(leaf)) {
-        if (!this.#add([key, value]).includes('leases/')) continue;
-        const object = isTombstoneKey(key) ? undefined : valueBytesOf(value);
-        this.#clocks.see(keyOf(value), object, mainRevisionOf(key));
-      }
+      this.#addLeaf(leaf, file);
       return this.#endRun(block, start);
     });
     await this.#eachLeaf('lease', (leaf) => {
       for (const { value } of elementsOf(leaf)) this.#addLease(value);
     });
-    await this.#closeDatabase();
+  }
+
+  /** Adds the rows of a page of the full backup, and notes the times in its Kubernetes Leases. */
+  #addLeaf({ bytes, site, count, places }: LeafPlaces, backup: FileHandle): void {
+    for (let at = 0; at < 2 * count; at += 2) {
+      const keyAt = places[at] as number;
+      const valueAt = places[at + 1] as number;
+      const end = places[at + 2] as number;
+      const key = keyIn(bytes, valueAt, end);
+      const revision = mainRevisionOf(bytes, keyAt);
+      const isDelete = isTombstoneKey(bytes, keyAt, valueAt);
+      const size = isDelete ? 0 : end - valueAt;
+      if (isWithin(key, this.scope))
+        this.file.addInBackup(key, revision, backup, site.offset + valueAt, size);
+      if (!key.includes('leases/')) continue;
+      const value = bytes.subarray(valueAt, end);
+      this.#clocks.see(keyOf(value), isDelete ? undefined : valueBytesOf(value), revision);
+    }
   }
 
   async #readChanges(block: Block): Promise<void> {
@@ -497,7 +547,7 @@ export class ChainRows {
       await this.#addRecords(block, continuation.take(segment, content));
   }
 
-  #addRecords(changes: Changes, records: readonly SegmentRecord[]): Promise<void> {
+  #addRecords(changes: Changes, records: readonly SegmentRecord[]): Promise<void> | undefined {
     const start = this.file.count;
     let time: TimeRecord | undefined;
     for (const record of records) {
@@ -512,14 +562,11 @@ export class ChainRows {
     return this.#endRun(changes, start);
   }
 
-  /** Adds a row to the file if its key is within the scope, and returns the key. */
-  #add([rowKey, value]: Row): KeyText {
-    const key = plain.read(value, 0, value.length)
-      ? value.toString('latin1', plain.keyStart, plain.keyEnd)
-      : keyOf(value).toString('latin1');
+  /** Adds a row to the file if its key is within the scope. */
+  #add([rowKey, value]: Row): void {
+    const key = keyIn(value, 0, value.length);
     if (isWithin(key, this.scope))
       this.file.add(key, mainRevisionOf(rowKey), isTombstoneKey(rowKey) ? EMPTY_BYTES : value);
-    return key;
   }
 
   #addLease(value: Buffer): void {
@@ -528,22 +575,42 @@ export class ChainRows {
   }
 
   /** Records that the rows from `start` on belong to some changes, and ends the batch. */
-  #endRun({ runs }: Changes, start: number): Promise<void> {
+  #endRun({ runs }: Changes, start: number): Promise<void> | undefined {
     const last = runs.at(-1);
     if (last?.[1] === start) last[1] = this.file.count;
     else runs.push([start, this.file.count]);
     return this.#endBatch();
   }
 
-  /** Writes the new rows to disk, and stops here if the read was aborted. */
-  #endBatch(): Promise<void> {
+  /**
+   * Writes the new rows to disk if enough have gathered, and stops here if the read was aborted. It
+   * is called for every page of a backup, so it returns a promise only if it has work to do.
+   */
+  #endBatch(): Promise<void> | undefined {
     this.#closing.signal.throwIfAborted();
     this.#access.signal?.throwIfAborted();
-    return this.file.flush();
+    return this.file.hasFullPages ? this.file.flush() : undefined;
+  }
+}
+
+async function openUnpacked(path: string): Promise<UnpackedBackup> {
+  const file = await nodeFs.open(path, { read: true });
+  try {
+    return { database: await BboltFile.open(nodeFs, path), file };
+  } catch (error) {
+    await file.close();
+    throw error;
   }
 }
 
 const plain = new PlainKeyValue();
+
+/** Returns the key of the encoded KeyValue in `bytes[start, end)`. */
+function keyIn(bytes: Buffer, start: number, end: number): KeyText {
+  return plain.read(bytes, start, end)
+    ? bytes.toString('latin1', plain.keyStart, plain.keyEnd)
+    : keyOf(bytes.subarray(start, end)).toString('latin1');
+}
 
 /** Whether a block may have an unread row that is the last of a key at a revision. */
 function mayHaveUnreadRow(block: Block, revision: number, isKeySearched = false): boolean {
@@ -577,7 +644,7 @@ function addReceipt(receipts: number[], revision: number, time: TimeRecord): voi
 }
 
 /** Returns when the changes of a block were received, in order. */
-export function receivedSpans({ from, receipts }: Block): TimeSpan[] {
+function receivedSpans(from: number, receipts: readonly number[]): TimeSpan[] {
   const spans: TimeSpan[] = [];
   for (let at = 0; at < receipts.length; at += 3) {
     const [last = 0, notBefore = 0, notAfter = 0] = receipts.slice(at, at + 3);

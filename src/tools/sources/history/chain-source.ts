@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, keyBytes } from '../../../base/bytes.js';
+import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
 import { boundsOf, isOneKey, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import type { TimeBounds, TimeEvidence, TimeSpan } from '../../../base/time-span.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
@@ -24,11 +24,11 @@ import {
   type SourceRevisions,
 } from '../source.js';
 import { Timeline } from '../time/timeline.js';
+import type { WantedKeys } from './block-index.js';
 import {
   type Block,
   ChainRows,
   type Changes,
-  receivedSpans,
   type StoreAccess,
 } from './chain-rows.js';
 import { withMissingKeyHint } from './missing-key.js';
@@ -45,6 +45,8 @@ import { ReadAhead } from './read-ahead.js';
  */
 const KEPT_CHAINS = 2;
 const BATCH = { changes: 1000, bytes: 4 * 1024 * 1024 };
+/** The answers of a filter are remembered for this many keys. */
+const MAX_FILTERED_KEYS = 100_000;
 const EVERY_KEY: RangeBounds = { start: '', end: undefined };
 
 interface OpenRows {
@@ -208,8 +210,9 @@ export class ChainSource implements KeySource {
     try {
       const blocks = blocksIn(held.rows, span);
       const wanted = { ...keys, keyFilter: request.keyFilter };
+      const isWanted = keyTest(wanted);
       for await (const [block, changes] of held.rows.changesOf(blocks, wanted)) {
-        yield* changesIn(held.rows, block, changes, keys, span);
+        yield* changesIn(held.rows, block, changes, isWanted, span);
         request.onStoredBytes?.(storedBytes(block.segments, span));
       }
     } catch (error) {
@@ -224,8 +227,9 @@ export class ChainSource implements KeySource {
   receipts(span: RevisionSpan): Promise<TimeSpan[]> {
     return this.#using(undefined, async (rows) => {
       const blocks = blocksIn(rows, span).filter(({ segments }) => segments.length > 0);
-      for (const block of blocks) await rows.load(block);
-      return blocks.flatMap(receivedSpans);
+      const spans: TimeSpan[][] = [];
+      for (const block of blocks) spans.push(await rows.timesOf(block));
+      return spans.flat();
     });
   }
 
@@ -298,16 +302,30 @@ export function storedBytes(segments: readonly Segment[], { from, to }: Revision
   return within.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
+/** Returns a test for the wanted keys. It asks the filter once for a key, which may have many changes. */
+function keyTest(wanted: WantedKeys): (key: KeyText) => boolean {
+  const { keyFilter } = wanted;
+  const answers = new Map<KeyText, boolean>();
+  return (key) => {
+    if (!isWithin(key, wanted)) return false;
+    if (keyFilter === undefined) return true;
+    if (answers.size === MAX_FILTERED_KEYS) answers.clear();
+    const answer = answers.get(key) ?? keyFilter(keyBytes(key));
+    answers.set(key, answer);
+    return answer;
+  };
+}
+
 function blocksIn({ blocks }: ChainRows, { from, to }: RevisionSpan): Block[] {
   return blocks.filter((block) => Math.max(from, block.from) <= Math.min(to, block.to));
 }
 
-/** Yields the loaded changes of a block that lie in a range of keys and a span of revisions. */
+/** Yields the loaded changes of a block that are of wanted keys and lie in a span of revisions. */
 async function* changesIn(
   rows: ChainRows,
   block: Block,
   changes: Changes,
-  keys: RangeBounds,
+  isWanted: (key: KeyText) => boolean,
   { from, to }: RevisionSpan,
 ): AsyncGenerator<SourceChange[]> {
   const { file } = rows;
@@ -316,7 +334,7 @@ async function* changesIn(
   for (const [start, end] of changes.runs) {
     for (let row = start; row < end; row++) {
       const revision = file.revisionOf(row);
-      if (revision < from || revision > to || !isWithin(file.keyOf(row), keys)) continue;
+      if (revision < from || revision > to || !isWanted(file.keyOf(row))) continue;
       const { isDelete, keyValue } = await file.read(row);
       batch.push({ isDelete, keyValue, time: timeOf(revision) });
       bytes += keyValue.value.length;

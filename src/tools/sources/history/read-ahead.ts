@@ -4,7 +4,7 @@ import { indexFile } from '../../backup/segments/segment-index.js';
 import { type BackupStore, readStored } from '../../backup/store.js';
 
 /** The files of this many backups are fetched before their turn. */
-const AHEAD_CHAINS = 3;
+const AHEAD_CHAINS = 2;
 /** Maximum number of files that are fetched or wait in memory. */
 const MAX_FILES = 192;
 /** Maximum number of requests that run at the same time. */

@@ -23,6 +23,8 @@ const BLOCK_ROWS = 4096;
  * list.
  */
 const Column = { revision: 0, key: 1, earlier: 2, page: 3, offset: 4, bytes: 5 } as const;
+/** In the column `page`: the value is in the full backup, and `offset` counts from its start. */
+const IN_BACKUP = -1;
 const COLUMNS = Object.keys(Column).length;
 
 /** Holds the values of consecutive rows, first in memory and later in the file at `position`. */
@@ -53,6 +55,7 @@ export class RowFile {
   readonly #spare: Buffer[] = [];
   #sorted: readonly KeyText[] = [];
   #file: Promise<FileHandle> | undefined;
+  #backup: FileHandle | undefined;
   #fileBytes = 0;
   #nextToWrite = MEMORY_PAGES;
 
@@ -66,25 +69,50 @@ export class RowFile {
    * @param keyValue encoded; empty for a deletion
    */
   add(key: KeyText, revision: number, keyValue: Buffer): void {
-    const id = this.#ids.get(key) ?? this.#addKey(key);
     const page = this.#pageFor(keyValue.length);
+    this.#addLine(key, revision, this.#pages.length - 1, page.used, keyValue.length);
+    page.memory?.set(keyValue, page.used);
+    page.used += keyValue.length;
+  }
+
+  /**
+   * Like {@link add}, for a value that stays where it is in the unpacked full backup. That saves
+   * copying the whole backup. All calls must name the same file, which the caller keeps open.
+   * @param bytes 0 for a deletion
+   */
+  addInBackup(
+    key: KeyText,
+    revision: number,
+    backup: FileHandle,
+    offset: number,
+    bytes: number,
+  ): void {
+    this.#backup = backup;
+    this.#addLine(key, revision, IN_BACKUP, offset, bytes);
+  }
+
+  #addLine(key: KeyText, revision: number, page: number, offset: number, bytes: number): void {
+    const id = this.#ids.get(key) ?? this.#addKey(key);
     const at = (this.count % BLOCK_ROWS) * COLUMNS;
     if (at === 0) this.#blocks.push(new Float64Array(BLOCK_ROWS * COLUMNS));
     const block = this.#blocks.at(-1) as Float64Array;
     block[at + Column.revision] = revision;
     block[at + Column.key] = id;
     block[at + Column.earlier] = this.#lastRows[id] ?? -1;
-    block[at + Column.page] = this.#pages.length - 1;
-    block[at + Column.offset] = page.used;
-    block[at + Column.bytes] = keyValue.length;
-    page.memory?.set(keyValue, page.used);
-    page.used += keyValue.length;
+    block[at + Column.page] = page;
+    block[at + Column.offset] = offset;
+    block[at + Column.bytes] = bytes;
     this.#lastRows[id] = this.count++;
+  }
+
+  /** Whether {@link flush} has something to do. */
+  get hasFullPages(): boolean {
+    return this.#nextToWrite < this.#pages.length - 1;
   }
 
   /** Moves the full pages into the file. */
   async flush(): Promise<void> {
-    while (this.#nextToWrite < this.#pages.length - 1) {
+    while (this.hasFullPages) {
       const page = this.#pages[this.#nextToWrite++] as Page;
       const { memory = EMPTY_BYTES, used } = page;
       page.position = this.#fileBytes;
@@ -136,12 +164,13 @@ export class RowFile {
 
   async read(row: number): Promise<SourceChange> {
     if (this.isDeletion(row)) return deletionOf(keyBytes(this.keyOf(row)), this.revisionOf(row));
-    const { memory, position } = this.#pages[this.#cell(row, Column.page)] as Page;
+    const page = this.#pages[this.#cell(row, Column.page)];
     const offset = this.#cell(row, Column.offset);
     let bytes: Buffer = Buffer.allocUnsafe(this.#cell(row, Column.bytes));
-    if (memory !== undefined) memory.copy(bytes, 0, offset);
+    if (page?.memory !== undefined) page.memory.copy(bytes, 0, offset);
     else {
-      const [file, at] = [await this.#open(), position + offset];
+      const file = page === undefined ? (this.#backup as FileHandle) : await this.#open();
+      const at = (page?.position ?? 0) + offset;
       bytes = file.readSync?.(at, bytes) ?? (await file.read(at, bytes.length));
     }
     return { isDelete: false, keyValue: KeyValue.decode(bytes) };

@@ -20,6 +20,8 @@ import type { Extent, ExtentGroup } from './extent.js';
  * newest ones. The others are dated by the names of their files.
  */
 const DATED = { chains: 2, files: 200, revisions: 20_000 };
+/** This many exact times are kept on each side of a time that the user has named. */
+const NEAR_SPANS = 1000;
 
 /**
  * Returns the extents of some backups. No file is read until an extent is.
@@ -118,7 +120,7 @@ class StoredTimes {
       const files = this.#addFileNames(source);
       const from = files.find(({ notAfter }) => millis <= notAfter)?.first ?? Infinity;
       const to = files.findLast(({ notBefore }) => notBefore <= millis)?.last ?? 0;
-      this.#found.push(await source.receipts({ from, to }));
+      this.#found.push(spansNear(await source.receipts({ from, to }), millis));
     }
     if (around.some(({ chain }) => completeMillis(chain.manifest) <= millis)) return;
     // No stored changes cover this time, so the backups on both sides must bound it.
@@ -149,6 +151,21 @@ class StoredTimes {
     this.#fromNames.set(source, files);
     return files;
   }
+}
+
+/**
+ * Keeps only the times of a file that lie close to a wanted time. A large file has tens of thousands,
+ * and building a timeline of them all would take longer than the rest of the question. The other
+ * revisions are still dated by the file's name, like those of the files that are not read.
+ */
+function spansNear(spans: TimeSpan[], millis: number): TimeSpan[] {
+  // If the clock was set back, the timeline must see all times to notice it.
+  const isAscending = spans.every((span, at) => span.notAfter >= (spans[at - 1]?.notAfter ?? 0));
+  if (!isAscending) return spans;
+  const lastBefore = spans.findLastIndex(({ notAfter }) => notAfter < millis);
+  const lastPossible = spans.findLastIndex(({ notBefore }) => notBefore <= millis);
+  const end = Math.max(lastBefore, lastPossible) + 1 + NEAR_SPANS;
+  return spans.slice(Math.max(0, lastBefore - NEAR_SPANS), end);
 }
 
 function startOf({ manifest }: Chain): number {
