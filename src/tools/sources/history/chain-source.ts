@@ -25,12 +25,7 @@ import {
 } from '../source.js';
 import { Timeline } from '../time/timeline.js';
 import type { WantedKeys } from './block-index.js';
-import {
-  type Block,
-  ChainRows,
-  type Changes,
-  type StoreAccess,
-} from './chain-rows.js';
+import { type Block, ChainRows, type Changes, type StoreAccess } from './chain-rows.js';
 import { withMissingKeyHint } from './missing-key.js';
 import { ReadAhead } from './read-ahead.js';
 
