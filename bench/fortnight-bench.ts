@@ -70,7 +70,7 @@ export async function measureFortnight(
   const revisionOf = (days: number): number =>
     Math.floor((cluster.revision - (days / LIFE.days) * changes) / LIFE.changesPerObject) *
     LIFE.changesPerObject;
-  const [key, recent] = [cluster.keyOf(revisionOf(7)), revisionOf(0.5)];
+  const [key, recent] = [cluster.keyOf(revisionOf(7)), revisionOf(0.25)];
   const namespace = `--namespace=${cluster.namespaceOf(recent)}`;
   const questions: [title: string, words?: string[], answer?: string][] = [
     ['history of a key over 14 days', ['history', key], 'release'],

@@ -121,7 +121,9 @@ export class SimulatedCluster {
         onUnindexed: onUntidy,
       });
       let end: Position = { revision: this.revision, hash: undefined };
-      const dayEnd = this.revision + Math.ceil(this.#changes / this.#life.days);
+      // The first backup lasts half a day, so that the last day has two backups, as it mostly would.
+      const days = this.revision === FIRST_REVISION ? 0.5 : 1;
+      const dayEnd = this.revision + Math.ceil((days * this.#changes) / this.#life.days);
       const chainEnd = Math.min(last, dayEnd);
       // Writing a large file at once gives what merging gives, and compresses each change only once.
       // The changes that do not fill a large file are left in small ones, as at the end of a day.

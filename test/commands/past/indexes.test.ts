@@ -76,6 +76,30 @@ it('the history of a key takes its first value from the oldest backup, and needs
   expect(await output(run(`history /k --from=${store}`))).toMatch(/-one\n.*\+two\n/);
 });
 
+it('the earlier values of a period with two backups need only the first of them', async () => {
+  const [{ home, run }, cluster] = [await workplace(), await startMember()];
+  const store = join(home, 'store');
+  for (const key of ['/k/a', '/k/b', '/k/c']) await cluster.put(key, 'one');
+  await cluster.compact();
+  let first = 0;
+  await cluster.follow(store, async (isStored) => {
+    first = await cluster.put('/k/a', 'two');
+    // This makes the file large enough for an index.
+    await isStored(await cluster.put('/other', randomBytes(100_000).toString('hex')));
+  });
+  await cluster.backUp(store);
+  await cluster.follow(store, async (isStored) => {
+    await cluster.del('/k/c');
+    await isStored(await cluster.put('/k/b', 'two'));
+  });
+  const history = () => output(run(`history /k/ --prefix --start-rev=${first} --from=${store}`));
+  const before = await history();
+  expect(before.match(/one/g)).toHaveLength(3);
+  const [, second = ''] = (await readdir(store)).filter((name) => name.includes('.db.')).sort();
+  await writeFile(join(store, second), Buffer.alloc((await stat(join(store, second))).size));
+  expect(await history()).toBe(before);
+});
+
 it('a backup for another key does not hide the revisions that others have, too', async () => {
   const [{ home, run }, cluster] = [await workplace(), await startMember()];
   const [store, own, other] = [

@@ -113,6 +113,14 @@ export interface Block extends RevisionSpan, Changes {
   isSkimmed?: boolean;
 }
 
+/**
+ * Finds a key as a full backup has it, without that backup. Returns undefined if it cannot, and an
+ * undefined `keyValue` if the backup lacks the key.
+ */
+type BackupLookup = (
+  key: KeyText,
+) => Promise<{ readonly keyValue: KeyValue | undefined } | undefined>;
+
 /** An unpacked full backup, opened as a database and as a plain file. */
 interface UnpackedBackup {
   readonly database: BboltFile;
@@ -218,8 +226,9 @@ export class ChainRows {
   /**
    * Returns a key as it was at a revision. It reads one block after another, going backwards from that
    * revision, until no unread block can have a newer row of the key.
+   * @param findElsewhere is asked before the full backup is fetched
    */
-  async keyAt(key: KeyText, revision: number): Promise<KeyValue | undefined> {
+  async keyAt(key: KeyText, revision: number, findElsewhere?: BackupLookup): Promise<KeyValue | undefined> {
     const { file, blocks } = this;
     const mayHaveRow = (block: Block): boolean =>
       mayHaveUnreadRow(block, revision, this.#search?.has(key)) && !isSettledByIndex(block, key);
@@ -240,6 +249,9 @@ export class ChainRows {
       const isAtOrigin = created > 0 && later?.version === 2 && mayHaveRow(origin);
       const block = isAtOrigin ? origin : unread;
 
+      const needsFetch = block === blocks[0] && !this.hasBackup && block.to <= revision;
+      const elsewhere = needsFetch ? await findElsewhere?.(key) : undefined;
+      if (elsewhere !== undefined) return elsewhere.keyValue;
       const consulting = this.#consultIndex(block, key);
       if (consulting !== undefined) {
         await consulting;
@@ -283,6 +295,11 @@ export class ChainRows {
     const { isSearched, loading } = this.blocks[0];
     if (!isSearched || loading !== undefined || heir.#database !== undefined) return;
     [heir.#database, this.#database] = [this.#database, undefined];
+  }
+
+  /** Whether the full backup has been fetched, or is being fetched. */
+  get hasBackup(): boolean {
+    return this.#database !== undefined;
   }
 
   /** Returns the granted seconds of the lease that a revision has used. */
@@ -425,8 +442,13 @@ export class ChainRows {
     return block.skimming;
   }
 
-  #searchBackup(search: KeySearch): Promise<void> {
-    return this.#eachLeaf('key', ({ bytes, count, places }) => {
+  async #searchBackup(search: KeySearch): Promise<void> {
+    await this.#openDatabase();
+    // More extracts have arrived while the backup was fetched. Their keys are asked for next, so they
+    // join the search, unless other blocks have already been searched without them.
+    const isFirstSearch = this.blocks.slice(1).every(({ searching }) => searching === undefined);
+    if (isFirstSearch && this.file.keys.length < MAX_SEARCHED_KEYS) search.add(this.file.keys);
+    await this.#eachLeaf('key', ({ bytes, count, places }) => {
       for (let at = 0; at < 2 * count; at += 2) {
         const keyAt = places[at] as number;
         const valueAt = places[at + 1] as number;

@@ -102,6 +102,38 @@ export class RowCache {
     return held;
   }
 
+  /**
+   * Finds a key as a chain's full backup has it, in the rows of the chain before, if these have
+   * already fetched their own backup. A period of one day mostly lies in two chains. The changes of the
+   * first lead up to the backup of the second, so one full backup is enough for both.
+   */
+  async findInEarlierRows(
+    { manifest: { revision } }: Chain,
+    key: KeyText,
+  ): Promise<{ readonly keyValue: KeyValue | undefined } | undefined> {
+    const earlier = this.#open.find(
+      ({ chain, rows, hasFailed }) =>
+        chain.manifest.revision < revision &&
+        revision <= chain.end.revision &&
+        !hasFailed &&
+        rows.hasBackup &&
+        isWithin(key, rows.scope) &&
+        // Without indexes, a search of all its changes could cost more than another backup.
+        rows.blocks.some(({ index }) => index),
+    );
+    if (earlier === undefined) return undefined;
+    earlier.users++;
+    try {
+      return { keyValue: await earlier.rows.keyAt(key, revision) };
+    } catch {
+      // The caller's own backup has the answer too. A read that needs the earlier chain reports this.
+      earlier.hasFailed = true;
+      return undefined;
+    } finally {
+      earlier.users--;
+    }
+  }
+
   async close(): Promise<void> {
     for (const { rows } of this.#open.splice(0)) await rows.close();
     await this.readAhead.close();
@@ -162,7 +194,9 @@ export class ChainSource implements KeySource {
     };
     return this.#using(keys, async (rows) => {
       if (isOneKey(keys)) {
-        const found = await rows.keyAt(keys.start, revision);
+        const found = await rows.keyAt(keys.start, revision, (key) =>
+          this.#cache.findInEarlierRows(this.chain, key),
+        );
         return { revision, keyValues: found ? [shown(found)] : [], rest: undefined };
       }
       await rows.loadUpTo(revision, keys);
@@ -201,9 +235,9 @@ export class ChainSource implements KeySource {
     const span = { from: Math.max(request.from ?? 0, compacted + 1), to: request.to ?? current };
     const keys = boundsOf(request.range);
     const held = await this.#cache.hold(this.chain, keys);
-    this.#cache.readAhead.noteRead(this.chain);
     try {
       const blocks = blocksIn(held.rows, span);
+      if (blocks.some(({ index }) => index)) this.#cache.readAhead.noteRead(this.chain);
       const wanted = { ...keys, keyFilter: request.keyFilter };
       const isWanted = keyTest(wanted);
       for await (const [block, changes] of held.rows.changesOf(blocks, wanted)) {
@@ -236,6 +270,7 @@ export class ChainSource implements KeySource {
         ({ from, to, segments }) =>
           span.from <= from && to <= span.to && segments[0]?.firstRevision === from,
       );
+      if (within.length > 0) this.#cache.readAhead.noteRead(this.chain);
       await rows.readIndexes(within);
       return within.flatMap(({ from, to, index }) =>
         index?.content ? { from, to, index: index.content } : [],

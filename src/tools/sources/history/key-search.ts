@@ -27,7 +27,7 @@ interface Wanted {
  */
 export class KeySearch {
   /** Undefined for all keys. */
-  readonly #keys: ReadonlySet<KeyText> | undefined;
+  readonly #keys: Set<KeyText> | undefined;
   readonly #byHash = new Map<number, Wanted>();
   readonly #plain = new PlainKeyValue();
   readonly #found: Wanted[] = [];
@@ -35,6 +35,15 @@ export class KeySearch {
   constructor(keys?: Iterable<KeyText>) {
     this.#keys = keys && new Set(keys);
     for (const key of this.#keys ?? []) this.#want(key);
+  }
+
+  /** Adds keys to the search. They are not found in the rows that have already been seen. */
+  add(keys: Iterable<KeyText>): void {
+    for (const key of keys) {
+      if (this.has(key)) continue;
+      this.#keys?.add(key);
+      this.#want(key);
+    }
   }
 
   has(key: KeyText): boolean {

@@ -53,7 +53,7 @@ export class ReadAhead {
     return (await early) ?? readStored(this.#store, name);
   };
 
-  /** Call it when a read of the changes of a backup begins. */
+  /** Call it when a read begins that needs the indexes of a backup. */
   noteRead({ manifest }: Chain): void {
     const position = this.#chains.findIndex((chain) => chain.manifest === manifest);
     const step = position - (this.#lastPosition ?? position);
