@@ -38,9 +38,10 @@ const smallFiles = (...backups: number[]) =>
 
 it.each([
   ['one backup', [4, 4], []],
-  ['distant backups', [9, 2], []],
-  ['neighbours, forwards', [0, 1, 2], smallFiles(2, 3, 4)],
-  ['neighbours, backwards', [3, 2], smallFiles(1, 0)],
+  ['two neighbours', [4, 5], []],
+  ['distant backups', [9, 7, 5], []],
+  ['neighbours, forwards', [0, 1, 2, 3], smallFiles(3, 4, 5)],
+  ['neighbours, backwards', [4, 3, 2], smallFiles(1, 0)],
 ])('reads of %s', async (_, positions, expected) => {
   const { fetched, read } = bucket();
   await read(...positions);
@@ -48,8 +49,8 @@ it.each([
 });
 
 it('a file is fetched once, and again if that has failed', async () => {
-  const { ahead, fetched, read } = bucket(new Set(['2b.log.gz']));
-  await read(0, 1);
-  for (const name of smallFiles(2)) expect(`${await ahead.fetch(name)}`).toBe(name);
-  expect(fetched).toEqual([...smallFiles(2, 3), '2b.log.gz']);
+  const { ahead, fetched, read } = bucket(new Set(['3b.log.gz']));
+  await read(0, 1, 2);
+  for (const name of smallFiles(3)) expect(`${await ahead.fetch(name)}`).toBe(name);
+  expect(fetched).toEqual([...smallFiles(3, 4), '3b.log.gz']);
 });

@@ -228,7 +228,11 @@ export class ChainRows {
    * revision, until no unread block can have a newer row of the key.
    * @param findElsewhere is asked before the full backup is fetched
    */
-  async keyAt(key: KeyText, revision: number, findElsewhere?: BackupLookup): Promise<KeyValue | undefined> {
+  async keyAt(
+    key: KeyText,
+    revision: number,
+    findElsewhere?: BackupLookup,
+  ): Promise<KeyValue | undefined> {
     const { file, blocks } = this;
     const mayHaveRow = (block: Block): boolean =>
       mayHaveUnreadRow(block, revision, this.#search?.has(key)) && !isSettledByIndex(block, key);

@@ -20,7 +20,7 @@ type EarlyFile = Promise<Buffer | undefined>;
  *
  * A question about two weeks reads the indexes of 14 backups, one backup after the other, and would
  * wait for the bucket each time. So, like an operating system that sees a file being read in
- * sequence, this class guesses: after the changes of two neighbouring backups, it fetches the indexes
+ * sequence, this class guesses: after the changes of three neighbouring backups, it fetches the indexes
  * of the following ones in the same direction, and their small files without an index. The files stay
  * packed and encrypted, and a failure is ignored, so a wrong guess costs only some requests.
  */
@@ -59,13 +59,14 @@ export class ReadAhead {
     const step = position - (this.#lastPosition ?? position);
     this.#lastPosition = position;
     if (step === 0 || this.#store.isRemote !== true) return;
-    // What was fetched for another sequence of reads would only take up the room.
-    if (step !== this.#direction) {
+    const goesOn = step === this.#direction && Math.abs(step) === 1;
+    this.#direction = step;
+    if (!goesOn) {
+      // What was fetched for another sequence of reads would only take up the room.
       this.#files.clear();
       this.#visited.clear();
+      return;
     }
-    this.#direction = step;
-    if (Math.abs(step) > 1) return;
     for (let distance = 1; distance <= AHEAD_CHAINS; distance++)
       this.#fetchSmallFiles(position + step * distance);
   }
