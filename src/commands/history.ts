@@ -17,7 +17,10 @@ import { noticesOn } from '../cli/sources/named-source.js';
 import { stateRequest } from '../cli/sources/state-request.js';
 import { type HistorySummary, historyQuestion } from '../tools/read/history-question.js';
 
-/** `history`, which only etcdkit has: shows what changed a key. */
+/**
+ * `history`, which only etcdkit has: lists the changes of keys or Kubernetes objects, one by one or
+ * grouped into actions.
+ */
 export default class History extends SourceCommand<typeof HISTORY_FLAGS> {
   static override summary = 'Shows the changes of a key: revisions, leases, sizes and values';
   static override description =

@@ -64,7 +64,10 @@ export default class Revert extends SourceCommand<typeof REVERT_FLAGS> {
     });
   }
 
-  /** Only a cluster's own changes can be taken back, so `--to` also chooses the history. */
+  /**
+   * Uses the cluster of `--to` for the whole command. A revert can take back only the changes of
+   * the cluster that it writes to, so the history has to be read from that cluster too.
+   */
   protected override withSession<T>(
     work: (session: Session, printer: Printer) => Promise<T>,
   ): Promise<T> {

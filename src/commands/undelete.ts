@@ -46,7 +46,11 @@ export default class Undelete extends SourceCommand<typeof UNDELETE_FLAGS> {
   static override programs: readonly ProgramName[] = ['etcdkit'];
   static override flags = UNDELETE_FLAGS;
 
-  /** An empty prefix stands for all keys, which an unset variable must not overwrite. */
+  /**
+   * The prefix may be empty, and then stands for all keys. With `--overwrite` that is refused,
+   * unless a range end or `--from-key` is given: `undelete "$PREFIX" --overwrite` in a script whose
+   * variable is unset would otherwise reset every key.
+   */
   static override argumentMayBeEmpty(index: number, input: ParsedArguments<Flags>): boolean {
     const { flags, positionals } = input;
     if (positionals.length > 1 || !flags.overwrite || flags['from-key']) return index === 0;

@@ -25,7 +25,7 @@ const MAX_REVISION_CHARACTERS = 24;
 
 interface ActionPrinterOptions {
   readonly terminal: Terminal;
-  /** Undefined for text. */
+  /** The format of records, such as JSON lines; undefined if the output is text for people. */
   readonly format: RecordFormat | undefined;
   readonly selection: Selection | undefined;
   /** The flags with which `revert` reaches the cluster; undefined if that is not known. */

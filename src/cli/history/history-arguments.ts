@@ -22,6 +22,11 @@ import { LOG_FLAGS } from '../logs/log-flags.js';
 import { type ChosenState, chosenState, FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
 import { sourceNames } from '../sources/state-request.js';
 
+/*
+ * Declares the flags of `history`, and works out from its command line which sources, keys and
+ * revisions to read, and in which layout to show the changes.
+ */
+
 export const HISTORY_FLAGS = {
   prefix: boolFlag('show the changes of all keys with this prefix'),
   ...FROM_FLAG,
@@ -161,8 +166,8 @@ export function questionOptions(
 }
 
 /**
- * Whether the changes are grouped into actions. That is the default where a person looks at many keys;
- * the history of one key or object shows its differences.
+ * Whether the changes are grouped into actions. That is the default for many keys on a terminal.
+ * For one key or object, the default is to show how each change has altered its value.
  */
 function showsActions(
   { flags, given }: HistoryInput,

@@ -21,7 +21,7 @@ import type { HistoryArguments, HistoryInput } from './history-arguments.js';
 interface HistoryPrinterOptions extends HistoryArguments {
   readonly input: HistoryInput;
   readonly terminal: Terminal;
-  /** Undefined for text. */
+  /** The format of records, such as JSON lines; undefined if the output is text for people. */
   readonly format: RecordFormat | undefined;
   readonly decoding: DecodeOptions;
   /** Whether each change is shown with its time. */
@@ -38,7 +38,10 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
   readonly #isOneKey: boolean;
   /** Formats the changes if they are shown with times. */
   #view: TimedView | undefined;
-  /** With `--limit`, the last changes so far. Only those that stay are turned into text. */
+  /**
+   * With `--limit`, the last changes so far, each as a function that returns its text. Only the
+   * changes that are still in this list at the end are formatted.
+   */
   #latest: readonly (() => string)[] = [];
 
   private constructor(options: HistoryPrinterOptions) {
@@ -116,12 +119,15 @@ export class HistoryPrinter implements AnswerPrinter<HistoryBatch, HistorySummar
     return `${changeText(change, { ...options, showsValues: !input.flags.summary })}\n`;
   }
 
-  /** Returns the words for an empty list, which claim no more than the sources prove. */
+  /**
+   * Returns the words for an empty list: "no changes" if the sources prove that there were none,
+   * and otherwise "no change is known".
+   */
   #noChanges({ summary, completeness }: ReadResult<HistorySummary>): string {
     const isPartial = completeness.has('stale-end', 'missing-in-log', 'caveat', 'lost-changes');
-    // If one key had been changed in revisions that no source has, its resulting value would have
-    // been listed. So an empty list proves that there was no change, unless the key was deleted
-    // there or a period has cut the list.
+    // For a single key, an empty list is proof even if some revisions are missing. A put in those
+    // revisions would have left a value with its revision, and that value would have been listed.
+    // This does not hold for a deletion, which leaves no value, nor if a period limits the list.
     const isProved =
       this.#isOneKey &&
       this.#options.period === undefined &&

@@ -15,7 +15,10 @@ import { connectionFlags } from './undo-command.js';
  * when that happened, and with the command that brings the namespace back. This file writes both.
  */
 
-/** The flags, besides those of the connection, that objects need to be read. */
+/**
+ * The flags, besides those of the connection, that another command needs in order to read the same
+ * Kubernetes objects.
+ */
 const SOURCE_FLAG_NAMES = ['registry-prefix', ...Object.keys(PROVIDER_CONFIG_FLAG)];
 
 /** What `history` says about a deleted namespace. */
@@ -45,7 +48,8 @@ export async function deletionReports(
   const { given } = input;
   const [source, other] = sources;
   const hasCluster = ['context', 'endpoints', 'discovery-srv'].some((name) => given.has(name));
-  // If the only cluster that the user has named is the source, the namespace should return there.
+  // If `history` has read one endpoint as its source, and no flag names another cluster, the
+  // printed command restores the namespace into that endpoint.
   const isTarget =
     source !== undefined && !other && !hasCluster && (await isEndpoint(nodeFs, source));
   const sourceWords = [
@@ -118,8 +122,9 @@ function commandFor(
 ): string | undefined {
   if (before === undefined) return undefined;
   const revision = ['--rev', String(before)];
-  // `undelete` finds the last deletion by itself, and needs `--rev` only if this may be another
-  // one. If the namespace exists again, its earlier objects are written to files instead.
+  // `undelete` finds the last deletion by itself, so `--rev` is added only if this deletion may not
+  // be the last one, or if its start is not known exactly. If the namespace exists again, its
+  // earlier objects are written to files instead.
   const words =
     createdAgain === undefined
       ? ['undelete', '--namespace', name, ...(isLatest && isExact ? [] : revision)]

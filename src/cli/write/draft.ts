@@ -15,8 +15,8 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 
 /**
  * The temporary file in which the command `edit` lets the user change a value. Only its owner can
- * read it. Nothing but {@link remove} deletes it, so what the user has typed outlives every failure,
- * even the end of this process.
+ * read it. Nothing but {@link remove} deletes it, so what the user has typed outlives every
+ * failure, even the end of this process.
  */
 export class Draft {
   readonly path: string;

@@ -57,8 +57,9 @@ interface Server {
 }
 
 /**
- * The URL of a server behind a proxy, such as Rancher, has a path. Up to 1.33, kubectl drops that from
- * raw requests, and later releases keep it. So the path moves from the server into the request.
+ * The URL of a server behind a proxy, such as Rancher, has a path. Up to 1.33, kubectl drops that
+ * path from `--raw` requests, while later releases keep it. To work with both, this moves the path
+ * from the server's URL to the start of the request's path.
  */
 function withServerPath(args: readonly string[], { url, tlsName }: Server): readonly string[] {
   const [, origin, path] = /^(https?:\/\/[^/]+)(\/.*[^/])\/*$/i.exec(url) ?? [];
@@ -80,7 +81,8 @@ async function kubectl(
   const result = await execa('kubectl', args, {
     env,
     extendEnv: false,
-    // Even an empty write fails if kubectl has ended before it.
+    // Without input, stdin is not a pipe: even writing nothing to a pipe fails if kubectl has
+    // already exited.
     ...(input === undefined ? { stdin: 'ignore' as const } : { input }),
     reject: false,
     stripFinalNewline: false,

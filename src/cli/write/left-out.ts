@@ -26,7 +26,10 @@ const LISTED = { actions: 20, changes: 100 };
 export interface SelectedChanges {
   /** The source whose history has these changes. */
   readonly source: KeySource;
-  /** The last revision before the command has written. Its own writes must not count as actions. */
+  /**
+   * The last revision before the command began to write. The search for actions ends there, so that
+   * the command's own writes do not count as one.
+   */
   readonly revision?: number | undefined;
   coverage(): Coverage | Promise<Coverage>;
 }
@@ -71,27 +74,33 @@ export async function offerLeftOut(
   target: WriteTarget,
 ): Promise<readonly RevisionRun[] | undefined> {
   const found = await tellLeftOut(write, target);
-  // The user can agree only to what was listed. And the revisions of the whole actions replace the
-  // selection, so they must include all of it.
+  // There is no offer if some actions were only counted, because the user can agree only to what
+  // was listed. Nor is there one if a selected change is in no action: accepting replaces the
+  // selection by the revisions of the actions, so that change would be dropped.
   const count = found?.partial.length ?? 0;
   if (!found?.hasAllChosen || count === 0 || count > LISTED.actions) return undefined;
   return (await agrees(target.terminal, 'Include that?')) ? found.runs : undefined;
 }
 
-/** The write does not depend on this search, so a history that cannot be read is only a warning. */
+/**
+ * Searches the history for the parts of actions that a write leaves out. The write does not depend
+ * on the result, so a history that cannot be read causes only a warning.
+ */
 async function search(write: SelectedChanges, target: WriteTarget): Promise<LeftOut | undefined> {
   const { client, callOptions, cluster, decoding, terminal } = target;
   const { source, revision } = write;
   try {
     const coverage = await write.coverage();
-    // Stored changes bring their times along, so only the running cluster is asked for them.
+    // Grouping changes into actions needs their times. Changes from backups come with their times,
+    // so a timeline is read only for revisions that the running cluster still has.
     const live = new ClusterSource({ client, callOptions, name: cluster.name });
     const { compacted } = await live.revisions();
     const isLive = source === cluster && coverage.revisions.some((one) => one > compacted);
     const timeline = isLive ? await readTimeline(live, { decoding }) : undefined;
     return await findLeftOut(coverage, { source, cluster, until: revision, decoding, timeline });
   } catch (error) {
-    // A user who may read only some keys has selected all that they can take back.
+    // A user who may read only some keys could not take back changes of the others, so no warning
+    // is needed.
     if (isEtcdError(error, 'PermissionDenied')) return undefined;
     const isFailedCall = error instanceof RpcError && error.code !== GrpcCode.Canceled;
     if (!(error instanceof ToolError || isFailedCall)) throw error;

@@ -20,7 +20,8 @@ export type OpenInput = () => AsyncIterable<Buffer>;
 
 /**
  * Runs `work` with input that it can read several times: a file, or a copy of what a pipe or stdin
- * (`-`) delivers.
+ * (`-`) delivers. `import` needs this, because it reads its input once to check it and once to
+ * write it.
  * @throws CommandFailure if the input cannot be read or kept
  */
 export async function withRepeatableInput(

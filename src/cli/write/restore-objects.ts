@@ -33,7 +33,8 @@ import type { WriteTarget } from './write-target.js';
 /**
  * Shows the plan for a selection and, unless `--dry-run` is set, carries it out.
  * @param undeleteWhole takes back all deletions of some revisions. If it is given, the user is told
- * what else was deleted in the same actions, and on a terminal may choose to bring back all of that.
+ *   what else was deleted in the same actions, and on a terminal may choose to bring back all of
+ *   that.
  * @throws CommandFailure, also if the restore is incomplete
  */
 export async function restoreSelection(
@@ -53,8 +54,9 @@ export async function restoreSelection(
     revision: source === target.cluster ? (await source.revisions()).current : undefined,
     coverage: () => objectsCoverage(planned.plan, source),
   };
-  // Accepting the offer takes back deletions only. With a chosen state or `--overwrite`, the user
-  // has asked for more than that, so there is no offer.
+  // On a terminal, the user is offered to bring back everything that the same actions have deleted.
+  // Accepting replaces this restore by one that only takes back deletions. That would ignore
+  // `--rev`, `--time` and `--overwrite`, so with these flags there is no offer.
   const isOffered = canOffer(target) && request.revision === undefined && !target.overwrites;
   const whole = isOffered && undeleteWhole ? await offerLeftOut(selected, target) : undefined;
   if (whole !== undefined) return undeleteWhole?.(whole);
@@ -72,8 +74,9 @@ export async function restoreSelection(
 }
 
 /**
- * The labels of an encrypted object cannot be read, so it is undecided whether a selector matches it.
- * That makes the restore incomplete only if the cluster lacks the object.
+ * The labels of an encrypted object cannot be read, so it is undecided whether a selector matches
+ * it. That makes the restore incomplete only if the cluster lacks the object, so this removes the
+ * objects that the cluster has from the undecided ones.
  */
 async function forgetPresentUndecided(
   { selection }: SelectedRestore,

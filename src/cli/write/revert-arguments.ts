@@ -17,6 +17,11 @@ import { FROM_FLAG, UNPACK_FLAGS } from '../sources/source-flags.js';
 import { bareKeyOf } from './write-keys.js';
 import { WRITE_FLAGS } from './write-target.js';
 
+/*
+ * Declares the flags of `revert`, checks that they fit together, and turns them into a description
+ * of what to take back. `tools/write/revert-choice.ts` then finds the revisions for it.
+ */
+
 export const REVERT_FLAGS = {
   rev: valueFlag('strings', '', 'take back these revisions: 1200, or 1200..1300,1305'),
   since: sinceFlag('take back the changes after this time'),
@@ -96,7 +101,11 @@ export function revertArguments(input: RevertInput): RevertArguments {
   };
 }
 
-/** Without a start, one key or object means its last change, and a release its last uninstall. */
+/**
+ * Returns which changes are meant if `--rev` is not given. With a start, such as `--since`, they
+ * are those of that span. Without one, a single key or object means its last change, and a Helm
+ * release its last uninstall.
+ */
 function changesWithin(
   ends: SpanEnds,
   selection: Selection | undefined,
@@ -113,7 +122,10 @@ function changesWithin(
   });
 }
 
-/** A forgotten prefix must not take back everything that has happened in a span of time. */
+/**
+ * Demands a prefix, a selection or `--all-keys`, except with `--rev`. Otherwise a user who forgets
+ * the prefix in `revert --since 10m` would take back the changes of all keys.
+ */
 function requireKeysNamed(isAllKeys: boolean, isLimited: boolean, changes: WantedChanges): void {
   if (isAllKeys && isLimited) throw badArguments('--all-keys excludes a prefix and a selection');
   if (!isAllKeys && !isLimited && changes.kind !== 'revisions')

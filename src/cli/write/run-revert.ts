@@ -42,8 +42,8 @@ import type { WriteTarget } from './write-target.js';
 
 /*
  * The dialogue of `revert`, which `undelete` also uses when it takes back deletions: make the plan,
- * offer the rest of the actions that it touches, show it as a dry run, ask, write, and print the
- * result.
+ * offer to include the parts of actions that the selection leaves out, show the plan as a dry run,
+ * ask, write, and print the result.
  */
 
 /** Except in a dry run, the plan lists this many of the keys that it writes. */
@@ -99,8 +99,8 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
     if (!isLeftOutTold) await tellLeftOut(selected, target);
     isLeftOutTold = true;
     await requireAgreement(target);
-    // Controllers have gone on while the user was reading, so the plan is made again. It has the
-    // same revisions, and so cannot include a key that the user has not seen.
+    // The cluster may have changed while the user was reading, so the plan is made again. The new
+    // plan takes back the same revisions, and so cannot include a key that the user has not seen.
     plan = await makePlan(request, target, plan.revision);
   }
   if (!isDryRun) {
@@ -108,7 +108,8 @@ export async function runRevert(request: Request, target: WriteTarget): Promise<
     report = await runWrite(revertWrites(plan), { ...run, afterObjects });
   }
 
-  // Keys of a range that were both created and deleted inside a gap are not known.
+  // A key that was both created and deleted inside a gap of the history leaves no trace. So if more
+  // than one key was asked for, the result may be incomplete.
   if (request.onlyDeletions && hasGaps && request.range.rangeEnd.length > 0)
     report.mayLackKeys = true;
   await printReport(report, summaryOf(report, plan), target);
@@ -166,7 +167,7 @@ function revisionsText(runs: readonly RevisionRun[]): string {
 
 /**
  * Returns a function that gives the line for a key that is not as wanted, but only the first time.
- * The dry run and the real one would otherwise both name each conflict.
+ * The dry run that shows the plan and the real run would otherwise both name each conflict.
  */
 function linesWithoutRepeats(): (outcome: KeyOutcome) => string {
   const printed = new Set<string>();
@@ -252,7 +253,8 @@ function stepLine(
   { options }: RevertPlan,
   target: WriteTarget,
 ): string {
-  // Scripts read keys from a pipe, and people know objects by their names.
+  // On a terminal, a Kubernetes object is shown by its kind and name, which people know. In a pipe
+  // its etcd key is printed, because scripts read that.
   const value = target.terminal.outIsTerminal ? (wanted ?? previous)?.value : undefined;
   const object = value && objectNameOf(key, decodeValue(key, value, target.decoding));
   const [namespace, other] = options.selection?.namespaces ?? [];

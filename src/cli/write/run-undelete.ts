@@ -21,9 +21,12 @@ interface UndeleteRun {
   readonly source: KeySource;
   readonly range: SourceRange;
   readonly selection: Selection | undefined;
-  /** The key, if nothing shows that it is meant as a prefix. */
+  /** The key if it is bare, for a warning when it turns out to be the prefix of other keys. */
   readonly bareKey: Buffer | undefined;
-  /** Where to look for objects if `source` is from after their deletion, newest first. */
+  /**
+   * Older backups, newest first. They are searched for objects that were deleted before `source`
+   * was made.
+   */
   readonly olderSources: AsyncIterable<KeySource> | readonly KeySource[];
 }
 

@@ -20,6 +20,11 @@ import { FROM_FLAG, SOURCE_FLAGS } from '../sources/source-flags.js';
 import { bareKeyOf } from './write-keys.js';
 import { WRITE_FLAGS } from './write-target.js';
 
+/*
+ * Declares the flags of `undelete`, checks that they fit together, and works out which keys or
+ * objects the user has named. `tools/write/undelete-choice.ts` then decides what is brought back.
+ */
+
 export const UNDELETE_FLAGS = {
   ...FROM_FLAG,
   ...PREFIX_SWITCH,
@@ -51,7 +56,7 @@ export type UndeleteInput = ParsedArguments<typeof UNDELETE_FLAGS>;
 /** What the command line of `undelete` asks for. */
 interface UndeleteArguments {
   readonly selection: Selection | undefined;
-  /** The arguments, without one that names an object. */
+  /** The arguments, except one such as `deployment/web`, which has become part of `selection`. */
   readonly positionals: readonly string[];
   readonly period: Period;
   /** The source, if `--from` is given exactly once. */
@@ -91,7 +96,8 @@ export function undeleteArguments(input: UndeleteInput): UndeleteArguments {
 export function undeleteRange({ flags }: UndeleteInput, asked: UndeleteArguments): SourceRange {
   const { selection, location } = asked;
   const [key, end, surplus] = asked.positionals;
-  // Without any of these, the command has to search for a deletion, and needs a name to search for.
+  // Without a revision, a time or a single `--from`, the command has to search the history for a
+  // deletion. It then needs a key or the name of an object to search for.
   const hasState =
     flags.rev !== 0 || flags.time !== '' || flags.since !== '' || location !== undefined;
   if (selection !== undefined) {

@@ -97,7 +97,10 @@ export interface Summary {
   readonly fields: Readonly<Record<string, PlainValue | undefined>>;
 }
 
-/** Prints the result. The last line of JSON has the same fields for every command. */
+/**
+ * Prints the result. In JSON, the fields `complete`, `dry_run`, `written`, `not_written` and `undo`
+ * are the same for every command, and follow the command's own fields.
+ */
 export async function printReport(
   report: WriteReport,
   { lines, fields }: Summary,

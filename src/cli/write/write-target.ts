@@ -14,6 +14,12 @@ import type { Terminal } from '../frame/terminal/terminal.js';
 import { sourceWords } from '../sources/source-words.js';
 import { clusterFlags } from './undo-command.js';
 
+/*
+ * `import`, `undelete`, `revert`, `cp`, `mv` and others all need the same things: a connection to
+ * the cluster that they change, the values of flags such as `--dry-run` and `--overwrite`, and a
+ * way to print. This file gathers these into a `WriteTarget`, which the commands pass on.
+ */
+
 /** The flags of the commands that write many keys. */
 export const WRITE_FLAGS = {
   overwrite: boolFlag('also overwrite keys that were changed since'),
@@ -40,7 +46,10 @@ export interface WriteTarget {
   readonly isConfirmed: boolean;
   readonly overwrites: boolean;
   readonly addsDependencies: boolean;
-  /** What happens to a key whose lease is gone: it is left out, loses it, or gets it anew. */
+  /**
+   * What happens to a key whose lease is gone: the key is left out (`skip`), it is written without
+   * a lease (`drop`), or the lease is granted again (`grant`).
+   */
   readonly lostLeases: 'skip' | 'drop' | 'grant';
   readonly settleMillis: number;
   readonly terminal: Terminal;
@@ -111,8 +120,9 @@ function undoFlags(
   { environment }: Terminal,
   { place, kubeconfig }: { readonly place: string; readonly kubeconfig: string },
 ): string[] {
-  // ETCDCTL_ENDPOINTS can lead away from the cluster of the context. The user is warned of that, and
-  // may unset the variable before running the undo, which must still go to the cluster of the write.
+  // The variable ETCDCTL_ENDPOINTS can override the endpoints of the context. The user is warned of
+  // that, and may unset the variable before running the undo. The undo must still go to the cluster
+  // that was written to, so it then names that cluster with `--to`.
   const endpoints = session.endpoints.join();
   const isDiverted =
     session.context !== undefined &&

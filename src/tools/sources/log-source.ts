@@ -60,7 +60,10 @@ export class LogSource implements LoggedSource, UnsortedSource {
    * A line for the user about a limit of the log that does not make the answer count as incomplete.
    */
   #caveat: string | undefined;
-  /** Every history that was rebuilt, to be closed. It is rebuilt anew when the scope is lifted. */
+  /**
+   * Every history that was rebuilt, to be closed. There can be more than one, because a history has
+   * only the keys of the scope, and is rebuilt for all keys after `liftScope`.
+   */
   readonly #allRebuilt: Promise<RebuiltHistory>[] = [];
   #scope: SourceRange;
   #log: Promise<MemberLog> | undefined;
@@ -284,7 +287,10 @@ export class LogSource implements LoggedSource, UnsortedSource {
     }
   }
 
-  /** Opens the log for times and users, which an answer can do without. */
+  /**
+   * Opens the log to read the times and users of changes. An answer is still useful without them,
+   * so a log that cannot be read only adds a shortfall, and the result is undefined.
+   */
   async #openLogIfReadable(): Promise<MemberLog | undefined> {
     try {
       return await this.#openLog();

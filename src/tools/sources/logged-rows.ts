@@ -124,8 +124,9 @@ class LoggedRows {
    */
   #knowsAllKeys: boolean;
   /**
-   * The create revision of the last key that was added by {@link keep}. It is only used if the
-   * scope is a single key.
+   * If the scope is a single key that has survived the compaction: the revision at which it was
+   * created. A deletion of a range after that revision cannot have removed the key. With a wider
+   * scope, this field is not used.
    */
   #existsSince = Number.POSITIVE_INFINITY;
   #rowCount = 0;

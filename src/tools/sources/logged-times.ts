@@ -26,7 +26,10 @@ import { timeOf } from './logged-writes.js';
  * this many resets in a row, a member's ids are known to be etcdkit's, and are used as times.
  */
 const MIN_COUNTER_RESETS = 3;
-/** Reads take ids too, so the first write after a reset may have a counter as high as this. */
+/**
+ * Reads use up ids too, but are not logged. So the first logged request after a reset may have a
+ * counter as high as this.
+ */
 const MAX_FIRST_COUNTER = 3;
 /**
  * Maximum number of requests that are kept for a member whose ids are not yet known to be times.
@@ -59,7 +62,8 @@ export interface LoggedTimesOptions {
    */
   readonly datesRequests?: boolean;
   /**
-   * Whether the positions are revisions, so that {@link ConditionalRenewals} can find more of them.
+   * Whether the positions are revisions, so that {@link ConditionalRenewals} can find the revisions
+   * of entries for which `positionOf` has none.
    */
   readonly datesRevisions?: boolean;
   readonly decoding?: DecodeOptions | undefined;

@@ -13,12 +13,16 @@ import type { RequestOrigin, SourceRange } from './source.js';
  * have ended since. `log-source.ts` loads this file when one of them is asked for.
  */
 
-/** Maximum number of origins, and of leases, that are kept. The latest ones are kept. */
+/**
+ * Limits memory: of the requests and of the leases in a log, at least this many of the latest are
+ * kept, and at most twice as many.
+ */
 const MAX_KEPT = 300_000;
 
 /**
- * Returns the request of each revision that may have changed a range. A revision is missing if the
- * log lacks its request, or does not show which of several requests made it.
+ * Returns, for each revision that may have changed a range of keys, the request that made it: its
+ * log index, its user and its time. A revision is missing if the log lacks its request, or does not
+ * show which of several requests made it.
  * @throws WalError, ErrnoException
  */
 export async function loggedOrigins(

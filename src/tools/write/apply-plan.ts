@@ -29,12 +29,19 @@ import {
 /*
  * Carries out the plan of any command that changes many keys: `import`, `undelete`, `revert`, `cp`,
  * `mv` and others. A plan only says which keys should have which content. The rules that make
- * writing safe are all here, so that they hold for every command: a key stays with its live lease,
- * it is written only if nobody has changed it since the plan saw it, and it is read again
- * afterwards. The revisions that were made become the command that undoes them.
+ * writing safe are all here, so that they hold for every command:
+ * - A key that is attached to a lease, such as a lock, is not detached from it, unless the plan
+ *   allows that.
+ * - A key is written only if nobody has changed it since the plan saw it.
+ * - A key is read again afterwards, to notice a client that overwrites or deletes it again.
+ *
+ * The revisions of all writes are collected into a `revert` command that undoes them.
  */
 
-/** Written keys are remembered in order to read them again. With this many, that is done early. */
+/**
+ * Written keys are remembered in order to read them again. To limit memory, they are read as soon
+ * as there are this many, and not only at the end.
+ */
 const MAX_UNCHECKED_KEYS = 250_000;
 /** Estimated size of one read in a transaction, without its key. */
 const READ_BYTES = 40;
@@ -53,17 +60,25 @@ export interface WritePlan {
    * Passes the changes to the writer, in the order in which they are made. A dry run calls it too.
    */
   write(writer: Writer): Promise<void>;
-  /** Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out. */
+  /**
+   * Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out.
+   */
   readonly dropsLostLeases?: boolean | undefined;
   /** Returns the TTL with which a lease that the cluster lacks is granted, if there is one. */
   readonly leaseSeconds?: ((id: bigint) => Promise<number | undefined>) | undefined;
-  /** Whether a key may be taken from a live lease. Otherwise it is `held`. */
+  /**
+   * Whether a write may detach a key from its present lease. Otherwise such a key is not written,
+   * and is reported as `held`.
+   */
   readonly takesLeased?: boolean | undefined;
   /** Throws if the source of the plan is damaged. It is called before the first write. */
   readonly requireSound?: (() => Promise<void>) | undefined;
 }
 
-/** The progress counts written keys. Its total is not known, and therefore 0. */
+/**
+ * Where and how a plan is carried out. The progress listener gets the number of keys written so
+ * far, and a total of 0 because the total is not known.
+ */
 export interface ApplyOptions extends OperationOptions {
   readonly client: {
     readonly kv: Pick<Client['kv'], 'range' | 'txn'>;
@@ -77,7 +92,7 @@ export interface ApplyOptions extends OperationOptions {
   readonly isDryRun?: boolean | undefined;
   /** Returns the options of a call that starts now. */
   readonly callOptions?: (() => CallOptions) | undefined;
-  /** The time that Kubernetes gets to see each step of a restore of objects. */
+  /** How long a restore of objects pauses after a step, so that Kubernetes can react to it. */
   readonly settleMillis?: number | undefined;
   /** The connection flags that the printed undo command needs. */
   readonly connection?: readonly string[] | undefined;
@@ -114,7 +129,10 @@ interface JudgedWrite extends PlannedWrite {
   readonly holder: bigint | undefined;
 }
 
-/** What a plan writes through. It applies the rules, and keeps the report and the undo command. */
+/**
+ * The object to which a plan passes its writes. It applies the rules at the top of this file, and
+ * keeps the report and the undo command.
+ */
 export class Writer {
   readonly report: WriteReport;
   readonly #plan: WritePlan;
@@ -271,8 +289,9 @@ export class Writer {
    */
   async #holdersOf(writes: readonly PlannedWrite[]): Promise<Map<KeyText, bigint>> {
     const existing = writes.filter(({ notAfter }) => notAfter !== 0).map(({ key }) => key);
-    // A read with `keysOnly` may not show the lease, so the keys are read whole. To spare that for
-    // most keys, the transaction reads them only if its comparison finds that one has a lease.
+    // A read with `keysOnly` may not show the lease, so the keys are read whole. To avoid fetching
+    // the values of most keys, the transaction reads them only if its comparison finds that one has
+    // a lease.
     const found = this.#readAll(existing, (keys) => ({
       compare: keys.map((key) => compare(key, 'lease', '=', 0n)),
       failure: keys.map((key) => operation.range({ key })),
@@ -331,7 +350,10 @@ export class Writer {
     }
   }
 
-  /** Grants a lease with its id and whole TTL, as the restore of a snapshot does. */
+  /**
+   * Grants a lease that the cluster lacks, with its original id and its full TTL, as the restore of
+   * a snapshot does. Returns false if the plan knows no TTL for it.
+   */
   async #grant(ID: bigint): Promise<boolean> {
     const TTL = await this.#plan.leaseSeconds?.(ID);
     if (TTL === undefined) return false;

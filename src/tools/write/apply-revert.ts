@@ -5,9 +5,9 @@ import type { RevertPlan, RevertStep } from './revert-plan.js';
 import type { KeyOutcome } from './write-report.js';
 
 /**
- * Turns the plan of a revert into the writes that `apply-plan.ts` carries out. Plain keys come first,
- * then the earlier Kubernetes objects. The objects that the chosen changes have created are deleted
- * last, when the restored objects no longer refer to them.
+ * Turns the plan of a revert into the writes that `apply-plan.ts` carries out. Plain keys come
+ * first, then the Kubernetes objects that return to an earlier version. The objects that the chosen
+ * changes have created are deleted last, when the restored objects no longer refer to them.
  */
 export function revertWrites(plan: RevertPlan): WritePlan {
   const { source, lostLeases, overwrites, takesLeased } = plan.options;

@@ -17,8 +17,8 @@ import type { KeyOutcome, PlannedWrite } from './write-report.js';
 
 /*
  * Makes the plans of `cp` and `mv`. A rename copies all keys, and then deletes each original that
- * still equals its copy. So at every moment each value has at least one of its two names, and an
- * interrupted rename can be repeated.
+ * still equals its copy. So at every moment each value is stored under its old key, its new key or
+ * both, and an interrupted rename can be repeated.
  */
 
 const BATCH_KEYS = 500;
@@ -38,7 +38,10 @@ interface Cluster extends ApplyOptions {
   readonly client: Client;
 }
 
-/** The progress counts the keys that were compared. Its total is not known, and therefore 0. */
+/**
+ * What to copy or rename, and where to. The progress listener gets the number of keys compared so
+ * far, and a total of 0 because the total is not known.
+ */
 export interface CopyOptions extends Cluster {
   /** The cluster into which the keys are copied. */
   readonly cluster: KeySource;
@@ -51,8 +54,9 @@ export interface CopyOptions extends Cluster {
    */
   readonly origin?: Cluster | undefined;
   /**
-   * Whether the source and the target have an endpoint in common. A dry run may not grant a lease,
-   * so this is its only way to tell that they are one cluster.
+   * Whether the source and the target have an endpoint in common. If so, they are one cluster. A
+   * dry run has no other way to find that out, because the test in {@link isOneCluster} grants a
+   * lease.
    */
   readonly sharesEndpoint?: boolean | undefined;
   readonly lostLeases: 'skip' | 'drop' | 'grant';
@@ -113,8 +117,8 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
       await writer.keys(batchesOf(pairs(), copyOf));
       report.mayLackKeys = source !== undefined && mayLackKeys(source);
       done.copied = report.count('written', 'unchanged');
-      // Originals are deleted only if every key was copied. A key whose lease has ended is no
-      // obstacle within one cluster, because its original has ended with the lease too.
+      // Originals are deleted only if every key was copied. The exception is a copy within one
+      // cluster that failed because its lease has ended: etcd has then deleted the original too.
       const isCopied = report.notWritten.every(({ result }) => !source && result === 'no-lease');
       if (!options.deletesOriginals || !isCopied) return;
       await (origin
@@ -161,15 +165,16 @@ async function requireCopyable(
 }
 
 /**
- * Refuses old and new names that overlap within one cluster. A key could then be its own copy, and a
- * rename would delete it.
+ * Refuses old and new names that overlap within one cluster. A key could then be its own copy, and
+ * a rename would delete it.
  */
 async function refuseOverlap(options: CopyOptions): Promise<void> {
   const { from, to, isPrefix, source, origin } = options;
   const overlaps = isPrefix ? startsWith(from, to) || startsWith(to, from) : from.equals(to);
   if (!overlaps) return;
   if (source && !options.sharesEndpoint) {
-    // Only a real rename is worth the test, because a copy deletes nothing.
+    // Different endpoints may still belong to one cluster. That is tested only for a rename that is
+    // not a dry run, because nothing else deletes keys.
     const deletes = origin !== undefined && !options.isDryRun;
     if (!deletes || !(await isOneCluster(origin, options))) return;
   }
@@ -219,9 +224,9 @@ async function* batchesOf(
 }
 
 /**
- * Returns a function that pairs each original (`before`) with the key that has its new name (`after`).
- * The `key` of a pair is the part after the prefix. The revisions of both sides are fixed here, so
- * every call of the function yields the same pairs.
+ * Returns a function that pairs each original (`before`) with the key that has its new name
+ * (`after`). The `key` of a pair is the part after the prefix. The revisions of both sides are
+ * fixed here, so every call of the function yields the same pairs.
  */
 async function pairsNow(options: CopyOptions): Promise<() => AsyncIterable<KeyPair<KeyValue>>> {
   const { cluster, source, from, to, isPrefix, lostLeases } = options;
@@ -236,7 +241,8 @@ async function pairsNow(options: CopyOptions): Promise<() => AsyncIterable<KeyPa
   return async function* () {
     const sides = [below(source ?? cluster, from, past), below(cluster, to, current)] as const;
     for await (const pair of joinKeys(...sides, 'lease')) {
-      // With `--without-leases`, a copy that differs only by having no lease is as wanted.
+      // With `--without-leases`, a copy that differs only by having no lease counts as equal to its
+      // original.
       const lacksLease = pair.kind === 'changed' && pair.differsIn === 'lease' && !pair.after.lease;
       yield lacksLease && source && lostLeases === 'drop' ? { ...pair, kind: 'equal' } : pair;
     }
@@ -251,7 +257,8 @@ async function currentRevision(source: KeySource, key: Buffer): Promise<number> 
 function refuseObject(key: Buffer, value: Buffer): void {
   const decoded = decodeValue(key, value);
   if (decoded === undefined) return;
-  // JSON without a UID is no stored object, but a manifest that some other program keeps in etcd.
+  // An API server gives each object a UID. JSON without one is only a manifest that some other
+  // program keeps in etcd, and may be copied.
   if (decoded.storage === 'json' && valueAt(decoded.object, 'metadata', 'uid') === undefined)
     return;
   throw new ToolError(

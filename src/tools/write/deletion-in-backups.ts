@@ -16,10 +16,11 @@ import {
 } from './last-change.js';
 
 /*
- * Decides what `undelete KEY --from SOURCE` means when the user names neither a revision nor a time.
- * Usually the source is older than the loss, and its latest state has the keys. But backups go on
- * after a loss, so the latest state may already lack them. The deletion must then be found in the
- * history of the source, or else the command would restore nothing and report success.
+ * Decides what `undelete KEY --from SOURCE` means when the user names neither a revision nor a
+ * time. Usually the source is older than the loss, and its latest state has the keys. But new
+ * backups are still made after a loss, so their latest state may already lack the keys. The
+ * deletion must then be found in the history of the source, or else the command would restore
+ * nothing and report success.
  */
 
 interface Request extends Pick<ChangeSearch, 'source' | 'range' | 'isBare' | 'decoding'> {
@@ -37,12 +38,14 @@ type Finding =
   | { readonly kind: 'latest-state' }
   /** This deletion is taken back. */
   | ({ readonly kind: 'deletions' } & LastChange)
-  /** Only the latest backup is open. The caller opens all backups as one history, and asks again. */
+  /**
+   * Only the latest backup is open. The caller opens all backups as one history, and asks again.
+   */
   | { readonly kind: 'needs-older-backups' };
 
 /**
- * @throws ToolError if the deletion may lie in revisions that the source lacks, or if the one that was
- * found may have been made on purpose
+ * @throws ToolError if the deletion may lie in revisions that the source lacks, or if the one that
+ *   was found may have been made on purpose
  */
 export async function findDeletionInBackups(request: Request): Promise<Finding> {
   const { source, range, location } = request;
@@ -55,15 +58,18 @@ export async function findDeletionInBackups(request: Request): Promise<Finding> 
     const backupCount = isJoined(source) ? 0 : ((await backupsAt(location))?.length ?? 0);
     if (backupCount > 1) return { kind: 'needs-older-backups' };
     const { compacted, gaps = [] } = await source.revisions();
-    // A whole history without such a deletion proves that there is nothing else to bring back.
+    // No deletion was found. The latest state is used if it has some of the keys, or if the history
+    // is complete and so proves that they never existed. Otherwise the deletion may lie in
+    // revisions that the source lacks, which is an error.
     if (!isEmpty || (compacted === 0 && gaps.length === 0)) return { kind: 'latest-state' };
     await requireSound(source);
     throw await noChangeError(search);
   }
 
-  // Nothing is left of what the user has named, so there is nothing else that they could mean.
+  // The latest state has none of the named keys, so the user can only mean this deletion.
   if ((await source.count(deletion.range)) === 0) return { kind: 'deletions', ...deletion };
-  // The latest full backup has these keys, so the user can expect them from this store.
+  // A deletion after the latest full backup is taken back too. That backup is from before the
+  // deletion, so the user expects to get the keys from it.
   const backedUp = hasLog(source) ? Infinity : await lastBackupRevision(location);
   if ((deletion.runs[0]?.first ?? 0) > backedUp) return { kind: 'deletions', ...deletion };
   await reportOldDeletion(deletion, request);
@@ -71,8 +77,10 @@ export async function findDeletionInBackups(request: Request): Promise<Finding> 
 }
 
 /**
- * Whether the latest state of the source has keys to restore, or an earlier run of the same command
- * may have restored them. A repeated command must not go on to an older deletion.
+ * Whether the user means the latest state of the source. That is so if it has keys to restore. It
+ * is also so if an earlier run of the same command may have restored them, which shows in revisions
+ * that differ from the source's. Otherwise a repeated command would find nothing to do, and go on
+ * to take back an older deletion.
  */
 async function isLatestStateMeant(request: Request): Promise<boolean> {
   const { source, cluster, range, isBare, overwrites } = request;

@@ -23,12 +23,14 @@ export interface ImportOptions {
   /**
    * Which existing keys are replaced:
    * - `nothing`: none, unless a record states the key's exact revision as a condition.
-   * - `same-cluster`: the file comes from this cluster, so the keys that have not changed since the
-   *   revision in their record.
+   * - `same-cluster`: the file comes from this cluster, so its revisions are meaningful here. A key
+   *   is replaced if it has not changed since the revision in its record.
    * - `all`: every key.
    */
   readonly replaces: 'nothing' | 'same-cluster' | 'all';
-  /** Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out. */
+  /**
+   * Whether a key whose lease the cluster lacks is written without it. Otherwise it is left out.
+   */
   readonly dropsLostLeases: boolean;
   /** Default: {@link MAX_REMEMBERED_KEYS}. */
   readonly maxRememberedKeys?: number;
@@ -64,9 +66,10 @@ export async function planImport(options: ImportOptions): Promise<WritePlan> {
 
 /**
  * Sets the conditions for the writes of a file that may come from another cluster, whose revisions
- * say nothing about this one. Even equal revisions prove nothing, because two clusters that one
- * script has filled have the same.
- * - The copy of a stored key is written only if the key does not exist (`notAfter: 0`).
+ * say nothing about this one. Even equal revisions prove nothing, because two clusters that were
+ * filled by the same script have the same revisions.
+ * - A record that was exported from a cluster (`isCopy`) is written only if the key does not exist
+ *   (`notAfter: 0`).
  * - A record with only a `mod_revision` states a condition: it replaces exactly that revision.
  * - A difference from `diff` applies only to the revision and the value that it names.
  */

@@ -9,8 +9,8 @@ import type { ChosenChanges, TouchedKey } from './touched-keys.js';
 /*
  * Decides what a revert does with one key. The rule is that a key returns as it last was, without
  * the chosen changes. That is simple if nobody has changed the key since. Otherwise the later
- * changes are merged in, or the key is a conflict and stays as it is. `revert-plan.ts` asks this for
- * every key that the chosen revisions have touched.
+ * changes are merged in, or the key is a conflict and stays as it is. `revert-plan.ts` asks this
+ * for every key that the chosen revisions have touched.
  */
 
 /** A conflict names at most this many fields. */
@@ -27,8 +27,8 @@ export interface JudgeOptions extends Pick<ChosenChanges, 'source' | 'onlyDeleti
   /** Whether keys that have changed again are reset too. Default: false. */
   readonly overwrites?: boolean | undefined;
   /**
-   * Whether a key that has changed again keeps its later changes, field by field. With `overwrites`,
-   * a field that both changes have set gets its earlier value.
+   * Whether a key that has changed again keeps its later changes, field by field. With
+   * `overwrites`, a field that both changes have set gets its earlier value.
    */
   readonly merges?: boolean | undefined;
   /**
@@ -52,7 +52,10 @@ type Judgement =
   | { readonly kind: 'unchanged' }
   /** The key gets its earlier content. */
   | { readonly kind: 'write' }
-  /** The key gets merged content. `isMerged` is false if that only keeps the work of Kubernetes. */
+  /**
+   * The key gets merged content. `isMerged` is false if all later changes that the content keeps
+   * were made by Kubernetes itself.
+   */
   | { readonly kind: 'write'; readonly wanted: KeyValue | undefined; readonly isMerged: boolean }
   /** `reason` is the rest of a sentence that begins with the key. */
   | { readonly kind: 'conflict'; readonly reason: string };
@@ -92,7 +95,8 @@ export class KeyJudge {
   async #isAsWanted({ wanted, current }: KeySides, { isObject }: TouchedKey): Promise<boolean> {
     const { into, lostLeases, decoding } = this.#options;
     if (isSameContent(wanted, current, isObject, decoding)) return true;
-    // If the lease has ended, an earlier run with `--without-leases` has written the key without it.
+    // With `--without-leases`, a key whose lease has ended is written without a lease. If the
+    // cluster has it in that form already, as after an earlier run, nothing is left to do.
     return (
       lostLeases === 'drop' &&
       wanted !== undefined &&
@@ -120,7 +124,9 @@ export class KeyJudge {
     return !isSameContent(lastContent, wanted, isObject, decoding);
   }
 
-  /** Whether others have changed the key later, but writing its earlier content loses none of that. */
+  /**
+   * Whether others have changed the key later, but writing its earlier content loses none of that.
+   */
   async #isNothingLost({ key, wanted, current }: KeySides, touched: TouchedKey): Promise<boolean> {
     const { source, decoding } = this.#options;
     const { changeRanges, firstByOthers, isObject } = touched;
@@ -138,7 +144,8 @@ export class KeyJudge {
   async #merge({ key, current }: KeySides, touched: TouchedKey): Promise<Judgement> {
     const { overwrites, merges, decoding } = this.#options;
     const isChangedByOthers = touched.firstByOthers > 0;
-    // What only Kubernetes has set meanwhile, such as the node of a pod, stays without any flag.
+    // What only Kubernetes has set meanwhile, such as the node of a pod, is kept by a merge even
+    // without `--merge`.
     const mayMerge = merges || !isChangedByOthers;
     const isTried = mayMerge || (current?.value.length ?? 0) <= MAX_TRIED_BYTES;
     const merged = isTried ? await withoutChanges(key, current, touched, this.#options) : undefined;

@@ -24,11 +24,16 @@ const BATCH_BYTES = 4 * 1024 * 1024;
 /** Maximum number of leases for which it is cached whether the cluster has them. */
 const MAX_KNOWN_LEASES = 100_000;
 
-/** How a stored key compares with the same key of the cluster, by value and lease. */
+/**
+ * How a key in the earlier state (the "stored" key) compares with the same key in the cluster, by
+ * value and lease.
+ */
 export type KeyKind =
   /** The cluster lacks the key. */
   | 'added'
-  /** The cluster has an older version, for example because it was restored from an earlier backup. */
+  /**
+   * The cluster has an older version, for example because it was restored from an earlier backup.
+   */
   | 'changed'
   /** The cluster has another version, possibly a newer one. */
   | 'conflict'
@@ -62,8 +67,9 @@ export interface KeyRestoreOptions {
   readonly lostLeases?: 'skip' | 'drop' | 'grant' | undefined;
   /**
    * Kubernetes objects need the order and the checks of a restore of objects, and are not written
-   * like plain keys. They count as objects if the side that is named here has namespaces. The default
-   * is the cluster: one without namespaces has no controllers at work, and gets an exact copy.
+   * like plain keys. A key counts as an object only if its registry has namespaces, and this option
+   * says where to look for them: in the earlier state (`source`) or in the cluster (the default). A
+   * cluster without namespaces has no running controllers, so it gets all keys as exact copies.
    */
   readonly objectsIfIn?: 'source' | 'cluster' | undefined;
   /** Whether objects with a lease, such as events, count as plain keys. Default: false. */
@@ -85,8 +91,8 @@ export async function planKeyRestore(options: KeyRestoreOptions): Promise<KeyPla
 }
 
 /**
- * The range may be larger than memory, so the plan holds no keys. It compares the same two states
- * again whenever its keys are listed or written.
+ * The plan to restore a range of keys. The range may be larger than memory, so the plan holds no
+ * keys. It compares the same two states again whenever its keys are listed or written.
  */
 export class KeyPlan implements WritePlan {
   /** The revision of the cluster that was compared. Keys that change after it are left alone. */
@@ -140,7 +146,10 @@ export class KeyPlan implements WritePlan {
     yield batch;
   }
 
-  /** Yields the writes of plain keys. Those of objects are collected in `objectWrites` for later. */
+  /**
+   * Yields the writes of plain keys. The writes of Kubernetes objects are collected in
+   * `objectWrites` for later.
+   */
   async *#batches(objectWrites: RegistryWrites): AsyncGenerator<PlanBatch> {
     for await (const keys of this.keys()) {
       const wanted: ConditionalWrite[] = [];
@@ -152,7 +161,8 @@ export class KeyPlan implements WritePlan {
       }
       const writes = new Set(await objectWrites.others(wanted));
       for (const { key } of wanted.filter((write) => !writes.has(write))) {
-        // The API server notes the addresses and ports of Services in bitmaps. An old one would be wrong.
+        // The API server records in bitmaps which addresses and ports its Services use. An old
+        // bitmap would lack the newer reservations, so it never replaces the present one.
         const isBitmap = BITMAPS.some((path) => key.toString().endsWith(`/${path}`));
         if (isBitmap) leftOut.push({ key, result: 'bitmap' });
         else if (!this.#options.objects) leftOut.push({ key, result: 'object' });
@@ -162,8 +172,9 @@ export class KeyPlan implements WritePlan {
   }
 
   /**
-   * A damaged file may still show keys that were deleted long ago. Damage is noticed only by
-   * reading, so all keys are read once before the first one is written.
+   * Throws if the source is damaged. A damaged file may have lost the record of a deletion, and so
+   * show a key that was deleted long ago. Damage is noticed only by reading, so the whole range is
+   * read once (by counting its keys) before the first key is written.
    */
   async requireSound(): Promise<void> {
     const { from, range } = this.#options;
@@ -183,8 +194,8 @@ export class KeyPlan implements WritePlan {
     if (pair.kind === 'equal') return 'unchanged';
     if (pair.kind !== 'changed') return pair.kind === 'removed' ? 'added' : 'created';
     const { before, after, differsIn } = pair;
-    // If the lease has ended, an earlier run with `--without-leases` has written the key without
-    // it.
+    // With `--without-leases`, a key whose lease has ended is written without a lease. If the
+    // cluster has it in that form already, as after an earlier run, nothing is left to do.
     const isDropped = this.dropsLostLeases && differsIn === 'lease' && after.lease === 0n;
     if (isDropped && !(await this.#leaseExists(before.lease))) return 'unchanged';
     return (await this.#wasStored(after)) ? 'changed' : 'conflict';

@@ -14,8 +14,8 @@ import type { ChosenChanges, RevisionRun } from './touched-keys.js';
 
 /*
  * `revert KEY` and `undelete KEY` need neither a revision nor a time: they mean the last change or
- * the last deletion. This file finds its revision, by reading the history from the newest part
- * backwards.
+ * the last deletion. This file finds its revision, by reading the history in spans of revisions,
+ * the newest span first.
  */
 
 export interface ChangeSearch

@@ -16,8 +16,8 @@ type Touched = Pick<TouchedKey, 'changeRanges' | 'firstByOthers' | 'isObject'>;
 
 /**
  * Returns the present content of a key without its chosen changes, and with all later ones. Each
- * range of chosen changes is taken back by a three-way merge, as `git revert` does, the newest range
- * first. The result names the fields that a chosen and a later change have both set.
+ * range of chosen changes is taken back by a three-way merge, as `git revert` does, the newest
+ * range first. The result names the fields that a chosen and a later change have both set.
  *
  * Returns undefined if there is nothing to merge: if a later change depends on a chosen one, as the
  * update of a key depends on its creation, or if the values have neither fields nor lines.
@@ -37,8 +37,9 @@ export async function withoutChanges(
     // changes before that deletion are left to take back.
     const isRestored = end === undefined && content !== undefined && !isOtherObject;
     const after = isRestored && uidOf(content, decoding) ? await keyAt(source, key, last - 1) : end;
-    // If the range has created or replaced the object, and only Kubernetes has changed it since (as
-    // by binding a claim), those changes go together with the object.
+    // If the range has created or replaced the object, and only Kubernetes has changed it since
+    // (for example by binding a PersistentVolumeClaim), Kubernetes' changes need not be kept. The
+    // key simply gets its content from before the range.
     const goesWhole = isOtherObject && firstByOthers === 0;
     if (isSameContent(after, content, isObject, decoding) || goesWhole) {
       content = before;
@@ -64,7 +65,7 @@ export function isSameContent(
   return isObject ? isSameObjectContent(a, b, decoding) : !differenceOf(a, b, 'lease');
 }
 
-/** Merges the value and the lease of a key, which counts as one more field. */
+/** Merges three versions of a key. Its lease is merged like one more field of the value. */
 function mergeVersions(
   versions: Versions<KeyValue>,
   isObject: boolean,

@@ -89,7 +89,8 @@ export class ObjectWrites {
   }
 
   /**
-   * Deletes objects. That comes last, because the written objects may have referred to them before.
+   * Carries out the deletions that were put off. They come last, because other objects may refer to
+   * the deleted ones until the plan has updated them.
    */
   async finish(): Promise<void> {
     for (const [now, objects] of this.#toDelete)
@@ -100,10 +101,12 @@ export class ObjectWrites {
   async #stepFor(write: PlannedWrite, now: Registry): Promise<Step | undefined> {
     const { key, content, notAfter = Infinity, isExact } = write;
     const current = await now.get(key.toString().slice(now.prefix.length));
-    // An unreadable value cannot be checked, and what Kubernetes makes again by itself need not be.
+    // An unreadable value cannot be checked. An object that Kubernetes creates again by itself,
+    // such as an Event or a Lease, needs no check.
     if (current === undefined || current.fault !== undefined || isRemade(current)) return write;
     const { modRevision, value } = current.keyValue;
-    // The conditional write will leave such a key alone, and report it as newer or as unchanged.
+    // If the key has changed since the plan saw it, or has the wanted value already, the
+    // conditional write is passed on unchecked. It reports such a key as `newer` or `unchanged`.
     const isNewer = isExact ? modRevision !== notAfter : modRevision > notAfter;
     if (isNewer || content?.value.equals(value)) return write;
     if (content !== undefined) return this.#stepForUpdate({ ...write, content }, current, now);
@@ -120,8 +123,8 @@ export class ObjectWrites {
     const wanted = now.objectOf({ ...current.keyValue, ...content }, modRevision);
     if (wanted === undefined || wanted.fault !== undefined)
       return apiServer ? refused(key, NOT_SERVED) : write;
-    // An exact write, as from `edit`, is made for this very revision. The user then means every field,
-    // also those of the status.
+    // A write with `isExact`, as from `edit`, was derived from the present version of the object.
+    // Every difference is then intended, even in the status, so the value goes to etcd as it is.
     if (isExact && apiServer === undefined) return write;
     if (!isSameObject(wanted, current)) {
       if (await this.#mayReplace(wanted, current, now)) return write;
@@ -131,7 +134,8 @@ export class ObjectWrites {
       );
     }
     const isSame = isSameObjectContent(wanted.keyValue, current.keyValue, decoding);
-    // The API server would drop an edit of the status, or of the fields that it sets itself.
+    // The API server would silently ignore an edit of the status, or of the fields that it sets
+    // itself, so such an edit is refused.
     const statusOf = (object: StoredObject) => contentOf(object, decoding).status;
     if (isExact && (isSame || !isSameValue(statusOf(wanted), statusOf(current))))
       return refused(key, NOT_SERVED);
@@ -217,7 +221,10 @@ export async function deleteObjects(
   // A dry run has not written the restored objects, so the check must be told about them.
   const planned = isDryRun ? restores.flatMap(({ plan }) => [...plan.writes.keys()]) : [];
   const refusals = await refusedDeletions(objects, { ...options, planned });
-  /** The paths of what is used by objects whose deletion has failed. */
+  /**
+   * When the deletion of an object fails, the objects that it uses or that contain it must stay
+   * too. These are their paths.
+   */
   const needed = new Set<string>();
   for (const object of deletionOrder(objects)) {
     const failuresBefore = writer.report.notWritten.length;

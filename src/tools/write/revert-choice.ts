@@ -6,7 +6,7 @@ import type { ChosenChanges, RevisionRun } from './touched-keys.js';
 
 /*
  * Users name what `revert` takes back in several ways, but its plan knows only lists of revisions.
- * This file reads the history to turn the one into the other.
+ * This file reads the history to find the revisions that the user means.
  */
 
 export type WantedChanges =
@@ -14,9 +14,12 @@ export type WantedChanges =
   | { readonly kind: 'revisions'; readonly runs: readonly RevisionRun[] }
   /** `--since 10m` or `--start-rev 4`, perhaps with an end */
   | { readonly kind: 'span'; readonly ends: SpanEnds }
-  /** A key or an object alone. */
+  /** A key or an object without a revision or a time, which means its last change. */
   | { readonly kind: 'last-change' }
-  /** `--release web` without a start. An end that the user has named replaces that of the uninstall. */
+  /**
+   * `--release web` without a start, which means the revisions of its last `helm uninstall`. With
+   * `--until` or `--end-rev`, the revisions end there instead of at the end of the uninstall.
+   */
   | { readonly kind: 'last-uninstall'; readonly ends: SpanEnds };
 
 interface RevertChoice extends ChangeSearch, Pick<TimeOptions, 'onNotice'> {
@@ -24,8 +27,9 @@ interface RevertChoice extends ChangeSearch, Pick<TimeOptions, 'onNotice'> {
 }
 
 /**
- * Returns the revisions to take back. The range and the selection may be narrower than the ones that
- * were asked for: a release, for example, is limited to the namespace from which it was uninstalled.
+ * Returns the revisions to take back. The range and the selection may be narrower than the ones
+ * that were asked for: a release, for example, is limited to the namespace from which it was
+ * uninstalled.
  * @throws ToolError if the history has no such change
  */
 export async function chooseRevert(

@@ -50,7 +50,10 @@ const UNVALIDATED = 'no API server has validated the merged object; --kubeconfig
 
 export interface RevertOptions extends ChosenChanges, JudgeOptions {
   readonly apiServer?: ApiServer | undefined;
-  /** Whether keys are taken from live leases, as they are with `overwrites`. Default: false. */
+  /**
+   * Whether keys are taken from live leases, as with `--take-leased`. A key that belongs to a
+   * lease, such as a lock, is otherwise left alone, unless `overwrites` is set. Default: false.
+   */
   readonly takesLeased?: boolean | undefined;
   /** Whether deleted objects that the restored ones need are restored too. Default: false. */
   readonly addsDependencies?: boolean | undefined;
@@ -60,8 +63,8 @@ export interface RevertOptions extends ChosenChanges, JudgeOptions {
 /** What becomes of one key. */
 export interface RevertStep extends KeySides {
   /**
-   * `conflict`: the key has changed again, and stays. `refused`: the key is an object that the chosen
-   * changes have created, but deleting it would do harm.
+   * `conflict`: the key has changed again, and stays. `refused`: the key is an object that the
+   * chosen changes have created, but deleting it would do harm.
    */
   readonly kind: 'write' | 'unchanged' | 'conflict' | 'refused';
   /** For a conflict or a refusal: the rest of a sentence that begins with the key. */
@@ -144,7 +147,7 @@ class Comparison {
   readonly #judge: KeyJudge;
   /** Reads the objects of the source. Undefined if the source has no Kubernetes objects. */
   readonly #past: Registry | undefined;
-  /** The last directory that was found to belong to no API server. */
+  /** The last key prefix that `#requirePlain` has checked. Further keys with it need no check. */
   #plainDirectory: string | undefined;
 
   constructor(options: RevertOptions, touched: TouchedKeys, revision: number) {
@@ -231,7 +234,10 @@ class Comparison {
     const { nowMillis, apiServer, overwrites, merges, addsDependencies = false } = this.#options;
     const objects = new ObjectSet();
     const merged: StoredObject[] = [];
-    /** The keys that the restore must not bring along, because their own step does not write them. */
+    /**
+     * A restore also brings back the objects that a restored object owned. It must not do so for
+     * these keys, whose own steps write no earlier version, for example because of a conflict.
+     */
     const kept = new Set<string>();
     for (const { kind, key, wanted, isMerged } of steps) {
       const object =
@@ -252,7 +258,8 @@ class Comparison {
       nowMillis,
       apiServer,
       addsDependencies,
-      // Conflicts have been sorted out, so the objects that are left may replace the present ones.
+      // The objects with conflicts have been removed above, so the remaining ones may replace their
+      // present versions.
       overwrites: true,
       skipsReplaced: false,
     };
@@ -278,7 +285,8 @@ class Comparison {
   /**
    * The user may have chosen only the revision that removed an object. Before it, the object was
    * already marked for deletion, and Kubernetes would remove it again. So this returns the object
-   * from before the mark, and moves the revisions in `touched` back to there.
+   * from before the mark, and sets `state` and `beforeDeletion` of `touched` back to the revision
+   * of that version.
    */
   async #beforeDeletionBegan(
     wanted: KeyValue | undefined,
@@ -309,8 +317,9 @@ class Comparison {
   }
 
   /**
-   * The objects were judged at one revision, and the restore has read them again a moment later. It
-   * would overwrite a change that was made in between, and that nobody has judged.
+   * Checks that no object has changed while the plan was made. `judge-key.ts` has compared the
+   * objects at one revision, and `planRestore` has read them again a moment later. A change in
+   * between would be overwritten without having been checked for a conflict.
    * @throws ToolError if there is such a change
    */
   async #requireAsJudged(
@@ -413,8 +422,9 @@ async function readAsRange(
   revision: number,
   found: Map<string, KeyValue | undefined>,
 ): Promise<readonly string[]> {
-  // Backups find single keys sooner than a range. And a log would silently leave a key whose value it
-  // does not know out of a range, whereas the read of that single key fails.
+  // Revisions that come from backups or a log are not read by range. In backups, single keys are
+  // found faster than a range. And if a log does not know the value of a key, it silently omits the
+  // key from a range, whereas reading that key alone fails, as it should.
   const isStored = partsIn(source, revision + 1, revision + 1)[0]?.isLive === false;
   if (keys.length < MIN_RANGE_KEYS || isStored) return keys;
   const rangeEnd = Buffer.concat([keyBytes(keys.at(-1) ?? ''), FROM_KEY_END]);

@@ -3,7 +3,10 @@ import type { Moment } from '../sources/time/moment.js';
 import { type TimeOptions, TimeReport } from '../sources/time/time-report.js';
 import type { RevisionRun } from './touched-keys.js';
 
-/** Each end is a time or a revision. Without a last one the span reaches to the present. */
+/**
+ * The start of a span is a time (`since`) or a revision (`first`), and so is its end (`until` or
+ * `last`). Without an end, the span reaches to the present.
+ */
 export interface SpanEnds {
   readonly since?: Moment | undefined;
   readonly until?: Moment | undefined;
@@ -12,10 +15,11 @@ export interface SpanEnds {
 }
 
 /**
- * Turns flags such as `--since` and `--end-rev` into the revisions that `revert` or `undelete` takes
- * back, and tells the user which revision each time stands for. Times may be estimates. A change that
- * may lie on either side of a time is included at the start of the span, and left out at its end.
- * The result is empty if nothing has changed in the span.
+ * Turns flags such as `--since` and `--end-rev` into the revisions that `revert` or `undelete`
+ * takes back, and tells the user which revision each time stands for. The times of revisions may be
+ * estimates. A change that may have been made just before or just after `since` is included. One
+ * that may have been made just before or just after `until` is left out. The result is empty if
+ * nothing has changed in the span.
  * @throws ToolError
  */
 export async function runsBetween(

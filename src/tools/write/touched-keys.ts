@@ -37,19 +37,22 @@ import {
  * from there to the present, to find the keys that those revisions have changed. For each key it
  * notes which changes are to be taken back ("chosen"), and whether other changes came later and
  * have to stay. It keeps revisions and no values, so that a million keys fit into memory.
- * `revert-plan.ts` then decides what becomes of each key. DESIGN.md follows an example.
+ * `revert-plan.ts` then decides what becomes of each key. DESIGN.md in this folder walks through an
+ * example.
  */
 
 /** Maximum number of keys that one plan takes back. Each takes about 300 bytes of memory. */
 const MAX_KEYS = 1_000_000;
 /**
- * If more revisions than this lie in backups after the chosen ones, they are not read one by one.
- * Each touched key is only compared before and after them.
+ * The revisions after the chosen ones are read to find later changes. If more than this many of
+ * them would have to come from backups, they are not read one by one. Each key with a chosen change
+ * is then only compared before and after them.
  */
 const MAX_LATER_REVISIONS = 10_000;
 /**
- * Each state from before a deletion has to be searched for what the deleted objects owned. Beyond
- * this many states, deletions share a state even if revisions that were not read lie between them.
+ * To restore a deleted object, the keys of a revision before the deletion (a "state") are searched
+ * for the objects that it owned. Each search is costly. Once there are this many states, further
+ * deletions share one even if revisions that were not read lie between them. See `#stateAt`.
  */
 const MAX_EXACT_STATES = 50;
 /** Number of keys that are read at the same time. */
@@ -109,9 +112,12 @@ export interface TouchedKey {
    * or 0. Chosen changes and the routine work of Kubernetes do not count.
    */
   firstByOthers: number;
-  /** Whether that change was not read by itself, so that it may be older than `firstByOthers`. */
+  /**
+   * Whether the change of `firstByOthers` is known only from comparing the key before and after a
+   * span of revisions. The key may then have been changed at an earlier revision too.
+   */
   isFirstByOthersInGap?: boolean;
-  /** The revision of the last change of that sort, or 0. */
+  /** Like `firstByOthers`, but the revision of the last such change. */
   lastByOthers: number;
   /**
    * The revision at which Kubernetes last changed more than the status of the object, as an
@@ -119,7 +125,10 @@ export interface TouchedKey {
    */
   lastByKubernetes: number;
   readonly isObject: boolean;
-  /** The revision at which a restore looks for the objects that this one needs and owns. */
+  /**
+   * For an object: the past revision at which a restore looks for the other objects that this
+   * object needs or owns.
+   */
   state: number;
   /** For an object whose deletion is chosen: the last revision before the deletion began. */
   beforeDeletion?: number;
@@ -162,8 +171,9 @@ async function isRegistry(source: KeySource, prefix: string): Promise<boolean> {
 }
 
 /**
- * A user who may read only some keys cannot look for namespaces. The keys of such a user count as
- * plain keys, and are written back exactly as they were.
+ * Turns a denied read into undefined. A user who may read only some keys cannot look for
+ * namespaces. The keys of such a user count as plain keys, and are written back exactly as they
+ * were.
  */
 function unlessDenied<T>(reading: Promise<T>): Promise<T | undefined> {
   return reading.catch((error: unknown) => {
@@ -193,20 +203,23 @@ class Search {
   readonly #keys = new Map<KeyText, TouchedKey>();
   /**
    * The objects that a controller has created in the chosen revisions, such as pods, each with the
-   * revision before its creation. If a user has changed such an object too, the revert goes back to
-   * there.
+   * revision before its creation. If a user has changed such an object too, the revert returns its
+   * key to that revision, at which the object did not exist.
    */
   readonly #createdByOwners = new Map<KeyText, number>();
   /** The objects whose deletion has begun with a chosen change, and still waits for finalizers. */
   readonly #pendingDeletions = new Set<KeyText>();
-  /** The revision before the latest deletions, as long as no user has written since. */
+  /** The state that the current series of deletions shares; see `#stateAt`. */
   #sharedState: number | undefined;
   #stateCount = 0;
   /** The revision of the last change of an object that was read. */
   #lastSeen = 0;
-  /** Whether the selection is narrower than whole namespaces, so that some writes are not seen. */
+  /**
+   * Whether the selection is narrower than whole namespaces, so that writes to other objects of a
+   * namespace are not read.
+   */
   #isNarrow = false;
-  /** The number of change ranges beyond the first of each key. They count towards the limit. */
+  /** The number of change ranges beyond the first of each key. They count towards `MAX_KEYS`. */
   #extraRangeCount = 0;
   #routineCount = 0;
   /** The index of the first chosen run that does not end before the change that is being read. */
@@ -313,8 +326,9 @@ class Search {
     const run = this.#runOf(change.keyValue.modRevision);
     if (run === undefined || (this.#chosen.onlyDeletions && !change.isDelete))
       return void this.#noteStaying(change, 'others');
-    // The key has not changed since the start of the run, so any revision from there will do as its
-    // base. With the same one for all keys, the plan can read their old values in one request.
+    // For the first change of a key in a run, the revision before the run has the same content as
+    // the revision before the change, and so serves as the base. With one base for all keys, the
+    // plan can read their old values in one request.
     const base = this.#chosen.onlyDeletions ? revisionBefore(change) : run.first - 1;
     this.#noteChosen(change, base, false);
   }
@@ -394,9 +408,10 @@ class Search {
   }
 
   /**
-   * Returns a revision from just before a deletion, and must see every change of an object. A
-   * restore searches each such revision for what the deleted objects owned. To keep the searches
-   * few, a series of deletions shares one revision for as long as nothing is written between them.
+   * Returns the revision at which a restore will search for the objects that a deleted object owned
+   * (`TouchedKey.state`). To keep these searches few, a series of deletions shares one revision for
+   * as long as no object is written between them: deletions at 10, 11 and 12 all get revision 9. To
+   * notice such writes, this must be called for every change of an object, not only for deletions.
    */
   #stateAt(change: SourceChange, isWrite: boolean, isDeletion: boolean): number {
     const before = revisionBefore(change);
@@ -412,7 +427,7 @@ class Search {
   }
 
   /**
-   * Notes a change that is not taken back. It matters only if the key has a chosen change before.
+   * Notes a change that is not taken back. It matters only if the key has an earlier chosen change.
    */
   #noteStaying({ keyValue, gap }: SourceChange, role: 'others' | 'kubernetes'): void {
     const known = this.#keys.get(keyText(keyValue.key));
@@ -437,7 +452,8 @@ class Search {
     // No state inside a gap of the history can be read, so a change in a gap lasts to the gap's
     // end.
     const changeRange = { base, last: gap?.to ?? keyValue.modRevision };
-    // Only the last deletion of a key is taken back, so a new one replaces what was noted before.
+    // With `onlyDeletions`, only the last deletion of a key is taken back, so a later deletion
+    // replaces what was noted before.
     let touched = this.#chosen.onlyDeletions ? undefined : this.#keys.get(key);
     const open = touched?.changeRanges.at(-1);
     if (touched === undefined || open === undefined) {
@@ -466,7 +482,8 @@ class Search {
   /** Returns the chosen run that contains a revision, if there is one. */
   #runOf(revision: number): RevisionRun | undefined {
     const { runs } = this.#chosen;
-    // The objects of a batch are read after its other keys, so this may have to step back.
+    // Revisions mostly ascend from call to call. But within one batch of changes, the objects are
+    // handled after the plain keys, so the index may also have to move back.
     while ((runs[this.#run - 1]?.last ?? 0) >= revision) this.#run--;
     while ((runs[this.#run]?.last ?? Infinity) < revision) this.#run++;
     const run = runs[this.#run];

@@ -23,8 +23,9 @@ interface UndeleteRequest extends Pick<TimeOptions, 'onNotice'> {
   /** The cluster that is written to. */
   readonly cluster: KeySource;
   /**
-   * The source as the user has named it, if `--from` was given once. Without a revision or time, such
-   * a source stands for its latest state. Any other history stands for its last deletion.
+   * The source as the user has named it, if `--from` was given once. If the user names no revision
+   * or time, the keys normally come from the latest state of this source. With no `--from`, or with
+   * several, the last deletion in the history is taken back instead.
    */
   readonly location: string | undefined;
   readonly range: SourceRange;
@@ -94,7 +95,8 @@ async function lastDeletion(request: UndeleteRequest): Promise<Undeletion | unde
     const last = await lastChange({ source, range, isBare, decoding, onlyDeletions: true });
     return { kind: 'deletions', ...last };
   }
-  // What another running cluster has deleted is no loss of this one.
+  // `--from` names another running cluster. Its deletions say nothing about what the target has
+  // lost, so its present keys are meant.
   if (source.kind === 'cluster') return undefined;
   const found = await findDeletionInBackups({ ...request, location });
   return found.kind === 'latest-state' ? undefined : found;

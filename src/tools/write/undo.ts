@@ -34,7 +34,10 @@ export function revertWords(
   return ['etcdkit', 'revert', `--rev=${list.join()}`, ...connection, ...only];
 }
 
-/** After this many prefixes, one last command without a prefix takes all remaining keys. */
+/**
+ * Maximum number of prefixes that get an undo command of their own (see {@link Undo}). One last
+ * command without a prefix covers all remaining keys.
+ */
 const MAX_SCOPES = 100;
 
 /** A prefix or a single key that the user may read, with the revisions that have written there. */

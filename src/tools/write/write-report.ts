@@ -31,7 +31,7 @@ export type Reasons = Readonly<Partial<Record<KeyResult, string>>>;
 export interface PlannedWrite extends ConditionalWrite {
   /**
    * Whether the write skips the checks for Kubernetes objects in `object-writes.ts`, because the
-   * plan has made its own or the user has waived them.
+   * plan has made its own checks or the user has waived them.
    */
   readonly isChecked?: boolean | undefined;
   /** The key as wanted and as it is now, from which a dry run can show the changed fields. */

@@ -56,7 +56,8 @@ export class RevisionChooser {
 
   /**
    * @param compacted the oldest revision that can be read
-   * @param unit what the timeline counts, for messages
+   * @param unit the word for a revision in messages. A timeline of a log's entries uses "log
+   *   position".
    */
   constructor(name: string, timeline: Timeline, compacted: number, unit = 'revision') {
     this.#unit = unit;
@@ -146,7 +147,8 @@ export class RevisionChooser {
       high,
     );
     // The newest revisions of a source often have no upper bound, because nothing was recorded
-    // after them. Only their lower bound is judged then.
+    // after them. So if the range reaches the last revision, only the distance to its lower bound
+    // counts as the error.
     const end = high === this.timeline.current ? millis : notAfter;
     const errorMillis = Math.max(millis - notBefore, end - millis);
     if (low >= high || errorMillis <= MAX_ESTIMATE_ERROR_MILLIS) return choice;

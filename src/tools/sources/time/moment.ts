@@ -32,8 +32,9 @@ const MONTHS =
 const WEEKDAYS = 'sunday monday tuesday wednesday thursday friday saturday';
 /**
  * Abbreviations of time zones, with their hours east of Greenwich. Some name several zones, such as
- * "cst" (America and China). If the local zone is one of them, it is meant; otherwise the first one
- * is. A `?` in the first place means that there is no default, and the time is refused.
+ * "cst" (America and China). If this machine's zone has one of the listed offsets, that offset is
+ * used, and otherwise the first one. A `?` as the first offset means that there is no default, so
+ * the time is then refused.
  */
 const ZONES =
   ' z:0 ut:0 utc:0 gmt:0 wet:0 west:1 bst:1 cet:1 cest:2 eet:2 eest:3 msk:3 sast:2 ist:?,5.5 hkt:8 jst:9 kst:9 awst:8 acst:9.5 acdt:10.5 aest:10 aedt:11 nzst:12 nzdt:13 ast:-4 adt:-3 est:-5 edt:-4 cst:-6,8 cdt:-5 mst:-7 mdt:-6 pst:-8,8 pdt:-7 akst:-9 akdt:-8 hst:-10';
@@ -66,7 +67,8 @@ export function isMoment(text: string): boolean {
 /**
  * Parses a time as journalctl, git and kubectl take it, or as they and log files print it. Without
  * a zone it is local time, and a day means its start. Unlike `Date.parse` and the libraries for
- * natural language, this skips no word and guesses nothing: the result decides what is written.
+ * natural language, this skips no word and guesses nothing: a misread time would make `revert` take
+ * back the wrong changes.
  * @param name what the text is, for messages
  * @throws ToolError if it is no time, or if it can mean two
  */
@@ -181,7 +183,8 @@ function resolveInZone(
   // The zone's offset is either that of the day before or that of the day after.
   const candidates = [-DAY_MILLIS, DAY_MILLIS].map((shift) => asUtc - zone(asUtc + shift));
   const [first, other = first] = candidates.filter((moment) => moment + zone(moment) === asUtc);
-  // A day has a start even where the clocks change at midnight.
+  // A date without a time means the start of the day. It is not refused even in a zone whose clocks
+  // skip or repeat midnight on that day.
   if (!hasTimeOfDay) return first ?? candidates[0];
   if (first === undefined) return 'the clocks of this time zone skip that time';
   if (other === undefined || first === other) return first;

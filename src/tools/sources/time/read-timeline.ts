@@ -3,9 +3,11 @@ import type { KeySource, TimesRequest } from '../source.js';
 import { isExact, Timeline } from './timeline.js';
 
 /**
- * Finds out when the revisions of a source were made. A source yields its best evidence first.
- * Further evidence can be costly to read, so it is read only while some revision lacks an exact
- * time, and it is used only where it agrees with what is known already.
+ * Finds out when the revisions of a source were made. etcd stores no such times, so they come from
+ * evidence, such as the times that an etcdkit member has recorded, or the renewals of Kubernetes'
+ * Leases. A source yields its best evidence first. Further evidence can be costly to read, so it is
+ * read only while some revision lacks an exact time, and it is used only where it agrees with what
+ * is known already.
  */
 export async function readTimeline(
   source: KeySource,

@@ -11,8 +11,9 @@ import { type Moment, timeText } from './moment.js';
  */
 
 /**
- * The state of the keys that the user has asked for, by a revision or a time. One part of the
- * choice is needed to open the source, and the other part is resolved once the source is open.
+ * The state of the keys that the user has asked for, by a revision or a time. It has two parts:
+ * `state` is needed to open the source, and `moment` can be turned into a revision only once the
+ * source is open.
  */
 export interface WantedState {
   /** What `openSource` needs to know, for example to choose among backups. */

@@ -57,7 +57,10 @@ export class Timeline {
   readonly nowMillis: number | undefined;
   /** How far the cluster's clock is ahead of this machine's. */
   readonly clockOffsetMillis: number;
-  /** The last revision before which the clock was set back, or 0. */
+  /**
+   * If the times show that the clock was set back: the revision before which that last happened.
+   * Otherwise 0.
+   */
   readonly setBackAt: number = 0;
   readonly current: number;
   /**

@@ -14,25 +14,30 @@ import { type ObservedChange, observe } from './observed-change.js';
 /*
  * Guesses which changes belong to one action, for `history`, the page of `ui`, and the warnings of
  * `revert` and `undelete`. A change joins an earlier action in one of three ways. It is the next
- * one of the same writer in the same place, without a pause. Or it belongs to a Helm release whose
- * command is still running. Or it is part of the cascade of a deletion: the removal of what the
- * deleted object owned or contained. Routine changes, such as heartbeats and statuses, are only
- * counted. docs/reference/actions.md states the rules for users.
+ * one of the same writer in the same place (a namespace, or a top-level prefix of plain keys),
+ * without a pause. Or it belongs to a Helm release whose command is still running. Or it is part of
+ * the cascade of a deletion: the removal of what the deleted object owned or contained. Routine
+ * changes, such as heartbeats and statuses, are only counted. docs/reference/actions.md states the
+ * rules for users.
  */
 
 /** A longer pause of a writer ends its action, in ms. */
 export const PAUSE_MILLIS = 2000;
 /**
- * If the time between two changes may be longer than this, in ms, their times are too vague to show
- * that they were close.
+ * The times of changes are often only known within bounds. If the bounds allow two changes to be
+ * further apart than this, in ms, the times are too vague to show that the changes belong together.
  */
 const VAGUE_MILLIS = 15_000;
-/** With such vague times, changes that are more revisions apart belong to different actions. */
+/**
+ * Where times are that vague, changes that are more than this many revisions apart belong to
+ * different actions.
+ */
 export const PAUSE_REVISIONS = 200;
-/** For this long, in ms, a run of Helm may wait for hooks and pods. */
+/** The longest pause within one Helm command, in ms. Helm may wait long for hooks and pods. */
 const HELM_MILLIS = 30 * 60_000;
 /**
- * If the time inside an object is this much earlier than its write, in ms, the write was a restore.
+ * If the timestamp in an object is this much earlier than the write of its key, in ms, the write is
+ * taken for the restore of an old version.
  */
 const RESTORED_MILLIS = 5000;
 /** The times in objects are cut to whole seconds. */
@@ -80,8 +85,8 @@ interface Burst {
 }
 
 /**
- * Groups changes into actions. They must come in the order of their revisions, but they may be those
- * of only some keys or some revisions.
+ * Groups changes into actions. They must come in the order of their revisions, but they may be
+ * those of only some keys or some revisions.
  */
 export class ActionGrouper {
   /** The number of routine changes of each sort, such as status updates. */
@@ -103,8 +108,8 @@ export class ActionGrouper {
   #previous: Burst | undefined;
   #keptCount = 0;
   /**
-   * The last revision that was seen, by which skipped revisions are noticed. Infinite after {@link
-   * expectAllFrom}.
+   * The last revision that was seen. It serves to notice revisions that the caller has skipped.
+   * After a call of `expectAllFrom` it is infinite, so that no revision counts as skipped.
    */
   #revision = 0;
   /**
@@ -147,7 +152,8 @@ export class ActionGrouper {
       const { key, modRevision: revision } = change.keyValue;
       if (revision > this.#revision + 1) this.#barrier = revision - 1;
       this.#revision = Math.max(this.#revision, revision);
-      // Most changes are heartbeats, which their keys give away without any decoding.
+      // Most changes are heartbeats, which can be recognized by their keys, without decoding the
+      // values.
       const byKey = routineOfKey(key);
       if (byKey === undefined) {
         this.#seeObserved(await observe(change, this.#options, this.#autoscalers));
@@ -215,7 +221,10 @@ export class ActionGrouper {
     );
   }
 
-  /** Returns the deletion that has taken this object along, however long ago it began. */
+  /**
+   * If an object is being deleted as part of a cascade, returns the action that began the cascade,
+   * however long ago that was.
+   */
   #cascadeOf({ summary, phase, parents = [] }: ObservedChange): Burst | undefined {
     if (phase === undefined) return undefined;
     const names = phase === 'continues' ? [keyText(summary.key), ...parents] : parents;
@@ -223,14 +232,18 @@ export class ActionGrouper {
   }
 
   /**
-   * The deletion of a ReplicaSet is routine and is not listed, but the cascade goes on through it.
+   * Follows a cascade through a routine change. When a Deployment is deleted, the deletion of its
+   * ReplicaSet is routine and is not listed. It is still remembered, so that what the ReplicaSet
+   * owned is traced back to the same action.
    */
   #extendCascade(observed: ObservedChange): void {
     const burst = this.#cascadeOf(observed);
     if (burst !== undefined) this.#noteDeletion(burst, observed);
   }
 
-  /** Remembers a deleted object for the rest of its cascade, and forgets one that is created again. */
+  /**
+   * Remembers a deleted object for the rest of its cascade, and forgets one that is created again.
+   */
   #noteDeletion(burst: Burst, { summary, phase, uid, container }: ObservedChange): void {
     const note = (name: string | undefined, takesAlong: boolean): void => {
       if (name !== undefined && takesAlong) this.#deleters.set(name, burst);
@@ -359,15 +372,15 @@ function continuesBurst(
     return false;
   if (isApart(burst, summary, time)) return false;
   if (burst.isOfObjects || (isExact(time) && isExact(burst.end))) return true;
-  // Without exact times, little shows that two plain keys have the same writer. So they must look
-  // like turns of one loop: the same sort of change, in the same directory.
+  // Without exact times, little shows that two plain keys have the same writer. So the changes must
+  // look like iterations of one loop in a script: the same sort of change, in the same directory.
   const directoryOf = ({ key }: ChangeSummary) => keyText(key).replace(/[^/]*$/, '');
   return latest.action === summary.action && directoryOf(latest) === directoryOf(summary);
 }
 
 /**
- * Whether a change belongs to a Helm command. That lasts through any pause while its release record
- * is pending.
+ * Whether a change belongs to a Helm command. While the status of its release record is pending,
+ * the command goes on across pauses of up to {@link HELM_MILLIS}.
  */
 function continuesHelm(
   burst: Burst,
@@ -394,12 +407,16 @@ function continuesHelm(
     (isFromHelm === true || (isHelm && !isAnonymous)) &&
     [undefined, burst.place].includes(placeOf(observed));
   if ((release !== burst.release && !isHook) || !(isHelm || isAnonymous)) return false;
-  // If the release record was not seen, as when only one kind is read, the usual rule of pauses
-  // holds.
+  // If the release record was not seen, as when only one kind is read, the command ends like any
+  // other action: at a pause, or when a key changes a second time.
   return isRunning || (!action.helm && isClose && !action.changes.has(keyText(summary.key)));
 }
 
-/** Before Helm creates the record of a new version, it deletes the records of the oldest ones. */
+/**
+ * Whether an action has only changed release records so far, and is not yet known as a Helm
+ * command. That is how an upgrade may begin: before Helm creates the record of a new version, it
+ * deletes the records of the oldest versions.
+ */
 function hasOnlyPrunedRecords({ helm, changes }: Action): boolean {
   return helm === undefined && [...changes.values()].every(({ isRecord }) => isRecord);
 }

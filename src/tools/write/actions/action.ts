@@ -16,7 +16,7 @@ import type { RevisionRun } from '../touched-keys.js';
 export interface ActionChange extends Pick<ChangeSummary, 'key' | 'fields' | 'moreFields'> {
   /** Undefined for a plain key. */
   readonly object: ObjectName | undefined;
-  /** `deleting`: the object is marked, and waits for its finalizers. */
+  /** `deleting`: the object is marked for deletion, and waits for its finalizers. */
   effect: 'created' | 'changed' | 'deleting' | 'deleted';
   /** The first and the last revision in which the action has changed the key. */
   readonly first: number;
@@ -26,11 +26,12 @@ export interface ActionChange extends Pick<ChangeSummary, 'key' | 'fields' | 'mo
 }
 
 /**
- * One Helm command. The release record, which Helm writes before anything else, tells which one.
+ * One Helm command. It is recognized from the release record, which Helm writes before the objects
+ * of the release.
  */
 export interface HelmRun {
   readonly release: string;
-  /** Undefined if the record is not decrypted. */
+  /** Undefined if the release record is encrypted, so that its status cannot be read. */
   readonly verb: 'install' | 'upgrade' | 'rollback' | 'uninstall' | undefined;
   /**
    * The version of the release that the command creates or removes, which Helm calls a revision.
@@ -60,7 +61,7 @@ export interface Action {
   readonly runs: RevisionRun[];
   readonly changes: Map<KeyText, ActionChange>;
   /**
-   * Set if the changes lie in a gap of the history. The entry then has just one key, with the
+   * Set if the changes lie in a gap of the history. The action then has just one key, with the
    * difference between the states before and after the gap.
    */
   readonly gap: RevisionSpan | undefined;
@@ -71,7 +72,8 @@ export const Writers = {
   /** Kubernetes notes no manager for a deletion. */
   deleter: '(deletion)',
   /**
-   * For objects that were restored, and so are older than their keys, or that etcdkit has changed.
+   * For objects that etcdkit has changed through the API server, and for restored objects. A
+   * restored object is recognized by its timestamps, which are older than the write.
    */
   restorer: '(restore)',
   /**

@@ -39,7 +39,10 @@ export interface ActionsSummary extends HistorySummary {
   readonly droppedCount: number;
 }
 
-/** Asks which actions have changed some keys. Each is listed whole, also with its parts in other keys. */
+/**
+ * Asks which actions have changed some keys. Each is listed whole, also with its parts in other
+ * keys.
+ */
 export function actionsQuestion(options: ActionsOptions): Question<ListedAction, ActionsSummary> {
   const history = historyQuestion(options);
   const { decoding, limit } = options;
@@ -69,7 +72,10 @@ export function actionsQuestion(options: ActionsOptions): Question<ListedAction,
   };
 }
 
-/** Replaces the parts of actions that a selection shows by the whole ones, where those can be read. */
+/**
+ * The changes of the selected keys show only parts of actions. This replaces each part by the whole
+ * action, with its changes of other keys. A part stays if the whole action cannot be read.
+ */
 async function completed(
   parts: readonly Action[],
   search: Omit<ActionSearch, 'revisions' | 'isWanted'>,
@@ -90,7 +96,9 @@ function changesOf(actions: readonly Action[]): ActionChange[] {
   return actions.flatMap(({ changes }) => [...changes.values()]);
 }
 
-/** Returns a test of whether an action has one of these changes: the same key at the same revision. */
+/**
+ * Returns a test of whether an action has one of these changes: the same key at the same revision.
+ */
 function sharesChangeWith(changes: readonly ActionChange[]): (action: Action) => boolean {
   const ends = new Map<KeyText, number[]>();
   for (const { key, first, last } of changes) {

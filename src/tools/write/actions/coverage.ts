@@ -21,8 +21,8 @@ export interface Coverage {
   /** Whether the user has selected a change. */
   isChosen(change: ActionChange): boolean;
   /**
-   * Whether the plan deals with a change that was not selected, as with the contents of a
-   * namespace.
+   * Whether the plan deals with a change although the user has not selected it. The restore of a
+   * namespace, for example, also brings back the objects in it.
    */
   comesAlong(change: ActionChange): boolean;
   /**
@@ -46,8 +46,9 @@ export function revertCoverage({ touched, objects, options }: RevertPlan): Cover
 }
 
 /**
- * A restore of objects knows only the states from which it takes them. The deletion that it takes
- * back is, for each object, the first one in `source` after that state.
+ * Returns the coverage of a restore of objects. Its plan names no deletions, but only the revision
+ * from which each object is taken. The restore therefore takes back, for each object, the first
+ * deletion in `source` after that revision.
  */
 export async function objectsCoverage(plan: RestorePlan, source: KeySource): Promise<Coverage> {
   const deleted = [...plan.writes.keys()].filter(

@@ -46,7 +46,9 @@ interface History extends Pick<ActionSearch, 'source' | 'timeline' | 'until'> {
   readonly decoding: DecodeOptions;
 }
 
-/** Finds the parts of actions that a write leaves out. Undefined if the user may not read all keys. */
+/**
+ * Finds the parts of actions that a write leaves out. Undefined if the user may not read all keys.
+ */
 export async function findLeftOut(
   coverage: Coverage,
   history: History,
@@ -74,7 +76,8 @@ export async function findLeftOut(
       if (coverage.isChosen(change) || coverage.comesAlong(change)) continue;
       if (await isInEffect(change)) leftOut.push(change);
     }
-    // If the action did more than delete, `undelete` is offered only the revisions of its deletions.
+    // If the action did more than delete, the user of `undelete` is offered only the revisions of
+    // its deletions.
     const runs = changes.length === action.changes.size ? action.runs : revisionsOf(changes);
     all.push(runs);
     if (leftOut.length > 0) partial.push({ action, leftOut, runs });

@@ -20,9 +20,7 @@ import type { HelmRun } from './action.js';
  * would delete this one too.
  */
 
-/**
- * The Helm command that is running, by the status that it gives its release record at the start.
- */
+/** Maps the status that Helm gives its release record at the start of a command to that command. */
 const HELM_VERBS: ReadonlyMap<string, HelmRun['verb']> = new Map([
   ['pending-install', 'install'],
   ['pending-upgrade', 'upgrade'],
@@ -58,8 +56,8 @@ export interface ObservedChange {
    */
   readonly record?: ReleaseRecord | undefined;
   /**
-   * Whether Helm is among the field managers. That is the only sign of a hook, which names no
-   * release.
+   * Whether Helm is among the field managers. A Helm hook, such as a Job that runs before an
+   * upgrade, lacks the annotations that name its release, and can be recognized only by this.
    */
   readonly isFromHelm?: boolean;
 }

@@ -9,8 +9,9 @@ import type { Action, ActionChange } from './action.js';
 
 /*
  * Finds out whether the changes of an action are still in effect, by comparing its keys with the
- * present. `history` marks an action as taken back if they are not, and `revert` does not warn of
- * such changes.
+ * present. `history` marks an action as "taken back" if none of its changes is in effect any more.
+ * And when `revert` warns of the parts of an action that it leaves out, it skips the changes that
+ * are gone already.
  */
 
 /** Of a larger action, only this many changes are compared with the present. */
@@ -30,7 +31,9 @@ export async function isTakenBack(action: Action, history: History): Promise<boo
   return action.changes.size > MAX_COMPARED_CHANGES ? undefined : true;
 }
 
-/** Whether `revert --merge` would find nothing to do for a change. Undefined if that is not known. */
+/**
+ * Whether `revert --merge` would find nothing to do for a change. Undefined if that is not known.
+ */
 export async function isUndone(
   change: ActionChange,
   history: History,

@@ -20,16 +20,17 @@ import { WindowReader } from './window-reader.js';
 /*
  * The changes of a few selected keys show only parts of actions. To find the other parts, the
  * changes of all keys must be read, but the whole history may be weeks long. So this file reads
- * only windows of revisions around the selected changes. If an action reaches the edge of its
- * window without a pause, the window is widened and the changes are grouped again.
+ * only windows of revisions around the selected changes. If no pause separates an action from the
+ * edge of its window, the action may go on outside. The window is then widened and the changes are
+ * grouped again.
  */
 
 /**
- * The number of revisions that are read before and after a change: at first, the factor by which a
- * margin grows, and at most.
+ * A margin is the number of revisions that are read before or after the selected changes. It begins
+ * as `first`, is multiplied by `growth` at each widening, and stops at `last`.
  */
 const MARGIN = { first: 16, growth: 4, last: 16_384 };
-/** Maximum number of places in the history that are read. Older places are left out. */
+/** Maximum number of places (see {@link Place}) that are read. Older places are left out. */
 const MAX_WINDOWS = 50;
 /** Maximum number of revisions in all places together, besides their margins. */
 const MAX_PLACE_REVISIONS = 5000;
@@ -48,7 +49,7 @@ export interface ActionSearch extends GroupingOptions {
   readonly until?: number | undefined;
   /** The revisions of the changes whose actions are wanted. */
   readonly revisions: Iterable<number>;
-  /** Whether an action has one of these changes. */
+  /** Whether an action contains one of the changes that `revisions` refers to. */
   readonly isWanted: (action: Action) => boolean;
 }
 
@@ -68,8 +69,8 @@ interface Place extends RevisionSpan {
  */
 export async function wholeActions(search: ActionSearch): Promise<WholeActions | undefined> {
   const { source, range, until = Infinity } = search;
-  // A log may lack the earlier values of other keys. Reading those would mark the whole answer as
-  // incomplete, although the user has not asked for them.
+  // A log may lack the earlier values of keys that the user has not asked for. Reading these keys
+  // would mark the command's whole answer as incomplete, so a log is not searched for them.
   if (hasLog(source) && range === undefined) return undefined;
   if (range === undefined) source.liftScope();
   const all = await source.revisions();
@@ -94,7 +95,9 @@ export async function wholeActions(search: ActionSearch): Promise<WholeActions |
   }
 }
 
-/** Widens a window on each side where an action may go on. Returns whether there is more to read. */
+/**
+ * Widens a window on each side where an action may go on. Returns whether there is more to read.
+ */
 function widen(
   window: RevisionSpan,
   places: readonly Place[],
@@ -192,7 +195,8 @@ class Reading {
   mayBeginBefore(action: Action, { from, to }: RevisionSpan): boolean {
     const first = firstRevisionOf(action);
     if (first < from || first > to) return false;
-    // Every Helm command begins with its release record, so one without it has begun earlier.
+    // Every Helm command begins with its release record, so if the action has no such record, it
+    // has begun before this window.
     const lacksRecord = action.writer === 'helm' && action.helm === undefined;
     return lacksRecord || !this.#hasPause(from, first);
   }

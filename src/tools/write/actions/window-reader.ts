@@ -10,13 +10,18 @@ import type {
   SourceRevisions,
 } from '../../sources/source.js';
 
-/** Maximum number of changes that are read around those of interest. Each may cost a request. */
+/**
+ * Maximum number of changes that are read in all windows together. Each may cost a request for the
+ * value that it has replaced.
+ */
 export const MAX_READ_CHANGES = 10_000;
 const MAX_READ_BYTES = 64 * 1024 * 1024;
 
 /**
- * Reads the changes in windows of revisions for `whole-actions.ts`, without Kubernetes' Leases and
- * events. It keeps what it has read, so that a window that was widened costs only its new revisions.
+ * Reads the changes in a window: a span of revisions around the changes that the user has selected.
+ * `whole-actions.ts` searches such windows for the other parts of the same actions. Kubernetes'
+ * Leases and events are skipped. The reader keeps what it has read, so that a window that was
+ * widened costs only its new revisions.
  */
 export class WindowReader {
   readonly #source: KeySource;
@@ -40,8 +45,8 @@ export class WindowReader {
   }
 
   /**
-   * Returns undefined if there are too many changes.
-   * @param window if it overlaps a window that was read before, it must contain all of that
+   * Returns the changes in a window, or undefined if there are too many.
+   * @param window if it overlaps a window that was read before, it must contain that whole window
    */
   async read({ from, to }: RevisionSpan): Promise<OriginalChange[] | undefined> {
     const within = () => this.#spans.filter((span) => from <= span.from && span.to <= to);
@@ -58,7 +63,8 @@ export class WindowReader {
   /** Reads a span. Returns false if that exceeds the limits. */
   async #add(span: RevisionSpan): Promise<boolean> {
     const isFull = (): boolean => this.#count > MAX_READ_CHANGES || this.#bytes > MAX_READ_BYTES;
-    // Looking up what each heartbeat has replaced would cost more than all the rest.
+    // Leases and events are skipped by their keys. They change so often that looking up their
+    // previous values would cost more than reading all other changes.
     const keyFilter = (key: Buffer) => routineOfKey(key, DEFAULT_REGISTRY_PREFIX) === undefined;
     const isWanted = ({ keyValue, time }: SourceChange): boolean => {
       if (!keyFilter(keyValue.key)) return false;

@@ -11,9 +11,9 @@ export interface EditOptions extends DecodeOptions {
 }
 
 /**
- * Prepares any stored value for `etcdkit edit`: a Kubernetes object as YAML, and another value as
- * the text that it is. An encrypted object is decrypted, and after the edit encrypted again with
- * the same key.
+ * Prepares any stored value for `etcdkit edit`: a Kubernetes object as YAML, and any other value as
+ * plain text. An encrypted object is decrypted, and after the edit encrypted again with the same
+ * key.
  * @throws ToolError if the value cannot be edited without a loss
  */
 export function editableValue(key: Buffer, value: Buffer, options: EditOptions): Editable {

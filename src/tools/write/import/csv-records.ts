@@ -120,14 +120,16 @@ function decodeRow(
 
 /**
  * Returns the key or value in a cell that `get` has written. `get` encodes every value that
- * contains a carriage return, so one that appears in its table was added by an editor.
+ * contains a carriage return, so a carriage return in its table was added by an editor, and is
+ * removed.
  */
 function exportedText(written: string): string {
   return unprotectedText(written).replaceAll('\r\n', '\n');
 }
 
 /**
- * Returns the key or value in any other cell, and warns where its author may mean something else.
+ * Returns the key or value in a cell of a table that `get` has not written. Warns if the cell has
+ * spaces or apostrophes that its author may have meant differently.
  */
 function handWrittenText(
   column: 'key' | 'value',

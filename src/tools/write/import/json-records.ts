@@ -9,7 +9,8 @@ import { RecordDecoder, type RecordWrite } from './record-decoder.js';
 /**
  * Reads a JSON file for `import`: objects that follow each other, each on one line or on several,
  * alone or as the items of a list. The file may be larger than memory. So it is parsed one object
- * at a time, a response of etcd one key at a time, and a large plain map in parts.
+ * at a time, a response of etcd one key at a time, and a large plain map (an object whose names are
+ * the keys, such as `{"/app/color": "green"}`) in parts.
  * @throws RecordError
  */
 export async function* jsonRecords(
@@ -23,7 +24,9 @@ export async function* jsonRecords(
   splitter.end();
 }
 
-/** @throws RecordError with the line of the fault, which may be far below the start of the object */
+/**
+ * @throws RecordError with the line of the fault, which may be far below the start of the object
+ */
 function decodeAt({ text, line, isItem }: JsonText, decoder: RecordDecoder): RecordWrite[] {
   try {
     return isItem ? [decoder.decodeItem(parsed(text))] : decodeRecord(text, decoder);
@@ -121,7 +124,7 @@ class ObjectSplitter {
         this.#beginInner(this.#text + chunk.slice(start, at - 1));
         start = at - 1;
       } else if (--this.#depth === 0) {
-        // Only a closing brace is left, and this one ends the outermost object.
+        // The character can only be a closing brace here, and it ends the outermost object.
         const text = this.#withLinesOfItems(this.#text + chunk.slice(start, at));
         yield { text, line: this.#firstLine, isItem: false };
         this.#text = '';
@@ -150,7 +153,9 @@ class ObjectSplitter {
   }
 
   /**
-   * Returns the members so far as an object, if they are a plain map and the next name begins here.
+   * Cuts a part off a long plain map: returns the members that were read so far as the text of a
+   * JSON object. Returns undefined if the object is not a plain map, or if the string that begins
+   * is not the name of its next member.
    * @param latest the text of the current chunk up to a string that begins
    */
   #mapPart(latest: string): string | undefined {
@@ -161,7 +166,8 @@ class ObjectSplitter {
     try {
       this.#mayBeMap = isPlainMap(JSON.parse(text));
     } catch {
-      // The comma is within a list, or the object is damaged. Its end will show which.
+      // The comma is within a list, or the object is damaged. It is not cut then, and `JSON.parse`
+      // judges it once it has been read whole.
       this.#mayBeMap = false;
     }
     return this.#mayBeMap ? text : undefined;

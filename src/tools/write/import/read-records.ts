@@ -6,7 +6,7 @@ import { RecordDecoder, type RecordOptions, type RecordWrite } from './record-de
 /** Number of characters from which the format is recognized. */
 const HEAD_LENGTH = 4096;
 const JSON_START = /^\s*(?:[{[]|$)/;
-/** The first line is a comment, a marker, an item, or a name with a colon. */
+/** A file is YAML if it begins with a comment, `---`, `%YAML`, a list item, or `name:`. */
 const YAML_START = /^\s*(?:---|#|%YAML|- |(?:"[^"\n]*"|[^\s"][^,;\t\r\n]*?) *:(?:\s|$))/;
 
 /**

@@ -16,7 +16,7 @@ import {
 } from './field-values.js';
 import { isPlainMap, mapValueFault, WRITE_EMPTY } from './plain-map.js';
 
-/** The user's answers to what a file leaves open. */
+/** The flags with which the user settles what is ambiguous in a file. */
 export interface RecordOptions {
   /** The encoding of keys and values in records that name none. */
   readonly encoding?: 'text' | 'base64' | undefined;
@@ -36,7 +36,7 @@ export interface RecordWrite extends ConditionalWrite {
    * key, while in a hand-written record it states a condition.
    */
   readonly isCopy?: boolean | undefined;
-  /** For a difference: the value that is replaced or deleted. */
+  /** For a record that `diff` has printed: the value that is replaced or deleted. */
   readonly before?: Buffer | undefined;
 }
 
@@ -66,7 +66,7 @@ export class RecordDecoder {
   readonly #options: RecordOptions;
   /**
    * Counts the records of the formats in which an empty value looks like one that `--keys-only` has
-   * omitted. If none has a value, the export probably had that flag.
+   * omitted. If none has a value, the export was probably made with `--keys-only`.
    */
   readonly #values = { present: 0, missing: 0 };
   /**
@@ -89,7 +89,7 @@ export class RecordDecoder {
   #lacksSummary = false;
   /** Counts the keys that {@link decodeItem} has got for the response that is being read. */
   #items = { all: 0, withValue: 0 };
-  /** Number of objects that are no plain maps. */
+  /** Number of objects in the file that are not plain maps. */
   #records = 0;
   /**
    * The keys of all plain maps. A name that repeats shows that the objects are really records with
@@ -281,14 +281,16 @@ export class RecordDecoder {
 
   /**
    * Decodes a record that lacks the field `value`. etcd's JSON omits an empty value, so that is
-   * accepted in a record that looks like etcd's. In any other, it takes `--empty-values`.
+   * accepted in a record that looks like etcd's. Any other record is accepted only with
+   * `--empty-values`.
    * @param mayBeEncoded whether the key is valid base64, and the record names no encoding
    */
   #keyWithoutValue(record: PlainObject, mayBeEncoded: boolean): RecordWrite {
     const { encoding, hasEmptyValues = false } = this.#options;
     const mayBeFromEtcd = mayBeEncoded && 'create_revision' in record;
     if (!mayBeFromEtcd && !hasEmptyValues) throw new RecordError(`it has no "value", ${KEYS_ONLY}`);
-    // No earlier record with a value has shown that the file is in base64.
+    // A key alone does not show whether it is text or base64. Unless an earlier record with a value
+    // has shown that the file is in base64, the user has to say.
     if (mayBeEncoded && encoding === undefined && this.#values.present === 0 && hasEmptyValues) {
       throw new RecordError(`the key may be text or base64; ${CHOOSE_ENCODING}`);
     }

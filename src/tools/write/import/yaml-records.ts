@@ -15,8 +15,9 @@ const MAP_MEMBER = /^(?:"[^"]*"|'[^']*'|[^\s"'#%&*!|>?:[{-].*?) *:(?:\s|$)/;
 const RECORD_MEMBER = /^["']?(?:key|value|kvs|header|summary)["']? *:/i;
 
 /**
- * Reads a YAML file for `import`: documents, each with a record, a list of records or a plain map.
- * Only one record, or one part of a list or a map, is in memory at a time.
+ * Reads a YAML file for `import`: documents, each with a record, a list of records or a plain map
+ * (an object whose names are the keys, such as `/app/color: green`). Only one record, or one part
+ * of a list or a map, is in memory at a time.
  * @throws RecordError
  */
 export async function* yamlRecords(
@@ -110,9 +111,9 @@ class DocumentSplitter {
 
 /**
  * Refuses an export of `get` that was cut off, for example by a full disk. The parser would not
- * notice, because YAML that is cut off is usually still valid. But `get` writes a version after
- * each value, and ends every line. Hand-written files need do neither, so they are not checked for
- * that.
+ * notice, because YAML that is cut off is usually still valid. But `get` writes the field `version`
+ * after each value, and ends every line with a line break, so the lack of either reveals the cut.
+ * Hand-written files may lack both, and are not checked for this.
  * @param rest the text after the last line break
  * @param hasCopies whether `get` has written earlier documents of the file
  */

@@ -15,8 +15,8 @@ interface ChosenPace {
 
 /**
  * Chooses how fast `wal replay` sends the writes of a log. A log of etcdkit has the time of each
- * request, so its pauses are repeated. A log of etcd has no times, so its writes are sent at an even
- * rate: the log's average if that can be estimated, or else a default.
+ * request, so its pauses are repeated. A log of etcd has no times, so its writes are sent at an
+ * even rate: the log's average if that can be estimated, or else a default.
  * @param speed the factor by which the replay is faster than the original; infinite for no pauses
  */
 export async function choosePace(log: MemberLog, speed: number): Promise<ChosenPace> {

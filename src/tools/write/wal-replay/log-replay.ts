@@ -46,7 +46,10 @@ const REFUSALS: readonly GrpcCode[] = [
   GrpcCode.OutOfRange,
 ];
 
-/** The refusals that only show that the login is wrong. Others show how the clusters differ. */
+/**
+ * The errors that mean that the user is not logged in or lacks a permission. Other refusals are an
+ * expected result of a replay, because the two clusters differ in their keys and leases.
+ */
 const DENIALS = ['PermissionDenied', 'UserEmpty'] as const;
 
 /** How fast the requests are sent: at the times in the log, at a fixed rate, or at once. */
@@ -57,7 +60,10 @@ export type Pace =
 
 export interface LogReplayOptions {
   readonly client: Pick<Client, 'kv' | 'lease'>;
-  /** Returns the options of a call that starts now. Its errors are counted, not logged. */
+  /**
+   * Returns the options of a call that starts now. The options should keep the client from logging
+   * errors, because the replay counts them itself.
+   */
   readonly callOptions: () => CallOptions;
   readonly clock: Pick<Clock, 'monotonicMillis' | 'setTimer'>;
   readonly pace: Pace;
@@ -298,7 +304,8 @@ function isUnknown(outcome: Outcome): boolean {
 /** Returns why a write or a lease request is not sent, or undefined if it is sent. */
 function omissionOf(outcome: Outcome, isLease: boolean): 'refused' | 'withoutEffect' | undefined {
   if (outcome.kind === 'refused') return 'refused';
-  // Whatever became of this write, it is known to have changed no key.
+  // The log does not show whether this write was applied or refused, but in neither case has it
+  // changed a key.
   const isInVain = isUnknown(outcome) && outcome.changesKeys === false && !isLease;
   return isInVain ? 'withoutEffect' : undefined;
 }
@@ -307,7 +314,7 @@ function decoded(data: Buffer): InternalRequest | undefined {
   try {
     return decodeInternalRaftRequest(Buffer.from(data));
   } catch (error) {
-    // A request to etcd's old v2 store.
+    // An entry that does not decode is a request to etcd's old v2 store, and is skipped.
     if (error instanceof DecodeError) return undefined;
     throw error;
   }

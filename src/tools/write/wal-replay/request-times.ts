@@ -33,7 +33,8 @@ export class RequestTimes {
 
   /** Whether most of the ids seen so far contain times. */
   get areKnown(): boolean {
-    // Weight the counter restarts, because many requests may arrive in the same millisecond.
+    // Even in etcdkit, only the first request of each millisecond restarts the counter. So one
+    // restart outweighs as many ids without a restart as a busy member gets in a millisecond.
     return this.#restarted * MAX_PER_MILLISECOND > this.#continued;
   }
 }
@@ -51,7 +52,7 @@ export async function logHasTimes(
     try {
       times.add(decodeInternalRaftRequest(data).id);
     } catch (error) {
-      // A request to etcd's old v2 store.
+      // An entry that does not decode is a request to etcd's old v2 store, and is skipped.
       if (!(error instanceof DecodeError)) throw error;
     }
   });

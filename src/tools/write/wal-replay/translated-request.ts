@@ -75,8 +75,9 @@ export class RequestTranslator {
       if (result !== CompareResult.EQUAL || targetUnion?.$case !== 'modRevision') continue;
       this.#keys.sawRevision(targetUnion.value);
     }
-    // Comparisons that the log cannot decide are sent to the other cluster, unless they contain a
-    // revision, a version or a lease.
+    // A comparison whose original result the log does not reveal is left for the other cluster to
+    // evaluate. That is pointless if it contains a revision, a version or a lease id, because these
+    // differ there, so such a comparison is dropped.
     const open = txn.compare.filter(
       (compare) => this.#keys.resultOf(compare) === undefined && !isOfLoggedCluster(compare),
     );
@@ -121,14 +122,16 @@ export class RequestTranslator {
     const { key } = request.value;
     if (request.$case === 'requestDeleteRange') {
       const { rangeEnd } = request.value;
-      // After the deletion of a range, nothing is known about any key.
+      // If a deletion of one key depends on an undecided comparison, the key may or may not exist.
+      // For a range that makes no difference, because `KnownKeys.delete` then forgets all keys.
       if (open.length === 0 || rangeEnd.length > 0) this.#keys.delete(key, rangeEnd);
       else this.#keys.forget(key);
       return;
     }
     const { lease } = putOf(request.value);
     if (lease === undefined) {
-      // The key keeps a lease that the request does not name.
+      // A put with `ignore_lease` keeps the key's lease without naming it. A later revocation could
+      // then delete the key unnoticed, so it is forgotten.
       this.#keys.forget(key);
     } else if (open.length === 0) {
       this.#keys.put(key, lease);
@@ -168,7 +171,9 @@ function neverTrue(key: Buffer): Compare {
   });
 }
 
-/** Whether a comparison contains a revision, a version or a lease, which differ between clusters. */
+/**
+ * Whether a comparison contains a revision, a version or a lease, which differ between clusters.
+ */
 function isOfLoggedCluster({ targetUnion }: Compare): boolean {
   if (targetUnion === undefined || targetUnion.$case === 'value') return false;
   return BigInt(targetUnion.value) !== 0n;
