@@ -138,8 +138,8 @@ async function* stored(
   }
 }
 
-/** Decrypts and decompresses a file that etcdkit has stored: a backup or a segment. */
-export async function* unpacked(
+/** Decrypts and decompresses a full backup that etcdkit has stored. */
+async function* unpacked(
   chunks: AsyncGenerator<Uint8Array>,
   keys: DecryptionKeys | undefined,
 ): AsyncGenerator<Uint8Array> {
