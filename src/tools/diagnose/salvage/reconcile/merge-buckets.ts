@@ -238,6 +238,7 @@ async function changesBetween(
   if (copy === newest) return NO_CHANGES;
   // If a copy has skipped or repeated entries, its index does not tell which entries it has.
   if (!copy.position || !newest.position || copy.condition === 'diverged') return ANY_CHANGES;
+  if (!canShareLog(copy, newest)) return ANY_CHANGES;
   const from = Math.min(indexOf(copy), indexOf(newest)) + 1;
   const last = Math.max(indexOf(copy), indexOf(newest));
   // The index of etcd 3.4 lags behind entries that change no key.
@@ -258,6 +259,16 @@ async function changesBetween(
     { from, to },
   );
   return known > to - from ? { leases, mayChangeUsers } : ANY_CHANGES;
+}
+
+/**
+ * Whether the entries between two copies can explain the revisions between them, at one revision an
+ * entry. If not, the older copy is from before a restore, and its index refers to another log.
+ */
+function canShareLog(copy: Copy, newest: Copy): boolean {
+  // A copy that has lost its last rows does not tell its revision.
+  if (copy.condition === 'end-lost' || newest.condition === 'end-lost') return true;
+  return newest.revision - copy.revision <= Math.max(0, indexOf(newest) - indexOf(copy));
 }
 
 /**
