@@ -245,7 +245,8 @@ function elementOf([key, value]: Row): Parameters<typeof checkRow>[2] {
   return { key, value, isBucket: false, offset: 0 };
 }
 
-function isSoundKeyRow(row: Row): boolean {
+/** Whether a row of the bucket `key` decodes, and, if it is a put, repeats its own revision. */
+export function isSoundKeyRow(row: Row): boolean {
   const [key, value] = row;
   try {
     checkRow('', 'key', elementOf(row));

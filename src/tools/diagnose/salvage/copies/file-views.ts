@@ -3,7 +3,9 @@ import type { FileHandle, Fs } from '../../../../base/platform/files/fs.js';
 import { LMDB_PAGE_BYTES } from '../../../../storage/backend/lmdb-page.js';
 import { decodeMetaPage, encodeMetaPage } from '../../../../storage/bbolt/meta.js';
 import { decodePageHeader, PAGE_BYTES, PAGE_HEADER_BYTES } from '../../../../storage/bbolt/page.js';
+import { isRevisionKey, mainRevisionOf } from '../../../../storage/mvcc/revision-key.js';
 import { scanLeaves } from '../../../files/database/scan-keys.js';
+import { isSoundKeyRow, lastPutIn } from '../../../replay/examination/sound-pages.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 
 /*
@@ -41,7 +43,13 @@ export interface CommitViews {
    * @param lastIndex the last entry of the log. A commit that claims later entries is a leftover
    *   from before a restore, and is ignored
    */
-  search(lastIndex: number): Promise<readonly DatabaseView[]>;
+  search(lastIndex: number): Promise<FoundCommits>;
+}
+
+interface FoundCommits {
+  readonly views: readonly DatabaseView[];
+  /** The highest revision of a put on any page of the file; 0 if there is none. */
+  readonly lastPut: number;
 }
 
 /**
@@ -76,10 +84,11 @@ export async function commitViews(fs: Fs, path: string): Promise<CommitViews> {
     const shape = { pageBytes, highWaterMark: Math.floor(bytes / pageBytes) };
     return {
       named: [view(pages), ...(isLmdb ? pages : older).map(commit)],
-      search: async (lastIndex) =>
-        isLmdb
-          ? []
-          : (await newestRoots(fs, path, lastIndex)).map((root) => commit(metaPage(root, shape))),
+      async search(lastIndex) {
+        if (isLmdb) return { views: [], lastPut: 0 };
+        const { roots, lastPut } = await newestRoots(fs, path, lastIndex);
+        return { views: roots.map((root) => commit(metaPage(root, shape))), lastPut };
+      },
     };
   } finally {
     await file.close();
@@ -89,12 +98,17 @@ export async function commitViews(fs: Fs, path: string): Promise<CommitViews> {
 /**
  * Returns the root pages of the newest commits in a bbolt file. A root page lists the buckets by
  * name, of which `alarm` is the first. The bucket `meta` is so small that it is stored inside that
- * list, and it has the index of the commit's last entry.
+ * list, and it has the index of the commit's last entry. The same pass finds the newest put in the file.
  */
-async function newestRoots(fs: Fs, path: string, lastIndex: number): Promise<number[]> {
+async function newestRoots(fs: Fs, path: string, lastIndex: number) {
+  let lastPut = 0;
   const roots: { page: number; index: number }[] = [];
   for await (const leaf of scanLeaves(fs, path, 'bbolt')) {
     const rows = 'rows' in leaf ? leaf.rows : [];
+    const later = rows.filter(([key]) => isRevisionKey(key) && mainRevisionOf(key) > lastPut);
+    // Checking a row decodes it, so only the last sound row of a page is looked for.
+    const last = later.findLast((row) => lastPutIn([row]) > 0 && isSoundKeyRow(row));
+    if (last !== undefined) lastPut = mainRevisionOf(last[0]);
     if (rows[0]?.[0].toString() !== 'alarm') continue;
     const meta = rows.find(([key]) => key.toString() === 'meta')?.[1];
     const at = meta?.indexOf(INDEX_NAME) ?? -1;
@@ -104,7 +118,7 @@ async function newestRoots(fs: Fs, path: string, lastIndex: number): Promise<num
     if (index <= lastIndex) roots.push({ page: leaf.page, index });
   }
   roots.sort((a, b) => b.index - a.index);
-  return roots.slice(0, MAX_FOUND_COMMITS).map(({ page }) => page);
+  return { roots: roots.slice(0, MAX_FOUND_COMMITS).map(({ page }) => page), lastPut };
 }
 
 function metaPage(root: number, shape: { pageBytes: number; highWaterMark: number }): Buffer {

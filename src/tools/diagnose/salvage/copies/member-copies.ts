@@ -116,14 +116,15 @@ async function copiesIn(
   }
 
   const views = await commitViews(fs, path);
-  const found = await newestFirst(await views.search(lastIndex));
-  const isLiveCopy = (found[0]?.index ?? 0) > (positionOf(examined)?.index ?? NO_END);
-  const file = { remains, path, source, isLiveCopy };
-  if (named !== undefined && !(isLiveCopy && mayHaveForeignTree(named, examined, isLiveCopy))) {
+  const { views: searched, lastPut } = await views.search(lastIndex);
+  const found = await newestFirst(searched);
+  const file = { remains, path, source, lastPut };
+  if (named !== undefined && !mayHaveForeignTree(named, examined, lastPut)) {
     return only((await laterWholeCommit(file, found, named)) ?? named);
   }
-  const commits = [...(await newestFirst(views.named)), ...found];
-  return damagedCommits(file, commits.sort(byIndexDescending));
+  const commits = [...(await newestFirst(views.named)), ...found].sort(byIndexDescending);
+  const hasLaterCommit = (found[0]?.index ?? 0) > (positionOf(examined)?.index ?? NO_END);
+  return damagedCommits(file, commits, hasLaterCommit);
 }
 
 function only(copy: Copy): Gathered {
@@ -135,8 +136,8 @@ interface SearchedFile {
   readonly remains: Remains;
   readonly path: string;
   readonly source: Pick<Copy, 'witness' | 'origin'>;
-  /** Whether it has later commits than its meta pages name, as a copy of a running member does. */
-  readonly isLiveCopy: boolean;
+  /** The highest revision of a put on any of its pages. */
+  readonly lastPut: number;
 }
 
 /** One commit in a file, and the last entry that it claims to have. */
@@ -145,30 +146,24 @@ interface Commit {
   readonly index: number;
 }
 
-/** Examines a commit. `copy` is set if every page can be read, and `isWhole` if it can be trusted. */
-async function readCommit({ remains, path, source, isLiveCopy }: SearchedFile, view: DatabaseView) {
+/** Examines a commit. `copy` is undefined if some page or row cannot be read. */
+async function readCommit({ remains, path, source }: SearchedFile, view: DatabaseView) {
   const examined = await examine(remains, view, receivedIndexOf(basename(path)));
   const copy = examined.verdict?.isSound
     ? await wholeCopy(view, examined, { ...source, name: `a sound commit in ${path}` })
     : undefined;
-  const isWhole = copy !== undefined && !mayHaveForeignTree(copy, examined, isLiveCopy);
-  return { examined, copy, isWhole };
+  return { examined, copy };
 }
 
 /**
  * `cp` reads the pages of a running member at different times, and etcd reuses pages. So the page
  * to which a commit points for its keys may hold some other part of the keys. That part reads as a
- * sound tree, in which most keys are silently missing. Only the log can tell: the tree is the
- * commit's own if the entries up to the commit lead to its last rows.
+ * sound tree, in which most keys are silently missing. A tree is above this suspicion if it has the
+ * newest put in the file, or if the log confirms its last rows.
  */
-function mayHaveForeignTree(
-  { condition, revision, compacted }: Copy,
-  { agreement }: ExaminedDatabase,
-  isLiveCopy: boolean,
-): boolean {
-  // If the meta pages are lost, only a tree that ends before its own compaction gives itself away.
-  if (condition === 'diverged') return isLiveCopy || revision <= compacted;
-  return isLiveCopy && (agreement?.uncheckedRevision ?? 0) >= revision;
+function mayHaveForeignTree(copy: Copy, { agreement }: ExaminedDatabase, lastPut: number): boolean {
+  if (copy.revision >= lastPut) return false;
+  return copy.condition === 'diverged' || (agreement?.uncheckedRevision ?? 0) >= copy.revision;
 }
 
 /** Returns the newest commit that is whole, if it is later than the one that the meta pages name. */
@@ -178,8 +173,8 @@ async function laterWholeCommit(
   named: Copy,
 ): Promise<Copy | undefined> {
   for (const { view } of commits.filter(({ index }) => index > indexOf(named))) {
-    const { copy, isWhole } = await readCommit(file, view);
-    if (copy === undefined || !isWhole) continue;
+    const { examined, copy } = await readCommit(file, view);
+    if (copy === undefined || mayHaveForeignTree(copy, examined, file.lastPut)) continue;
     // A restore numbers the entries anew, and leaves commits with higher numbers in free pages.
     return copy.revision > named.revision ? copy : undefined;
   }
@@ -189,16 +184,27 @@ async function laterWholeCommit(
 /**
  * Returns what is left of the newest commit, the leases and users of the older ones, and the first
  * commit that is whole. The rows that the newest one lacks are searched on all pages of the file.
+ * @param hasLaterCommit whether the file has later commits than its meta pages name
  */
-async function damagedCommits(file: SearchedFile, commits: readonly Commit[]): Promise<Gathered> {
+async function damagedCommits(
+  file: SearchedFile,
+  commits: readonly Commit[],
+  hasLaterCommit: boolean,
+): Promise<Gathered> {
+  let isLiveCopy = hasLaterCommit;
   const name = `the sound pages of ${file.path}`;
   let newest: Copy | undefined;
   const older: Copy[] = [];
   for (const { view } of commits) {
-    const { examined, copy, isWhole } = await readCommit(file, view);
-    if (copy !== undefined && isWhole) {
-      older.push(copy);
-      break;
+    const { examined, copy } = await readCommit(file, view);
+    if (copy !== undefined) {
+      // In the file of a stopped member, the commit before a damaged one is intact.
+      const isIntact = newest !== undefined && !isLiveCopy && copy.condition !== 'diverged';
+      if (isIntact || !mayHaveForeignTree(copy, examined, file.lastPut)) {
+        older.push(copy);
+        break;
+      }
+      isLiveCopy = true;
     }
     if (newest !== undefined) older.push(smallBucketsOf(newest, view, examined));
     else if (copy === undefined)
