@@ -24,9 +24,9 @@ export interface LogEntry extends EntryFields {
    * - `pending`: it is above the last commit index in the log. That index may lag, so the entry may
    *   be committed all the same.
    * - `replaced`: a later leader has overwritten it.
-   * - `doubtful`: it may have been overwritten in a part of the log that is missing.
+   * - `uncertain`: it may have been overwritten in a part of the log that is missing.
    */
-  readonly status: 'committed' | 'pending' | 'replaced' | 'doubtful';
+  readonly status: 'committed' | 'pending' | 'replaced' | 'uncertain';
 }
 
 /**
@@ -176,7 +176,7 @@ export class LogReader {
 
   #statusOf({ lastIndex, certainIndex }: EntryRun, index: number): LogEntry['status'] {
     if (index > lastIndex) return 'replaced';
-    if (index > certainIndex) return 'doubtful';
+    if (index > certainIndex) return 'uncertain';
     return index > this.outline.hardState.commit ? 'pending' : 'committed';
   }
 }

@@ -48,7 +48,7 @@ export function mergeLogs(logs: readonly EntryLog[], applied = 0): MergedLog | u
   const entries: EntryLog['entries'] = async (take, { from = 0, to = lastIndex } = {}) => {
     for (const part of parts) {
       const statusOf = (index: number): LogEntry['status'] => {
-        if (index > part.certainIndex) return 'doubtful';
+        if (index > part.certainIndex) return 'uncertain';
         return index > commit ? 'pending' : 'committed';
       };
       const range = { from: Math.max(from, part.firstIndex), to: Math.min(to, part.lastIndex) };

@@ -117,8 +117,8 @@ describe('a sound log', () => {
     expect(isComplete(outline)).toBe(true);
     expect(found.slice(4).map(({ index, status }) => `${index} ${status}`)).toEqual([
       '5 committed',
-      '6 doubtful',
-      '7 doubtful',
+      '6 uncertain',
+      '7 uncertain',
       '21 committed',
       '22 pending',
     ]);

@@ -3,7 +3,7 @@ import type { EntryRange } from '../../../src/tools/logs/log-reader.js';
 import { type EntryLog, mergeLogs } from '../../../src/tools/logs/merged-log.js';
 import { seededRandom } from '../../support/seeded-random.js';
 
-const MARKS = { committed: '', pending: '+', doubtful: '?', replaced: '!' };
+const MARKS = { committed: '', pending: '+', uncertain: '?', replaced: '!' };
 
 /**
  * @param text the term of each entry from 1 on. `_` is a missing entry, `x` one with a wrong

@@ -118,7 +118,7 @@ describe('two directories', () => {
     [
       'a differing entry is in doubt',
       whole,
-      { reader: log(1, 30, {}, { ...other, status: 'doubtful' }) },
+      { reader: log(1, 30, {}, { ...other, status: 'uncertain' }) },
     ],
     ['a differing entry is of term 1', whole, { reader: log(1, 30, {}, { ...other, term: 1 }) }],
   ])('may belong together if %s', async (_, one, other) => {

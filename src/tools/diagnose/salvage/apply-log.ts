@@ -226,7 +226,7 @@ function whyInexact(
   commitsAll: boolean,
   losses: Losses,
 ): string | undefined {
-  if (status === 'doubtful' || (status === 'pending' && !commitsAll))
+  if (status === 'uncertain' || (status === 'pending' && !commitsAll))
     return `entries from ${index} on were applied, although they may not have been committed`;
   if (losses.has('leases') || losses.has('authentication'))
     return `entries from ${index} on were applied without the right users or leases`;

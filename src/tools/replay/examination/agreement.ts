@@ -76,7 +76,7 @@ async function replayUpTo(
   let isKnown = true;
   await log.entries(
     (entry) => {
-      isKnown &&= entry.status !== 'doubtful' && replay.apply(entry);
+      isKnown &&= entry.status !== 'uncertain' && replay.apply(entry);
       return replay.backpressure();
     },
     { to },

@@ -85,7 +85,7 @@ async function compareParts(
       if (logged.kind === 'leaseGrant' || logged.kind === 'leaseRevoke')
         leases.add(logged.request.ID);
       const mayChangeUsers = isOpaque(logged) || ('caller' in logged && authChangeOf(logged));
-      if (!mayChangeUsers && entry.status !== 'doubtful') harmless += 1;
+      if (!mayChangeUsers && entry.status !== 'uncertain') harmless += 1;
     },
     { from, to },
   );

@@ -23,7 +23,7 @@ const MAX_UNCLEAR = 100;
 
 const NOT_COMMITTED: Outcome = { kind: 'not-committed', changesKeys: false };
 const PENDING: Outcome = { ...UNKNOWN, reason: 'not committed as far as this log tells' };
-const DOUBTFUL: Outcome = { ...UNKNOWN, reason: 'may have been overwritten' };
+const UNCERTAIN: Outcome = { ...UNKNOWN, reason: 'may have been overwritten' };
 
 /** Receives what happened to the keys, in the order of the log. */
 export interface WriteVisitor {
@@ -139,7 +139,7 @@ export class LogOutcomes {
 
   of({ index, status, isVerified }: Pick<LogEntry, 'index' | 'status' | 'isVerified'>): Outcome {
     if (status === 'replaced') return NOT_COMMITTED;
-    if (status === 'doubtful') return DOUBTFUL;
+    if (status === 'uncertain') return UNCERTAIN;
     const position = this.#positions.of(index);
     if (position === undefined) {
       return status === 'pending' && isVerified && index > this.#committed ? PENDING : UNKNOWN;

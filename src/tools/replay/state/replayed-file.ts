@@ -111,7 +111,7 @@ export async function writeHistory(
   return writeReplayed({ ...file, valueKeys }, async (replay) => {
     let [next, compacted] = [range.from, replay.store.compactRevision];
     await log.entries((entry) => {
-      if (entry.index !== next || !entry.isVerified || entry.status === 'doubtful') return;
+      if (entry.index !== next || !entry.isVerified || entry.status === 'uncertain') return;
       const [logged, before] = [loggedRequestOf(entry), replay.store.compactRevision];
       if (replay.apply(entry, logged)) next += 1;
       // A standby never had the rows that its source had compacted, so such a compaction stays.

@@ -69,7 +69,7 @@ export async function replayedCopy(
         (entry) => {
           signal?.throwIfAborted();
           const { index, term, status } = entry;
-          const isNext = index === position.index + 1 && term >= lastTerm && status !== 'doubtful';
+          const isNext = index === position.index + 1 && term >= lastTerm && status !== 'uncertain';
           if (!isNext || isPastGoal(position.index, store.currentRevision)) return undefined;
           // A single member may have skipped entries. Where other copies have rows, the merge shows
           // that. Beyond them, only the revisions that clients name do, so stop at the first

@@ -249,7 +249,7 @@ async function changesBetween(
   await log?.entries(
     (entry) => {
       const logged = loggedRequestOf(entry);
-      if (!isOpaque(logged) && entry.status !== 'doubtful') known += 1;
+      if (!isOpaque(logged) && entry.status !== 'uncertain') known += 1;
       mayChangeUsers ||= 'caller' in logged && authChangeOf(logged) !== undefined;
       if (logged.kind !== 'leaseGrant' && logged.kind !== 'leaseRevoke') return;
       const id = Buffer.alloc(8);
