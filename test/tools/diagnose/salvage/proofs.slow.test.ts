@@ -314,7 +314,15 @@ async function check(
 
   const isOdd = stdout.includes('names a revision that its key never had');
   assert(mayHide || !isOdd, stdout);
-  if (report.exact && !isOdd) assert.equal(report.revision, record.revision, stdout);
+  // If the log confirms no row, nothing tells entries that the database has from repeated requests.
+  const isRepeatedUnseen =
+    damage.flat().some(({ text }) => text === 'repeat entries') &&
+    report.unchecked_revision === record.revision &&
+    report.revision > record.revision &&
+    wrong.length === 0;
+  if (report.exact && isRepeatedUnseen)
+    count('exceptions: all keys are right, but a false index made entries apply twice');
+  else if (report.exact && !isOdd) assert.equal(report.revision, record.revision, stdout);
   else if (!report.exact && report.start_revision < record.revision)
     assert.match(stdout, /--bump-revision/);
   if (!hasDiverged(aged) && isHit.includes(false)) {
