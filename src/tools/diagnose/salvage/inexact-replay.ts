@@ -16,6 +16,7 @@ import {
 } from '../../replay/outcomes/logged-request.js';
 import { type Outcome, UNKNOWN } from '../../replay/outcomes/outcome.js';
 import { forEachWrite, keysOf, writeOf } from '../../replay/outcomes/writes.js';
+import { LogContents } from '../../replay/state/log-contents.js';
 import type { Replay } from '../../replay/state/replay.js';
 import type { Losses } from './context/losses.js';
 import { ClaimedRevisions } from './log-evidence/claimed-revisions.js';
@@ -46,6 +47,8 @@ export class InexactReplay {
   readonly #superseded = new Map<KeyText, number>();
   /** The conditions that the entries before the starting state have used up. */
   readonly #claimed = new ClaimedRevisions();
+  /** Entries before this one needed no permission, because authentication was still off. */
+  #authEnabledAt = 0;
 
   constructor(replay: Replay, losses: Losses) {
     this.#replay = replay;
@@ -83,6 +86,7 @@ export class InexactReplay {
     to: number,
   ): Promise<void> {
     const { orphans, store } = this.#replay;
+    this.#authEnabledAt = (await LogContents.of(log)).authEnabledAt;
     await log.entries(
       (entry) => {
         if (!entry.isVerified) return undefined;
@@ -173,8 +177,9 @@ export class InexactReplay {
         });
       }
     }
-    if (wanted.length > 0)
-      this.#write(wanted, kind === 'unknown' ? logged.caller.username : 'root');
+    // Whether a request of unknown outcome was permitted is judged by the users of today.
+    const mayBeRefused = kind === 'unknown' && index > this.#authEnabledAt;
+    if (wanted.length > 0) this.#write(wanted, mayBeRefused ? logged.caller.username : 'root');
   }
 
   /** Applies operations as one transaction, and marks the keys that they name as doubtful. */

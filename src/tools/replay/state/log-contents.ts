@@ -30,6 +30,8 @@ export class LogContents {
   /** The highest revision that a condition or a compaction names. */
   namedRevision = 0;
   hasV2Writes = false;
+  /** The first entry in which a client without a login enables authentication; 0 if there is none. */
+  authEnabledAt = 0;
   /**
    * Whether the log is that of a standby, whose rows were copied from its source and not made by
    * puts.
@@ -54,6 +56,8 @@ export class LogContents {
     } else if (logged.kind === 'other') this.hasV2Writes = true;
     else if (logged.kind === 'follow') [this.isOfStandby, this.valueKeys] = [true, undefined];
     else if (logged.kind === 'compaction') this.#name(logged.request.revision);
+    else if (logged.kind === 'authEnable' && logged.caller.username === '')
+      this.authEnabledAt ||= entry.index;
     forEachOperation(operationOf(logged), ({ $case, value }) => {
       if ($case === 'requestPut' && putOf(value).needsKey) this.#ask(value.key);
       if ($case !== 'requestTxn') return;
