@@ -9,6 +9,7 @@ import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import type { EntryLog } from '../../logs/merged-log.js';
 import type { OutcomeComparison } from '../../replay/examination/compare-with-outcomes.js';
 import { demandedRevision } from '../../replay/outcomes/known-keys.js';
+import { authChangeOf } from '../../replay/outcomes/log-survey.js';
 import {
   type LoggedRequest,
   loggedRequestOf,
@@ -20,6 +21,7 @@ import { LogContents } from '../../replay/state/log-contents.js';
 import type { Replay } from '../../replay/state/replay.js';
 import type { Losses } from './context/losses.js';
 import { ClaimedRevisions } from './log-evidence/claimed-revisions.js';
+import type { StartingState } from './starting-state.js';
 
 /** A mod revision that no key has. A condition that demands it fails. */
 const NO_REVISION = -1;
@@ -76,14 +78,15 @@ export class InexactReplay {
   }
 
   /**
-   * Repairs a database that claims to have the entries up to `to`, but has lost rows or skipped
+   * Repairs a database that claims to have the entries up to `index`, but has lost rows or skipped
    * entries. These entries are applied again, but only to the keys that may lack their writes, and
-   * of each lease only the last grant or revocation.
+   * of each lease only the last grant or revocation. Users and leases that are older than the rows
+   * are brought up to date.
    */
   async reapplyLacking(
     log: EntryLog,
     { lacking, outcomes, writes }: OutcomeComparison,
-    to: number,
+    { index: to, smallBucketsIndex }: Pick<StartingState, 'index' | 'smallBucketsIndex'>,
   ): Promise<void> {
     const { orphans, store } = this.#replay;
     this.#authEnabledAt = (await LogContents.of(log)).authEnabledAt;
@@ -93,7 +96,9 @@ export class InexactReplay {
         const logged = loggedRequestOf(entry);
         const isOfLease = logged.kind === 'leaseGrant' || logged.kind === 'leaseRevoke';
         const last = isOfLease ? writes.leases.get(logged.request.ID) : undefined;
-        if (last?.index === entry.index) this.#replay.apply(entry, logged);
+        const changesUsers = 'caller' in logged && authChangeOf(logged) !== undefined;
+        const isNew = entry.index > smallBucketsIndex && (isOfLease || changesUsers);
+        if (isNew || last?.index === entry.index) this.#replay.apply(entry, logged);
         const known = outcomes?.of(entry) ?? UNKNOWN;
         const isBefore = (key: KeyText): boolean =>
           (lacking.get(key) ?? (writes.of(key).at(-1)?.index ?? 0) + 1) <= entry.index;

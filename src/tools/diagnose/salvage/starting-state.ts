@@ -31,6 +31,8 @@ export interface StartingState {
    */
   readonly index: number;
   readonly term: number;
+  /** The last entry that its users and leases have. Lower than `index` if its rows are newer. */
+  readonly smallBucketsIndex: number;
   /** The first entry whose effects come from the log, and not from a database or a backup. */
   readonly firstLogged: number;
   readonly used: readonly string[];
@@ -67,6 +69,7 @@ export function emptyState({ log, members, faults }: Remains): StartingState {
     base: undefined,
     index,
     term: 0,
+    smallBucketsIndex: index,
     firstLogged: index + 1,
     used: [],
     losses,
@@ -102,6 +105,7 @@ export async function startingState(
     base: view,
     index,
     term: newest.position?.term ?? 0,
+    smallBucketsIndex: newest.position?.index ?? index,
     firstLogged: (isReplayed(newest) ? (stored?.position?.index ?? 0) : index) + 1,
     used: usedTexts(reconciled),
     losses,

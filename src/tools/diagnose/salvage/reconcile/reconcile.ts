@@ -140,18 +140,24 @@ async function compareWithLog(
     const index = Math.max(place?.index ?? newest.unproven?.assumed.index ?? 0, ...earlier);
     return { index, comparison: place?.comparison };
   }
-  const comparison = await compareWithOutcomes(
-    view,
-    log,
-    position?.index ?? log?.outline.lastIndex ?? 0,
-    {
-      lost: gaps,
-      hasDiverged: position === undefined || condition === 'end-lost' || condition === 'diverged',
-      lacksUsersOrLeases: losses.all.length > 0,
-    },
-  );
+  const damage = {
+    lost: gaps,
+    hasDiverged: position === undefined || condition === 'end-lost' || condition === 'diverged',
+    lacksUsersOrLeases: losses.all.length > 0,
+  };
+  const lastLogged = log?.outline.lastIndex ?? 0;
+  if (position !== undefined) {
+    let { index } = position;
+    // Free pages may have supplied rows of later commits, whose entries must not be applied twice.
+    if (condition === 'end-lost' && index < lastLogged) {
+      const { lastIndex } = await compareWithOutcomes(view, log, lastLogged, damage);
+      index = Math.max(index, lastIndex);
+    }
+    return { index, comparison: await compareWithOutcomes(view, log, index, damage) };
+  }
+  const comparison = await compareWithOutcomes(view, log, lastLogged, damage);
   const found = Math.max(comparison.lastIndex, (log?.outline.firstIndex ?? 0) - 1, ...earlier);
-  return { index: position?.index ?? found, comparison };
+  return { index: found, comparison };
 }
 
 /**
