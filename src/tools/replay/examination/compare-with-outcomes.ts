@@ -12,7 +12,7 @@ import { isOpaque } from '../outcomes/outcome-pass.js';
 import { factsOf, type StoredFacts } from '../outcomes/stored-facts.js';
 import type { DatabaseView } from '../state/replayed-file.js';
 import { HistoryCheck } from './history-check.js';
-import { LastWrites, type LoggedWrite } from './last-writes.js';
+import { hasFlippedBit, LastWrites, type LoggedWrite } from './last-writes.js';
 import { WriteOrder } from './write-order.js';
 
 /** With more wrong rows than this, the database is taken to have diverged from its log. */
@@ -247,13 +247,15 @@ export class OutcomeComparison {
       this.hasDiverged ||= !later.some(isInLoss);
       this.#omission ??= `it lacks what entry ${omitted.index} did to the key ${shownKey(keyBytes(key))}`;
     }
+    // If the revisions do not fit, only hints tell whether the row is older than the write, or is the
+    // write's own row with damage. Otherwise it may come from entries that the log has lost.
+    const seemsBetter = (write: LoggedWrite): boolean =>
+      this.#order.isNewer(write.index, revision) ||
+      (stored !== undefined && hasFlippedBit(write, stored));
     const mayBeLost = (write: LoggedWrite): boolean => {
-      const isLater =
-        isFinal(write) ||
-        found >= 0 ||
-        write.revision.low > revision ||
-        (!this.fits && this.#order.isNewer(write.index, revision));
-      return write.isMade !== false && isLater && (!this.fits || isInLoss(write));
+      if (write.isMade === false) return false;
+      const isLater = isFinal(write) || found >= 0 || write.revision.low > revision;
+      return this.fits ? isLater && isInLoss(write) : isLater || seemsBetter(write);
     };
     const first = later.find((each) => each === omitted || mayBeLost(each));
     if (first !== undefined) this.lacking.set(key, first.index);

@@ -14,6 +14,10 @@ import { writeOf } from '../outcomes/writes.js';
 /** Only the latest writes of each key are kept, and only the latest deletions of ranges. */
 const MAX_WRITES = 16;
 const MAX_RANGES = 100;
+/** Shorter values, such as counters, often differ in one bit because a client wrote them so. */
+const MIN_FLIPPED_BYTES = 8;
+/** The polynomial of CRC-32C, with its bits reversed. */
+const CRC_POLYNOMIAL = 0x82f63b78;
 
 /** A put or a deletion that a request in the log has made, or may have made. */
 export interface LoggedWrite {
@@ -150,6 +154,22 @@ export class LastWrites {
     if (this.keys.size === MAX_KEYS && this.keys.get(key) === undefined) return;
     this.keys.set(key, write.isMade ? [write] : [...this.of(key).slice(1 - MAX_WRITES), write]);
   }
+}
+
+/**
+ * Whether a stored value is that of a put with one bit flipped. The checksums tell that without the
+ * put's value: a flipped bit changes a CRC by a pattern that depends only on the bit's distance from
+ * the end, and each step of the CRC's shift register gives the pattern of the next bit.
+ */
+export function hasFlippedBit({ checksum }: LoggedWrite, stored: KeyValue): boolean {
+  if (checksum === undefined || stored.value.length < MIN_FLIPPED_BYTES) return false;
+  const difference = checksum ^ checksumOf(stored);
+  let pattern = 1;
+  for (let bit = 0; bit < 8 * stored.value.length; bit++) {
+    pattern = (pattern >>> 1) ^ (pattern & 1 ? CRC_POLYNOMIAL : 0);
+    if (pattern === difference) return true;
+  }
+  return false;
 }
 
 function checksumOf({ key, value, lease }: Pick<KeyValue, 'key' | 'value' | 'lease'>): number {
