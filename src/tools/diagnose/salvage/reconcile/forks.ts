@@ -1,5 +1,5 @@
 import { isTombstoneKey } from '../../../../storage/mvcc/revision-key.js';
-import type { Copy, RowSource } from '../copies/copy.js';
+import { type Copy, indexOf, type RowSource } from '../copies/copy.js';
 import { isReplayed } from '../copies/replayed-copy.js';
 import type { Version } from './evidence.js';
 
@@ -97,7 +97,8 @@ export class Disagreements {
       return new Set(sides.filter((each) => each !== copy).map(({ witness }) => witness)).size;
     };
     const forks = forked.map(({ sides: [one, other], agreedUpTo, differsFrom }) => {
-      const trust = (copy: Copy) => trustIn(copy, differsFrom, isAlone);
+      const trust = (copy: Copy) =>
+        TRUST.indexOf(kindOf(copy, copy === one ? other : one, differsFrom, isAlone));
       const order = opponentsOf(other) - opponentsOf(one) || trust(one) - trust(other);
       const [kept, dropped] = order >= 0 ? [one, other] : [other, one];
       const isDecided = order !== 0 || one.witness === other.witness;
@@ -121,15 +122,23 @@ const TRUST = [
   'member',
   'member that its log confirms',
   'replay on a proved state',
+  'later backup of the only member',
   'only member',
 ] as const;
 
-function trustIn(copy: Copy, revision: number, isAlone: boolean): number {
-  return TRUST.indexOf(kindOf(copy, revision, isAlone));
-}
-
-function kindOf(copy: Copy, revision: number, isAlone: boolean): (typeof TRUST)[number] {
-  if (copy.origin === 'backup') return 'backup';
+function kindOf(
+  copy: Copy,
+  opponent: Copy,
+  revision: number,
+  isAlone: boolean,
+): (typeof TRUST)[number] {
+  if (copy.origin === 'backup') {
+    // A single member has skipped entries, and its log has lost its end. Its backup then has the
+    // state that its clients saw, and later writes than any replay of the log.
+    const isBeyondLog = isReplayed(opponent) && indexOf(copy) > indexOf(opponent);
+    const isOfMember = isAlone && copy.condition === 'diverged' && isBeyondLog;
+    return isOfMember ? 'later backup of the only member' : 'backup';
+  }
   if (isReplayed(copy))
     return copy.provedAfter === 0 ? 'replay on a proved state' : 'replay on an unchecked state';
   // The clients of a single member were told what its database has, even if it has skipped entries.
