@@ -1,4 +1,5 @@
 import { writeBuckets } from '../../../../storage/bbolt/stream-file.js';
+import { lastSoundIndex } from '../../../logs/log-coverage.js';
 import { MAX_FINAL_DELETIONS } from '../../../replay/examination/sound-pages.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 import { Losses } from '../context/losses.js';
@@ -43,14 +44,16 @@ export async function mergeCopies(
   fragments: readonly RowSource[],
 ): Promise<Merged> {
   const { fs, signal } = remains;
-  const copies = newestFirst(given);
-  const [newest] = copies;
+  const sorted = newestFirst(given);
+  const [highest] = sorted;
+  const newest = laterWithoutRows(sorted, remains) ?? highest;
+  const copies: [Copy, ...Copy[]] = [newest, ...sorted.filter((copy) => copy !== newest)];
   const isEndLost = newest.condition === 'end-lost';
   // The revision of a copy that has lost its end is that of its last put. Deletions may follow it.
-  const lastRevision = newest.revision + (isEndLost ? MAX_FINAL_DELETIONS : 0);
+  const lastRevision = highest.revision + (highest.condition === 'end-lost' ? MAX_FINAL_DELETIONS : 0);
   // A copy that was compacted beyond the newest state lacks rows that this state still had. So such
   // a copy only supplies rows, and is no evidence against others.
-  const isAhead = ({ compacted }: Copy) => compacted > newest.revision;
+  const isAhead = ({ compacted }: Copy) => compacted > highest.revision;
   const sources = [
     ...copies.map((copy) => (isAhead(copy) ? rowsOnly(copy, lastRevision) : copy)),
     ...fragments,
@@ -78,6 +81,20 @@ export async function mergeCopies(
   const gaps = complementOf(covered, isEndLost ? NO_END : newest.revision);
   const { confirmers } = buckets;
   return { view, newest, sources, gaps, findings, disagreements, confirmers, losses, faults };
+}
+
+/**
+ * Returns a member's database that is later than the copy with the highest revision, but has lost
+ * its last rows. It still has the newest users and leases. That matters only if the log cannot bring
+ * the other copy up to date.
+ */
+function laterWithoutRows([highest, ...others]: [Copy, ...Copy[]], { log }: Remains): Copy | undefined {
+  if (highest.position === undefined || highest.condition === 'end-lost') return undefined;
+  const reached = log ? lastSoundIndex(log.outline, indexOf(highest)) : indexOf(highest);
+  const later = others.filter(
+    (copy) => copy.condition === 'end-lost' && copy.revision > 0 && indexOf(copy) > reached,
+  );
+  return later.sort((a, b) => indexOf(b) - indexOf(a))[0];
 }
 
 /**
