@@ -55,7 +55,8 @@ export class Disagreements {
    * @param lacking the sources that cover the revision, and do not have this row
    */
   take(versions: readonly Version[], lacking: readonly RowSource[], revision: number): void {
-    const versionOf = (copy: Copy) => versions.find(({ holders }) => holders.includes(copy));
+    const versionOf = (copy: Copy) =>
+      versions.find(({ holders }) => holders.includes(copy)) ?? onFreePages(copy, versions);
     const denies = (copy: Copy) => revision > copy.compacted && lacking.includes(copy);
     for (const pair of this.#pairs) {
       const [one, other] = pair.sides;
@@ -112,6 +113,14 @@ export class Disagreements {
         place(b) - place(a),
     )[0];
   }
+}
+
+/** The rows on a damaged member's free pages show its history as well as those in its tree do. */
+function onFreePages(copy: Copy, versions: readonly Version[]): Version | undefined {
+  const isDamaged = copy.condition === 'damaged' || copy.condition === 'end-lost';
+  if (!isDamaged || copy.origin !== 'member' || copy.revision === 0) return undefined;
+  const isOwn = (source: RowSource) => 'lastPut' in source && source.witness === copy.witness;
+  return versions.find(({ holders }) => holders.some(isOwn));
 }
 
 /** The kinds of copies, from the least trusted in a fork to the most trusted. */
