@@ -24,15 +24,21 @@ const NO_END = Number.POSITIVE_INFINITY;
 /**
  * Describes a database of which some pages or rows cannot be read, as a copy for the merge. This
  * reads its tree once, to find out which revisions it still has completely.
+ * @param lastPut the highest revision of a put on any page of the file
  */
 export async function damagedCopy(
   view: DatabaseView,
   examined: ExaminedDatabase,
   source: Pick<Copy, 'name' | 'witness'>,
+  lastPut: number,
 ): Promise<Copy> {
   const marks = await compactionMarksOf(view);
   const compacted = marks && Math.max(marks.scheduled ?? 0, marks.finished ?? 0);
   const tree = await surveyTree(view, compacted);
+  // A tree that ends without damage, but before the file's newest put, is not this commit's own.
+  // That happens in a copy of a running member, and nothing tells which rows it lacks.
+  if (tree.revision < lastPut && tree.gaps.at(-1)?.high !== NO_END)
+    tree.gaps.push({ low: 0, high: NO_END });
   const revision = Math.max(tree.revision, compacted ?? 0);
   const damage = examined.verdict?.isSound === false ? examined.verdict.damage : undefined;
   const isLmdb = hasLmdbName(view.path);

@@ -6,6 +6,7 @@ import {
 } from '../../../../member/bootstrap/take-over.js';
 import { DAMAGED_DATABASE } from '../../../../member/repair/damaged-file.js';
 import { endOf, lastSoundIndex } from '../../../logs/log-coverage.js';
+import { revisionOf } from '../../../replay/examination/compare-members.js';
 import {
   type ExaminedDatabase,
   examineDatabase,
@@ -161,8 +162,9 @@ async function readCommit({ remains, path, source }: SearchedFile, view: Databas
  * sound tree, in which most keys are silently missing. A tree is above this suspicion if it has the
  * newest put in the file, or if the log confirms its last rows.
  */
-function mayHaveForeignTree(copy: Copy, { agreement }: ExaminedDatabase, lastPut: number): boolean {
-  if (copy.revision >= lastPut) return false;
+function mayHaveForeignTree(copy: Copy, examined: ExaminedDatabase, lastPut: number): boolean {
+  const { agreement } = examined;
+  if (revisionOf(examined) >= lastPut) return false;
   return copy.condition === 'diverged' || (agreement?.uncheckedRevision ?? 0) >= copy.revision;
 }
 
@@ -208,7 +210,7 @@ async function damagedCommits(
     }
     if (newest !== undefined) older.push(smallBucketsOf(newest, view, examined));
     else if (copy === undefined)
-      newest = await damagedCopy(view, examined, { ...file.source, name });
+      newest = await damagedCopy(view, examined, { ...file.source, name }, file.lastPut);
     else
       newest = {
         ...copy,

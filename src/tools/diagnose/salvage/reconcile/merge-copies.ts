@@ -50,7 +50,8 @@ export async function mergeCopies(
   const copies: [Copy, ...Copy[]] = [newest, ...sorted.filter((copy) => copy !== newest)];
   const isEndLost = newest.condition === 'end-lost';
   // The revision of a copy that has lost its end is that of its last put. Deletions may follow it.
-  const lastRevision = highest.revision + (highest.condition === 'end-lost' ? MAX_FINAL_DELETIONS : 0);
+  const lastRevision =
+    highest.revision + (highest.condition === 'end-lost' ? MAX_FINAL_DELETIONS : 0);
   // A copy that was compacted beyond the newest state lacks rows that this state still had. So such
   // a copy only supplies rows, and is no evidence against others.
   const isAhead = ({ compacted }: Copy) => compacted > highest.revision;
@@ -88,7 +89,10 @@ export async function mergeCopies(
  * its last rows. It still has the newest users and leases. That matters only if the log cannot bring
  * the other copy up to date.
  */
-function laterWithoutRows([highest, ...others]: [Copy, ...Copy[]], { log }: Remains): Copy | undefined {
+function laterWithoutRows(
+  [highest, ...others]: [Copy, ...Copy[]],
+  { log }: Remains,
+): Copy | undefined {
   if (highest.position === undefined || highest.condition === 'end-lost') return undefined;
   const reached = log ? lastSoundIndex(log.outline, indexOf(highest)) : indexOf(highest);
   const later = others.filter(
