@@ -305,9 +305,11 @@ async function check(
   const unchecked =
     report.unchecked_revision && report.unchecked_revision + (hasDiverged(aged) ? 3 : 0);
   const unnamed = wrong.filter((key) => !listed.has(key));
+  // A replay that includes these entries numbers all later changes higher than the member did.
+  const shift = aged.shape === 'skipped' ? 3 : 0;
   const isAdmitted = (key: string) =>
     (mayHide && unchecked > 0 && lastChange(key) <= unchecked) ||
-    (report.start_revision > report.revision && lastChange(key) > report.exact_revision);
+    (report.start_revision > report.revision && lastChange(key) + shift > report.exact_revision);
   fail(
     'missing in silence',
     unnamed.filter((key) => refuted.includes(key) && !isAdmitted(key)),
