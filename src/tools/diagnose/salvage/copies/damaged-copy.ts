@@ -25,12 +25,14 @@ const NO_END = Number.POSITIVE_INFINITY;
  * Describes a database of which some pages or rows cannot be read, as a copy for the merge. This
  * reads its tree once, to find out which revisions it still has completely.
  * @param lastPut the highest revision of a put on any page of the file
+ * @param isLiveCopy whether the file was copied while its member ran, so that any page may be of
+ *   another time
  */
 export async function damagedCopy(
   view: DatabaseView,
   examined: ExaminedDatabase,
   source: Pick<Copy, 'name' | 'witness'>,
-  lastPut: number,
+  { lastPut, isLiveCopy }: { readonly lastPut: number; readonly isLiveCopy: boolean },
 ): Promise<Copy> {
   const marks = await compactionMarksOf(view);
   const compacted = marks && Math.max(marks.scheduled ?? 0, marks.finished ?? 0);
@@ -50,7 +52,8 @@ export async function damagedCopy(
     (await soundBuckets(view, SMALL_BUCKETS)) === undefined;
   // After the last compaction, revisions are consecutive, and a missing one shows. Among compacted
   // revisions, rows can vanish unseen, so these are not covered if the damage may be anywhere.
-  const unseen = tree.hasFailed || !isLocated ? [{ low: 0, high: compacted ?? revision }] : [];
+  const mayBeAnywhere = tree.hasFailed || !isLocated || isLiveCopy;
+  const unseen = mayBeAnywhere ? [{ low: 0, high: compacted ?? revision }] : [];
   return {
     ...source,
     origin: 'member',

@@ -210,7 +210,7 @@ async function damagedCommits(
     }
     if (newest !== undefined) older.push(smallBucketsOf(newest, view, examined));
     else if (copy === undefined)
-      newest = await damagedCopy(view, examined, { ...file.source, name }, file.lastPut);
+      newest = await damagedCopy(view, examined, { ...file.source, name }, { ...file, isLiveCopy });
     else
       newest = {
         ...copy,
