@@ -21,18 +21,25 @@ import { hasLmdbName } from './file-views.js';
 
 const NO_END = Number.POSITIVE_INFINITY;
 
+/** What the rest of a file tells about one of its commits. */
+interface CommitContext {
+  /** The highest revision of a put on any page of the file. */
+  readonly lastPut: number;
+  /** Whether the file was copied while its member ran, so that any page may be of another time. */
+  readonly isLiveCopy: boolean;
+  /** Whether a meta page names the commit. The pages of any other may have been reused. */
+  readonly isNamed: boolean;
+}
+
 /**
  * Describes a database of which some pages or rows cannot be read, as a copy for the merge. This
  * reads its tree once, to find out which revisions it still has completely.
- * @param lastPut the highest revision of a put on any page of the file
- * @param isLiveCopy whether the file was copied while its member ran, so that any page may be of
- *   another time
  */
 export async function damagedCopy(
   view: DatabaseView,
   examined: ExaminedDatabase,
   source: Pick<Copy, 'name' | 'witness'>,
-  { lastPut, isLiveCopy }: { readonly lastPut: number; readonly isLiveCopy: boolean },
+  { lastPut, isLiveCopy, isNamed }: CommitContext,
 ): Promise<Copy> {
   const marks = await compactionMarksOf(view);
   const compacted = marks && Math.max(marks.scheduled ?? 0, marks.finished ?? 0);
@@ -52,7 +59,8 @@ export async function damagedCopy(
     (await soundBuckets(view, SMALL_BUCKETS)) === undefined;
   // After the last compaction, revisions are consecutive, and a missing one shows. Among compacted
   // revisions, rows can vanish unseen, so these are not covered if the damage may be anywhere.
-  const mayBeAnywhere = tree.hasFailed || !isLocated || isLiveCopy;
+  const mayBeForeign = isLiveCopy || (!isNamed && tree.revision < (compacted ?? 0));
+  const mayBeAnywhere = tree.hasFailed || !isLocated || mayBeForeign;
   const unseen = mayBeAnywhere ? [{ low: 0, high: compacted ?? revision }] : [];
   return {
     ...source,

@@ -119,7 +119,7 @@ async function copiesIn(
   const views = await commitViews(fs, path);
   const { views: searched, lastPut } = await views.search(lastIndex);
   const found = await newestFirst(searched);
-  const file = { remains, path, source, lastPut };
+  const file = { remains, path, source, lastPut, namedViews: views.named };
   if (named !== undefined && !mayHaveForeignTree(named, examined, lastPut)) {
     return only((await laterWholeCommit(file, found, named)) ?? named);
   }
@@ -139,6 +139,8 @@ interface SearchedFile {
   readonly source: Pick<Copy, 'witness' | 'origin'>;
   /** The highest revision of a put on any of its pages. */
   readonly lastPut: number;
+  /** The commits that its meta pages name. */
+  readonly namedViews: readonly DatabaseView[];
 }
 
 /** One commit in a file, and the last entry that it claims to have. */
@@ -210,7 +212,12 @@ async function damagedCommits(
     }
     if (newest !== undefined) older.push(smallBucketsOf(newest, view, examined));
     else if (copy === undefined)
-      newest = await damagedCopy(view, examined, { ...file.source, name }, { ...file, isLiveCopy });
+      newest = await damagedCopy(
+        view,
+        examined,
+        { ...file.source, name },
+        { ...file, isLiveCopy, isNamed: file.namedViews.includes(view) },
+      );
     else
       newest = {
         ...copy,
