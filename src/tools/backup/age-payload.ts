@@ -1,5 +1,5 @@
-import { createDecipheriv, hkdfSync } from 'node:crypto';
-import { TAG_BYTES } from './file-key.js';
+import { hkdfSync } from 'node:crypto';
+import { CIPHER, TAG_BYTES } from './chacha20-poly1305.js';
 
 /*
  * Decrypts the payload of an age file, which is all that follows the header
@@ -50,13 +50,7 @@ function openChunk(key: Uint8Array, sealed: Buffer, position: number, isLast: bo
   const nonce = Buffer.alloc(12);
   nonce.writeUIntBE(position, 5, 6);
   nonce[11] = Number(isLast);
-  const decipher = createDecipheriv('chacha20-poly1305', key, nonce, { authTagLength: TAG_BYTES });
-  decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
-  const content = decipher.update(sealed.subarray(0, -TAG_BYTES));
-  try {
-    decipher.final();
-  } catch (cause) {
-    throw new Error('invalid tag', { cause });
-  }
+  const content = CIPHER.open(key, nonce, sealed);
+  if (content === undefined) throw new Error('invalid tag');
   return content;
 }

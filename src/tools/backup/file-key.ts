@@ -1,35 +1,24 @@
-import { createCipheriv, createDecipheriv } from 'node:crypto';
+import { CIPHER } from './chacha20-poly1305.js';
 
 /*
  * Every file in the `age` format is encrypted with a random *file key*. The header has one entry,
  * called a *stanza*, for each recipient, in which the file key is encrypted with a *wrapping key*
- * that only this recipient can derive. `passphrase-key.ts` and `ssh-key.ts` derive wrapping keys,
- * and share the encryption here.
+ * that only this recipient can derive. `passphrase-key.ts`, `ssh-key.ts` and `x25519-key.ts` derive
+ * wrapping keys, and share the encryption here.
  */
 
-const CIPHER = 'chacha20-poly1305';
-export const TAG_BYTES = 16;
+export const FILE_KEY_BYTES = 16;
 /** Each wrapping key is used once, so the nonce may be constant. */
 const NONCE = Buffer.alloc(12);
 
 /** Encrypts a file key. The result is the body of a stanza. */
 export function sealFileKey(wrappingKey: Uint8Array, fileKey: Uint8Array): Buffer {
-  const cipher = createCipheriv(CIPHER, wrappingKey, NONCE, { authTagLength: TAG_BYTES });
-  return Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]);
+  return CIPHER.seal(wrappingKey, NONCE, fileKey);
 }
 
 /** Decrypts the body of a stanza. Returns null if it was encrypted with another wrapping key. */
 export function unsealFileKey(wrappingKey: Uint8Array, body: Uint8Array): Buffer | null {
-  const decipher = createDecipheriv(CIPHER, wrappingKey, NONCE, { authTagLength: TAG_BYTES });
-  decipher.setAuthTag(body.subarray(-TAG_BYTES));
-  const fileKey = decipher.update(body.subarray(0, -TAG_BYTES));
-  try {
-    decipher.final();
-  } catch {
-    // The tag does not match.
-    return null;
-  }
-  return fileKey;
+  return CIPHER.open(wrappingKey, NONCE, body) ?? null;
 }
 
 /** Encodes an argument of a stanza. */

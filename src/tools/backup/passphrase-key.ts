@@ -1,7 +1,8 @@
 import { randomBytes, scrypt } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Identity, Recipient, Stanza } from 'age-encryption';
-import { sealFileKey, TAG_BYTES, unpaddedBase64, unsealFileKey } from './file-key.js';
+import { TAG_BYTES } from './chacha20-poly1305.js';
+import { FILE_KEY_BYTES, sealFileKey, unpaddedBase64, unsealFileKey } from './file-key.js';
 
 /*
  * Encryption with a passphrase in the format `age` (https://age-encryption.org/v1). A key is
@@ -61,7 +62,9 @@ export class PassphraseIdentity implements Identity {
     const [, saltText = '', work = ''] = stanza.args;
     const salt = Buffer.from(saltText, 'base64');
     const isValid = stanzas.length === 1 && salt.length === SALT_BYTES && /^[1-9]\d?$/.test(work);
-    if (!isValid || stanza.body.length <= TAG_BYTES) throw new Error('invalid scrypt stanza');
+    const isCanonical = stanza.args.length === 3 && saltText === unpaddedBase64(salt);
+    const hasFileKey = stanza.body.length === FILE_KEY_BYTES + TAG_BYTES;
+    if (!isValid || !isCanonical || !hasFileKey) throw new Error('invalid scrypt stanza');
     if (Number(work) > MAX_WORK_FACTOR) throw new Error(`the work factor ${work} is too high`);
     return unsealFileKey(await keyOf(this.#passphrase, salt, Number(work)), stanza.body);
   }

@@ -1,7 +1,8 @@
 import { createPrivateKey, createPublicKey, diffieHellman, hkdfSync } from 'node:crypto';
 import { bech32 } from '@scure/base';
 import type { Identity, Stanza } from 'age-encryption';
-import { TAG_BYTES, unsealFileKey } from './file-key.js';
+import { TAG_BYTES } from './chacha20-poly1305.js';
+import { FILE_KEY_BYTES, unpaddedBase64, unsealFileKey } from './file-key.js';
 
 /*
  * Decrypts the key of a file with the usual kind of private key of the format `age`,
@@ -16,7 +17,6 @@ import { TAG_BYTES, unsealFileKey } from './file-key.js';
 const STANZA = 'X25519';
 const LABEL = 'age-encryption.org/v1/X25519';
 const KEY_BYTES = 32;
-const FILE_KEY_BYTES = 16;
 /** The DER encoding of a private X25519 key, up to the key's bytes. */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
@@ -34,7 +34,8 @@ export function x25519Identity(text: string): Identity {
   const unwrap = ({ args, body }: Stanza): Uint8Array | null => {
     const share = Buffer.from(args[1] ?? '', 'base64');
     const hasSizes = share.length === KEY_BYTES && body.length === FILE_KEY_BYTES + TAG_BYTES;
-    if (args.length !== 2 || !hasSizes) throw new Error('invalid X25519 stanza');
+    const isCanonical = args.length === 2 && args[1] === unpaddedBase64(share);
+    if (!isCanonical || !hasSizes) throw new Error('invalid X25519 stanza');
     const jwk = { kty: 'OKP', crv: 'X25519', x: share.toString('base64url') };
     const publicKey = createPublicKey({ key: jwk, format: 'jwk' });
     // The format demands that a shared secret of all zeros is refused. OpenSSL does that here, by

@@ -1,6 +1,7 @@
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { CIPHER, chooseCipher } from '../../../src/tools/backup/chacha20-poly1305.js';
 import { BackupDamage } from '../../../src/tools/backup/damage.js';
 import { decrypted, encrypted } from '../../../src/tools/backup/encryption.js';
 import {
@@ -43,6 +44,15 @@ function opened(content: Buffer, keys: Partial<DecryptionKeys>): Promise<Buffer>
     decrypted(inPieces(content), { identities: [], passphrase: undefined, ...keys }),
   );
 }
+
+it('a runtime without the cipher seals and opens the same bytes', () => {
+  const [key, nonce, portable] = [Buffer.alloc(32, 1), Buffer.alloc(12, 2), chooseCipher([])];
+  const native = CIPHER.seal(key, nonce, CONTENT);
+  expect(portable).not.toBe(CIPHER);
+  expect(portable.seal(key, nonce, CONTENT)).toEqual(native);
+  expect(portable.open(key, nonce, native)).toEqual(CONTENT);
+  expect(portable.open(Buffer.alloc(32), nonce, native)).toBeUndefined();
+});
 
 describe('encryption for recipients', () => {
   it('can be decrypted by each recipient and by nobody else', async () => {
