@@ -45,8 +45,8 @@ const FLAGS = {
 };
 
 /**
- * The flags with paths that are repeated in the command lines on the page, so that those read the
- * same files.
+ * Flags whose values are paths. The command lines that the page offers for taking changes back
+ * repeat these flags, so that they read the same files as this command.
  */
 const FILE_FLAGS = [
   'wal-dir',
@@ -106,8 +106,8 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       readsChanges: isLatest(state),
       onNotice,
     };
-    // From here on `positionals` has the names of the sources, with a cluster first if there is
-    // one.
+    // The private methods below get the names of all sources as `positionals`, whether the user
+    // gave them as an argument or with `--from`. If one of them is a cluster, it comes first.
     const positionals = request ? [String(request.location), ...(request.others ?? [])] : [];
     await this.withSession(async (own) => {
       const [first = ''] = positionals;
@@ -219,9 +219,10 @@ export default class Ui extends SourceCommand<typeof FLAGS> {
       .slice(isCluster ? 1 : 0)
       .map((each) => `--from=${each.includes('://') ? each : resolve(each)}`);
     const endpoints = isCluster && name !== undefined ? name : String(session.values.endpoints);
-    // A command line may be pasted into a shell that lacks ETCDCTL_ENDPOINTS, so it must name the
-    // endpoints. It sets the variable with `env`, because the flag --endpoints is refused in a
-    // shell that has the variable.
+    // If this command got its endpoints from ETCDCTL_ENDPOINTS, the command lines on the page must
+    // still name them, because they may be pasted into a shell without that variable. They cannot
+    // use `--endpoints`, which is refused in a shell that has the variable. So they begin with `env
+    // ETCDCTL_ENDPOINTS=…`, which works in both shells.
     const hasVariable = Boolean(this.terminal.environment.ETCDCTL_ENDPOINTS);
     const named = new Set(
       isCluster && name !== undefined && !hasVariable ? [...given, 'endpoints'] : given,

@@ -20,9 +20,10 @@ import type { TakeBackCommands } from './take-back.js';
 const SHOWN = { actions: 10, changes: 8 };
 
 /**
- * Answers the page's request for the actions beside its list of changes. An action is a group of
- * changes that one command has made, such as a `kubectl apply`. Those are returned that have a
- * change on the current page of the list, newest first.
+ * Answers the page's request for the actions that it shows beside its list of changes. An action is
+ * a group of changes that one command has made, such as a `kubectl apply`. The answer has the
+ * actions of which at least one change is in the part of the list that is being shown, newest
+ * first.
  */
 export async function listActions(
   source: ShownSource,

@@ -16,10 +16,11 @@ const MAX_COLUMNS = 120;
 const MIN_COLUMNS = 30;
 const MAX_LANES = 8;
 /**
- * The page's menu of namespaces has at most this many, taken from this many of the newest changes.
+ * The page's menu offers at most `namespaces` namespaces. They are collected from the keys of the
+ * newest `changes` changes.
  */
 const OFFERED = { namespaces: 500, changes: 20_000 };
-/** The widths of a column in seconds. Multiples of a day follow. */
+/** The possible widths of a column, in seconds. Wider columns are multiples of a day. */
 const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200];
 const DAY_SECONDS = 86_400;
 
@@ -86,9 +87,9 @@ interface Axis {
 }
 
 /**
- * Places the part of a gap that lies in the shown span. If its own times are not known, it reaches
- * from the change before it to the change after it.
- * @param times of the changes; undefined if the axis has revisions
+ * Finds where on the axis the shown part of a gap begins and ends. If the times of the gap's
+ * revisions are not known, the gap is drawn from the change before it to the change after it.
+ * @param times the time of each change; undefined if the axis shows revisions instead of times
  */
 function placedGap(
   source: ShownSource,
@@ -179,8 +180,10 @@ function newLane(prefix: KeyText | undefined, length: number) {
 }
 
 /**
- * Returns a time for each change, in ascending order. Returns undefined if the times do not tell
- * the changes apart, as in a backup, where all that is known is that they precede it.
+ * Returns an estimated time for each change, in ascending order. Returns undefined if the times are
+ * too poor for a time axis: a change has no time at all, fewer than half of them have both an
+ * earliest and a latest time, or all lie within two seconds. In a backup, for example, it may only
+ * be known that the changes were made before the backup. The axis then shows revisions.
  */
 function estimatedTimes(
   source: ShownSource,
@@ -199,7 +202,10 @@ function estimatedTimes(
   return isSpread && 2 * bounded >= changes.length ? times : undefined;
 }
 
-/** Returns the first of 1, 2, 5, 10, 20, … with which a distance fits into the columns. */
+/**
+ * Returns the smallest column width of 1, 2, 5, 10, 20, … at which a distance on the axis takes
+ * fewer than {@link MAX_COLUMNS} columns.
+ */
 function roundStep(distance: number): number {
   for (let power = 1; ; power *= 10) {
     const factor = [1, 2, 5].find((each) => distance < each * power * MAX_COLUMNS);
@@ -218,8 +224,9 @@ function laneNames(
   prefix: KeyText,
   separator: KeyText,
 ): KeyText[] {
-  // Without a prefix, lanes begin with two parts of the key, because `/registry/pods/` names a
-  // Kubernetes resource. As long as all changes fall into one lane, the next part is added.
+  // If the user has chosen no prefix, a lane is named by the first two parts of a key, such as
+  // `/registry/pods/`, which is one Kubernetes resource. As long as all changes fall into one lane,
+  // the next part of the key is added to the names.
   let depth = prefix === '' ? 2 : 1;
   for (let shared = prefix; ; depth = 1) {
     const { length } = shared;

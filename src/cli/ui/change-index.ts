@@ -7,12 +7,19 @@ import { type CountedPast, countPast } from './counted-past.js';
 import type { IndexedChange } from './indexed-change.js';
 import type { Span } from './page/api.js';
 
-/** Of a span with more changes, the newest are kept. Each takes about 150 bytes. */
+/**
+ * The number of changes that are remembered of one span. If it has more, the newest are kept. Each
+ * takes about 150 bytes of memory.
+ */
 const MAX_CHANGES = 200_000;
 /** The oldest changes are dropped in batches of this size. */
 const DROPPED_CHANGES = 20_000;
+/** The number of cached results, see {@link Window}. */
 const KEPT_WINDOWS = 2;
-/** If a span has too many changes, a page of its list is taken from only this many revisions. */
+/**
+ * If a span has more changes than can be remembered, one page of the list of changes is read from
+ * only this many revisions, see {@link ChangeIndex.readEnd}.
+ */
 const END_REVISIONS = 20_000;
 
 interface IndexedSpan extends Span {
@@ -23,7 +30,8 @@ interface IndexedSpan extends Span {
 }
 
 /**
- * The remembered changes of a prefix in the revisions `from` to `to`. A live view moves `to` on.
+ * One cached result: the changes of a prefix in the revisions `from` to `to`. While the page shows
+ * a running cluster, new changes are appended and `to` grows.
  */
 interface Window {
   readonly prefix: KeyText;
@@ -69,8 +77,8 @@ export class ChangeIndex {
   }
 
   /**
-   * Returns the time that is stored with a revision of the last view, if it came from stored
-   * changes.
+   * Returns the time of a revision, if that revision is in the most recently used window and was
+   * read from backups. Unlike a cluster, backups store a time with each change.
    */
   storedTime(revision: number): TimeBounds | undefined {
     return this.#windows[0]?.changes.findLast((change) => change.revision === revision)?.time;
@@ -85,9 +93,9 @@ export class ChangeIndex {
   }
 
   /**
-   * Like {@link read}, for one page of the list. Of a span with too many changes it reads only the
-   * revisions just before that page's end.
-   * @param last the newest revision on that page
+   * Like {@link read}, for one page of the list of changes. If the span has more changes than can
+   * be remembered, only the {@link END_REVISIONS} revisions up to `last` are read.
+   * @param last the newest revision on that page of the list
    */
   readEnd(
     prefix: KeyText,
@@ -101,8 +109,10 @@ export class ChangeIndex {
   }
 
   /**
-   * Like {@link read}, for the timeline. If the span has too many changes and the store has
-   * indexes, the older part is counted from these, without heartbeats, and need not be left out.
+   * Like {@link read}, for the timeline, which needs only numbers of changes. If the span has more
+   * changes than can be remembered, `read` leaves out the oldest. This method instead takes the
+   * numbers for the older part from the index files of a store of backups, if there are enough of
+   * them (`counted-past.ts`). Routine keys, such as heartbeats, are left out of those numbers.
    */
   readOrCount(
     prefix: KeyText,
@@ -134,9 +144,11 @@ export class ChangeIndex {
   }
 
   /**
-   * If a span has too many changes to keep, returns its last revisions up to `last`, and otherwise
-   * undefined. The number of changes is known without reading only if there is no filter and no
-   * gap, because then every revision has at least one.
+   * If a span certainly has more changes than can be remembered, returns the {@link END_REVISIONS}
+   * revisions up to `last`. Otherwise returns undefined. Without reading the span, that is certain
+   * only if all keys are wanted and there is no gap, because then every revision has at least one
+   * change.
+   * @param filter the chosen prefix and namespace; empty if all keys are wanted
    */
   #endOf(filter: string, span: Span, last: number): Span | undefined {
     if (filter !== '' || span.to - span.from < MAX_CHANGES + DROPPED_CHANGES) return undefined;
@@ -173,17 +185,17 @@ export class ChangeIndex {
   ): Promise<IndexedSpan> {
     signal.throwIfAborted();
     if (from > to) return { from, to, changes: [], isCut: false };
-    // Changes are remembered by a rough test for the namespace, and filtered exactly at the end. If
-    // the registry has another prefix than /registry, it is recognised only after several keys have
-    // been seen.
+    // A window remembers every key that contains `/NAMESPACE`, and the exact test for the namespace
+    // is made only at the end of this method. The exact test needs Kubernetes' registry prefix, and
+    // a prefix other than `/registry/` is recognised only after several keys have been seen.
     const part = namespace && `/${namespace}`;
     const serves = (each: Window): boolean =>
       prefix.startsWith(each.prefix) &&
       part.startsWith(each.part) &&
       each.from <= from &&
       from <= each.to + 1 &&
-      // A window that has dropped changes of this span is still used if a new read would drop the
-      // same ones. A new read keeps more only with fewer keys or with an earlier end.
+      // A window that has dropped old changes of this span is still used, unless a new read could
+      // keep more of them. That is so only if fewer keys are wanted now, or the span ends earlier.
       (each.cutAt < from || (each.prefix === prefix && each.part === part && each.to <= to));
     const window = this.#windows.find(serves) ?? {
       prefix,
@@ -214,10 +226,12 @@ export class ChangeIndex {
   async #extend(window: Window, to: number, signal: AbortSignal): Promise<void> {
     const { prefix, part, changes } = window;
     const range = prefixRange(keyBytes(prefix));
-    // Only the first read of a window ends when the browser stops waiting. Adding a few revisions
-    // to an existing window is finished, because an aborted read would discard the whole window.
+    // The first read of a window may be long, so it is aborted when the browser stops waiting. A
+    // later read only adds a few revisions, and is always finished, because a failure would discard
+    // the whole window.
     const isNew = changes.length === 0;
-    // Outside of gaps every revision has a change, so older ones would be read only to be dropped.
+    // If all keys are wanted and there is no gap, every revision has at least one change. The
+    // revisions after `skipped` then fill the window by themselves, so the older ones are not read.
     const skipped = to - MAX_CHANGES - DROPPED_CHANGES;
     const hasGap = partsIn(this.#source, skipped, to).some(({ isGap }) => isGap);
     if (isNew && prefix + part === '' && skipped > window.to && !hasGap)

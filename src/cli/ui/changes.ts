@@ -21,20 +21,29 @@ import { shownDiff } from './value-text.js';
  */
 
 const PAGE_CHANGES = 100;
-/** A page ends after this many changes, also if nearly all of them are folded. */
+/**
+ * For one page of the list, at most this many changes are read, even if nearly all of them are
+ * folded and the page is not full.
+ */
 const MAX_READ_CHANGES = 10_000;
 /**
- * To fold statuses, the timeline reads the values of at most this many changes. That is more than
- * the revisions of the first view.
+ * A status update can be recognised only by its value. To leave such updates out of the timeline,
+ * the values of at most this many changes are read. The number is higher than the 2,000 revisions
+ * that the page shows at most when it opens (`FIRST_VIEW` in `shown-source.ts`).
  */
 const MAX_COUNTED_CHANGES = 2500;
 const KEPT_DESCRIPTIONS = 2 * MAX_READ_CHANGES;
 const SHOWN_FIELDS = 2;
 const FIELD_CHARACTERS = 120;
 
-/** A change without its time, which may become known later. */
+/**
+ * A change as the list shows it, but without its time. The time is added for each request, because
+ * it may become known after the description has been cached.
+ */
 type Description = Omit<Change, 'time'> & {
+  /** The kind of routine change, such as `leases`; undefined if the change is not routine. */
   readonly routine: string | undefined;
+  /** The time that a backup has stored with the change, if there is one. */
   readonly stored: KeyChange['time'];
 };
 
@@ -98,9 +107,10 @@ export class Changes {
   }
 
   /**
-   * Returns the changes that the list does not fold, for the timeline. Leases and events are
-   * recognised by their keys. A change of only a status is recognised by its value, which is read
-   * for the newest changes alone. Older ones, before `countsStatusesBefore`, stay in the result.
+   * Returns the changes without the routine ones, for the timeline. Leases and events are
+   * recognised by their keys. A status update can be recognised only by its value, and values are
+   * read only for the newest changes. So status updates before the returned revision
+   * `countsStatusesBefore` are still in the result.
    */
   async unfolded(prefix: KeyText, all: readonly IndexedChange[], signal: AbortSignal) {
     const others = all.filter(({ key }) => routineOfKey(keyBytes(key)) === undefined);
@@ -207,8 +217,8 @@ export class Changes {
     const revision = revisionOf(query.rev ?? '') ?? 0;
     const { compacted } = await source.reach(revision - 1);
     const [gap] = source.gapsOf({ from: revision, to: revision });
-    // A compacted change can still be shown if it made the value that the key had at the
-    // compaction, because that value is kept.
+    // A compaction keeps the value that each key had at the compacted revision. So a change before
+    // the compaction can still be shown if it wrote that value.
     const after = await keyAt(source.keys, key, Math.max(gap?.to ?? revision, compacted));
     const isKept = revision > Math.max(1, compacted);
     const previous = isKept
@@ -248,8 +258,9 @@ export class Changes {
     const range = { key: keyBytes(source.within(query.key)), rangeEnd: EMPTY_BYTES };
     const reader = new HistoryReader({ range, signal });
     let newest: readonly KeyChange[] = [];
-    // Without `from`, only the newest place of a joined history is read, so that opening a key does
-    // not search weeks of backups.
+    // Unless the query has `from`, a joined history is read only as far back as its newest part,
+    // usually what the running cluster still has. Otherwise a click on a key would search weeks of
+    // backups.
     await source.revisions();
     const from = revisionOf(query.from) ?? source.newestPart() ?? 0;
     for await (const batch of reader.changes(source.keys, { from })) {
@@ -276,8 +287,9 @@ function shortened(text: string): string {
 }
 
 /**
- * Returns the cursor of a position in the list: `420.3` stands for the place after the third change
- * of revision 420. Unlike the position itself, it stays valid when a live span moves on.
+ * Returns the cursor with which the browser asks for the next page of the list: `420.3` stands for
+ * the position after the third change of revision 420. An array index would not do, because the
+ * array changes as a running cluster makes new revisions.
  */
 function cursorAt(all: readonly IndexedChange[], position: number): string {
   const revision = all[position - 1]?.revision;

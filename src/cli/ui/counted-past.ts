@@ -16,22 +16,24 @@ import type { Span } from './page/api.js';
  * than this, the timeline would be too coarse.
  */
 const MIN_FILES = 30;
-/**
- * Limits of the result (one entry for each key of each file), and of the revisions that must be
- * read in full because no index counts them.
- */
+/** Counting stops at this many entries. There is one entry for each key of each file. */
 const MAX_ENTRIES = 200_000;
+/** Revisions that no index covers must be read in full. Counting stops at this many of them. */
 const MAX_READ_REVISIONS = 200_000;
 
-/** The changes of a span without heartbeats, most of them only counted. */
+/**
+ * The changes of a span, without those of routine keys such as heartbeats and events. Most entries
+ * come from an index, and stand for all changes of one key in one file.
+ */
 export interface CountedPast extends Span {
   readonly changes: readonly IndexedChange[];
 }
 
 /**
- * Counts the changes of all keys from the indexes of stored changes, and reads what lies between
- * them. The result begins later than the span if a limit is reached. Returns undefined if it would
- * have too few indexes.
+ * Counts the changes of all keys from the indexes of stored changes. Revisions that no index covers
+ * are read in full. It works from the newest file backwards, so the result begins later than the
+ * span if a limit is reached. Returns undefined if fewer than {@link MIN_FILES} indexes can be
+ * used.
  */
 export async function countPast(
   source: Pick<JoinedSource, 'counts' | 'parts' | 'changes'>,
@@ -51,8 +53,8 @@ export async function countPast(
   for (const file of [...files.toReversed(), undefined]) {
     signal.throwIfAborted();
     const first = file === undefined ? span.from : file.to + 1;
-    // Gaps are not read. The timeline hatches them, and computing their net changes would fetch the
-    // full backups on both sides.
+    // Gaps are not read. The timeline only marks them with stripes, and computing their net changes
+    // would fetch the full backups on both sides.
     const between = source.parts(first, from - 1).filter(({ isGap }) => !isGap);
     for (const part of between) readRevisions += part.to - part.from + 1;
     if (readRevisions > MAX_READ_REVISIONS || entries > MAX_ENTRIES) break;

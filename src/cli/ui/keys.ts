@@ -38,7 +38,10 @@ export async function level(
   return { revision, entries: shown, next };
 }
 
-/** Lists the keys below a prefix whose last change was a deletion, by the entries of that level. */
+/**
+ * Lists the keys below a prefix whose last change was a deletion. They are grouped as `ls` groups
+ * keys: the deleted keys of one subdirectory become one entry, with their number.
+ */
 export async function deletedKeys(
   source: ShownSource,
   query: Query,
@@ -91,7 +94,8 @@ export async function search(
       matches.push({ key: keyText(keyValue.key), revision: keyValue.modRevision, lines: texts });
     }
   }
-  // The overview shows the shortfalls of the source itself.
+  // Only compacted or missing revisions are reported here. Other shortfalls, such as a damaged
+  // file, concern the whole source, and are shown at the top of the page.
   const lost = (await reading.result()).completeness.texts('lost-changes');
   return { matches, hasMore: false, notes: [...unsearchedLines(unsearched), ...lost] };
 }

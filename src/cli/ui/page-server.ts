@@ -18,7 +18,7 @@ import { parseQuery, type Query } from './page/query.js';
 
 const HOST = '127.0.0.1';
 const TOKEN_BYTES = 24;
-/** A browser opens six connections for all its tabs, so this leaves ample room. */
+/** A browser opens at most six connections to one server, so this leaves ample room. */
 const MAX_CONNECTIONS = 64;
 /** The URL of a request contains a key, with up to three characters for each byte. */
 const MAX_HEADER_BYTES = 256 * 1024;
@@ -57,13 +57,16 @@ const HEADERS = {
   'x-content-type-options': 'nosniff',
 };
 
-/** What the page asks. The signal is aborted when the browser no longer waits. */
+/**
+ * The function that answers each JSON request of the page, by the path after `api/`. The signal is
+ * aborted when the browser no longer waits for the answer.
+ */
 export type Routes = {
   readonly [Path in keyof Answers]: (query: Query, signal: AbortSignal) => Promise<Answers[Path]>;
 };
 
 interface PageOptions {
-  /** 0 chooses a free one. */
+  /** The TCP port to listen on. 0 chooses a free port. */
   readonly port: number;
   readonly routes: Routes;
   /** Describes what a route has thrown. */
@@ -71,7 +74,7 @@ interface PageOptions {
 }
 
 interface PageServer {
-  /** Contains the token. */
+  /** The address of the page, including the secret token. */
   readonly url: string;
   close(): Promise<void>;
 }
@@ -79,8 +82,9 @@ interface PageServer {
 type Reply = readonly [status: number, type: string, body: string | Buffer];
 
 /**
- * Serves the page on loopback. The token is the first part of every path: a cookie would also be
- * sent to all other ports of this machine.
+ * Serves the page on loopback. A random token keeps other users of this machine out. The token is
+ * the first part of every path and not a cookie, because a browser would send a cookie to the
+ * servers on all other ports of this machine too.
  * @throws ToolError if the port cannot be used
  */
 export async function servePage({ port, routes, failureOf }: PageOptions): Promise<PageServer> {
@@ -152,7 +156,8 @@ function refusalOf(
   const { host = '', origin, 'sec-fetch-site': site = 'none', 'sec-fetch-dest': use } = headers;
   if (!OWN_HOST.test(host))
     return refuse(403, 'This page is served only as 127.0.0.1 or localhost.');
-  // A link elsewhere, for example in a terminal that is a web page, may open the page.
+  // Requests from other sites are refused, except for navigation to the page itself (`document`). A
+  // user may click on the URL in another web page, such as a terminal that runs in the browser.
   const isOwnSite = site === 'none' || site === 'same-origin' || use === 'document';
   if (!isOwnSite || (origin !== undefined && origin !== `http://${host}`)) {
     return refuse(403, 'Other pages may not use this one.');

@@ -24,23 +24,31 @@ import { ChangeIndex } from './change-index.js';
 import type { Point, Span, Time } from './page/api.js';
 import type { Query } from './page/query.js';
 
-/** The requests of one view share a cluster's answer about its revisions for this long. */
+/**
+ * How long the source's current and compacted revisions are cached. The page makes several requests
+ * to draw one view, and they then ask the cluster only once.
+ */
 const REVISIONS_MILLIS = 500;
-/** A view waits this long for times. Without them it is drawn, and drawn again when they arrive. */
+/**
+ * How long a request waits for the times of revisions. If reading them takes longer, the view is
+ * drawn without them, and is drawn again when they arrive.
+ */
 const TIMES_MILLIS = 100;
 /**
- * A live view reads a cluster's times again and again. It pauses so that this takes at most this
- * fraction of the time.
+ * While the page shows a running cluster, the times of its revisions are read again and again.
+ * Pauses between the readings keep them to this fraction of the elapsed time: a reading of 1 s is
+ * repeated after 20 s at the earliest.
  */
 const TIMES_SHARE = 0.05;
 /**
- * A live view of "the last hour" asks for a start time that moves on all the while. The backups are
- * read for it again only when it has moved by this much.
+ * When the page shows "the last hour" of a running cluster, the start time is a little later with
+ * each request. The backups around that time are read again only when it has moved by this much.
  */
 const MOMENT_MILLIS = 10_000;
 /**
- * The limits of the first view: its revisions, changes and bytes. The newest `probed` revisions are
- * read first, to estimate how many revisions fit into the other two limits.
+ * The *first view* is the range of revisions that the page shows when it opens. It has at most this
+ * many `revisions`, and about this many `changes` and `bytes`. The newest `probed` revisions are
+ * read first, to estimate how many revisions fit into the last two limits.
  */
 const FIRST_VIEW = { probed: 10, revisions: 2000, changes: 10_000, bytes: 16 * 1024 * 1024 };
 
@@ -65,14 +73,17 @@ export class ShownSource {
   readonly index: ChangeIndex;
   /** Undefined until it has been read. */
   timeline: Timeline | undefined;
-  /** Counts the readings of the times, so that the page knows when to draw again. */
+  /** Grows each time the times have been read, so that the page knows when to draw again. */
   timesVersion = 0;
   timesFailure: string | undefined;
   originsFailure: string | undefined;
   #current = 0;
-  /** The gaps of the last answer, as JSON. Remembered changes are dropped when the gaps change. */
+  /**
+   * The gaps that the source has last reported, as JSON. When they change, {@link index} is
+   * emptied.
+   */
   #gaps = '[]';
-  /** The history from this revision on has been made readable. */
+  /** The oldest revision for which {@link reach} has been called. */
   #reached = Number.POSITIVE_INFINITY;
   /** The times that were last read around one moment, see {@link #timelineNear}. */
   #near: { readonly millis: number; readonly timeline: Promise<Timeline> } | undefined;
@@ -121,7 +132,10 @@ export class ShownSource {
     return isExtensible(this.keys) && this.#reached > 1;
   }
 
-  /** Like {@link revisions}, after backups and logs have been opened as far as a state needs. */
+  /**
+   * Like {@link revisions}, but first opens further backups and logs if they are needed to read the
+   * history from `revision` on.
+   */
   async reach(revision: number): Promise<SourceRevisions> {
     const known = await this.revisions();
     if (!isExtensible(this.keys)) return known;
@@ -146,7 +160,11 @@ export class ShownSource {
       .map((gap) => ({ from: gap.from, to: gap.to }));
   }
 
-  /** Returns the first revision of the newest place of a joined history, which is cheap to read. */
+  /**
+   * Returns the revision at which the newest part of a joined history begins, or undefined for any
+   * other source. That part comes from a single source, usually the running cluster, so it is cheap
+   * to read.
+   */
   newestPart(): number | undefined {
     if (!isJoined(this.keys)) return undefined;
     return this.keys.parts(0, this.#current).at(-1)?.from ?? this.#current + 1;
@@ -218,7 +236,10 @@ export class ShownSource {
     return { revision, latest: Math.min(high, current), time: this.timeOf(revision) };
   }
 
-  /** Returns the revisions of the parameters `from` and `to` that are not compacted. */
+  /**
+   * Returns the span that the parameters `from` and `to` of a request name, without its compacted
+   * revisions. `from` may be a revision or a time.
+   */
   async span(query: Query, signal: AbortSignal): Promise<Span> {
     const { current } = await this.revisions();
     const to = Math.min(current, revisionOf(query.to) ?? current);
@@ -242,8 +263,8 @@ export class ShownSource {
     const { millis, ageMillis } = parseMoment(keyBytes(text).toString(), 'time', now);
     if (millis > now) throw new ToolError('invalid-argument', 'this time is in the future');
     await this.readTimes();
-    // An age such as `2h` is counted back from the time on the cluster's clock, which has dated the
-    // revisions.
+    // The times of revisions come from the cluster's clock, so an age such as `2h` is counted back
+    // from the present time on that clock, and not on this machine's.
     const offset = ageMillis === undefined ? 0 : this.#clockOffset;
     const timeline = await this.#timelineNear(millis + offset);
     if (timeline?.evidence.length) return timeline.revisionsAt(millis + offset);
@@ -255,8 +276,8 @@ export class ShownSource {
   }
 
   /**
-   * Returns a timeline that is exact around a time. The usual one dates most stored changes only by
-   * the names of their files, so the files around that time are read.
+   * Returns a timeline that is exact around a time. {@link timeline} knows of most stored changes
+   * only the period in the name of their file. For exact times, the files around `millis` are read.
    */
   async #timelineNear(millis: number): Promise<Timeline | undefined> {
     const { low = 0, high } = this.timeline?.revisionsAt(millis) ?? {};
@@ -275,8 +296,8 @@ export class ShownSource {
   }
 
   /**
-   * Returns the first revision of the view that the page opens with. A history may be long, so that
-   * view has only its end.
+   * Returns the first revision that the page shows when it opens. A history may be long, so only
+   * its newest revisions are shown at first, see {@link FIRST_VIEW}.
    */
   #firstOfFirstView(signal: AbortSignal): Promise<number> {
     signal.throwIfAborted();

@@ -13,7 +13,9 @@ import type { ShownSource } from './shown-source.js';
 /** One level shows this many of its largest entries. The others are added up into one. */
 const MAX_ENTRIES = 40;
 const LISTED_ENTRIES = 2000;
-/** A directory with this share of the bytes is drawn with its contents. */
+/**
+ * If a directory has at least this fraction of its level's bytes, its entries are drawn inside it.
+ */
 const OPENED_SHARE = 0.5;
 const MEASURED_DEPTH = 8;
 /**
@@ -147,7 +149,8 @@ async function twoLevels(
   if (!first?.isDirectory || first.isRest || sizeOf(first) < OPENED_SHARE * total) return entries;
   const children = largest(first.name, await levelOf(first.name));
   if (children.every(({ isRest }) => isRest)) return entries;
-  // The sizes of the parts are better estimates than that of the whole.
+  // The size of a large directory is an estimate. The sum over its entries is a better one, so it
+  // replaces the directory's own.
   const live = children.reduce((sum, child) => sum + child.live, 0);
   const isEstimate = children.some((child) => child.isEstimate);
   return entries.with(0, { ...first, live, isEstimate, children });

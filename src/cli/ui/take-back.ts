@@ -20,13 +20,13 @@ const UNTYPABLE: TakeBack = {
 export interface TakeBackCommands {
   ofChange(change: Pick<Change, 'key' | 'revision' | 'action' | 'gap'>): TakeBack;
   ofAction(runs: readonly RevisionRun[]): TakeBack;
-  /** Undefined if no single command does it. */
+  /** Takes back all changes of a prefix in a span. Undefined if no single command can do that. */
   ofSpan(prefix: KeyText, span: Span, namespace?: string): TakeBack | undefined;
 }
 
 /** How a command reaches the cluster. */
 interface Target {
-  /** The words before the command's name. */
+  /** The words before the subcommand: `etcdkit`, or `env ETCDCTL_ENDPOINTS=… etcdkit`. */
   readonly program: readonly string[];
   readonly connection: readonly string[];
 }
@@ -42,7 +42,8 @@ function operand(key: KeyText): string[] {
 
 /**
  * Returns the commands for a page that shows a running cluster. All of them are `revert`.
- * @param sources the flags that name further history, and the keys of encrypted values
+ * @param sources further flags for each command: `--from` for other sources of the history, and the
+ *   flags that name the files for decrypting backups and values
  */
 export function inCluster(target: Target, sources: readonly string[]): TakeBackCommands {
   const { program } = target;

@@ -11,7 +11,7 @@ import { valueDiff } from '../output/value-diff.js';
  * `managedFields`; it is hidden unless the user asks.
  */
 
-/** A browser becomes slow with more. */
+/** A value or a diff is cut off at these limits, because a browser becomes slow with more text. */
 const MAX_LINES = 5000;
 const MAX_CHARACTERS = 500_000;
 /** Deeper JSON is not indented further, so that its text stays small. */
@@ -23,7 +23,9 @@ interface TextOptions extends DecodeOptions {
   readonly hidesBookkeeping?: boolean;
 }
 
-/** Returns a value as printable text. The contents of Secrets are hidden unless `options` say so. */
+/**
+ * Returns a value as printable text. The contents of Secrets are hidden unless `options` say so.
+ */
 function valueText({ key, value }: KeyValue, options: TextOptions): string {
   const decoded = decodeValue(key, value, options);
   if (decoded === undefined) {

@@ -16,8 +16,9 @@ import type {
  * reading a log or joining backups. Each ability is an interface, with a function that tests a
  * source for it.
  *
- * The functions at the end take any source, and return the neutral answer if the source lacks the
- * ability. Most callers use those, and so need not know which kind of source they read.
+ * The functions at the end take any source. If the source lacks the ability, they do nothing or
+ * return a default, such as an empty list. Most callers use these functions, and so need not know
+ * which kind of source they read.
  */
 
 /** A cluster, which counts the keys of a range while it reads a page. */
@@ -32,8 +33,8 @@ export interface CountingSource extends KeySource {
  */
 export interface UnsortedSource extends KeySource {
   /**
-   * Returns the keys of a page that the running read has found so far, without values, so that
-   * something can be shown early.
+   * Like `page`, but does not wait until the whole file has been read. It returns the keys that
+   * have been found so far, without values, so that something can be shown early.
    */
   pageSoFar(request: PageRequest): Promise<KeyPage>;
 }
@@ -48,7 +49,9 @@ interface ExtensibleSource extends KeySource {
    * have it.
    */
   extend(revision?: number): Promise<void>;
-  /** Returns the request that made each revision of a range, as far as a log shows it. */
+  /**
+   * Returns, by revision, the requests that changed a range of keys, as far as a log shows them.
+   */
   origins(range: SourceRange): Promise<ReadonlyMap<number, RequestOrigin>>;
 }
 
@@ -71,17 +74,21 @@ export interface JoinedSource extends ExtensibleSource {
    * gap.
    */
   parts(from: number, to: number): HistoryPart[];
-  /** Returns what the indexes of stored changes count within some revisions, in order. */
+  /**
+   * Returns how often each key has changed within a span, without fetching the changes. The numbers
+   * come from the indexes of stored changes. There is one result for each indexed file, in order.
+   */
   counts(span: RevisionSpan): Promise<CountedChanges[]>;
   /**
-   * Returns the one source among the joined ones that has the keys of a revision. That source may
-   * know a faster way to list them.
+   * Returns the one source among the joined ones that has the keys of a revision. A caller can then
+   * use the abilities of that source, such as a cluster's {@link CountingSource.countedPage}.
    */
   at(revision: number | undefined): Promise<KeySource>;
   /**
    * Returns the value that a change has replaced, or undefined if there was none or it is not
    * known.
-   * @param isNeeded whether it is an error if the backup with that value cannot be read
+   * @param isNeeded whether to throw if the backup with that value cannot be read. Otherwise the
+   *   value then counts as not known.
    */
   before(change: SourceChange, isNeeded?: boolean): Promise<KeyValue | undefined>;
 }
@@ -111,7 +118,10 @@ export async function extendTo(source: KeySource, revision?: number): Promise<vo
   if (isExtensible(source)) await source.extend(revision);
 }
 
-/** Returns the request that made each revision of a range. Only a log knows them. */
+/**
+ * Returns, by revision, the requests that changed a range of keys. Only a write-ahead log has
+ * requests, so the result is empty for a source without one.
+ */
 export async function originsOf(
   source: KeySource,
   range: SourceRange,
@@ -119,7 +129,10 @@ export async function originsOf(
   return isExtensible(source) ? source.origins(range) : new Map();
 }
 
-/** Whether a log leaves it open what some keys were at a revision. */
+/**
+ * Whether the keys of a range at a revision may be missing or wrong, because they were rebuilt from
+ * a log that does not show them all. False for a source without a log.
+ */
 export async function isUncertainAt(
   source: KeySource,
   range: SourceRange,

@@ -9,10 +9,10 @@ export interface OriginalChange extends KeyChange {
 
 /**
  * Adds to each change the request that made it, if the source has a write-ahead log. `history`
- * shows the request's user and time.
+ * prints an extra line with the request's user and time.
  *
- * For a single key every known request is added. For a range of keys a request is added only if it
- * says something worth a line: it has a user, or it is the end of a lease.
+ * For a single key, every known request is added. For a range of keys that would be too many lines,
+ * so a request is added only if it names a user, or if it is the expiry or revocation of a lease.
  */
 export async function* withOrigins(
   batches: AsyncIterable<readonly KeyChange[]>,

@@ -34,11 +34,12 @@ import {
 } from './source.js';
 
 /**
- * A watch that owes events may be silent for this many time limits of a call, because the server
- * reads its whole history before it sends the first event.
+ * A watch for past changes may send nothing for this many times the timeout of an ordinary call,
+ * before it counts as failed. It needs longer, because the server reads its whole history before it
+ * sends the first event.
  */
 const SILENT_CALLS = 3;
-/** The limit of that silence if calls have no time limit. */
+/** How long such a watch may send nothing if ordinary calls have no timeout. */
 const DEFAULT_SILENCE_MILLIS = 15_000;
 
 export interface ClusterSourceOptions {
@@ -176,9 +177,10 @@ export class ClusterSource implements CountingSource {
   }
 
   /**
-   * Returns the revision of the last compaction. etcd tells it only in the error of a watch, which
-   * it sends late. So the previous answer is checked first with two quick reads: it still holds if
-   * that revision is readable and the one before it is not.
+   * Returns the revision of the last compaction. etcd tells it only when it cancels a watch that
+   * starts before that revision, and that answer is slow to come. So the revision that was found
+   * last time is checked first, with two quick reads: it is still right if it can be read and the
+   * revision before it cannot.
    */
   async #compacted(current: number): Promise<number> {
     if (!(await this.#isCompacted(1))) return 0;
@@ -201,8 +203,9 @@ export class ClusterSource implements CountingSource {
   }
 
   /**
-   * Does nothing: all keys of a cluster are readable anyway. Here the scope only chooses a key that
-   * the user has permission to read, for asking about revisions.
+   * Does nothing, because the scope does not limit the reads of a cluster. This class uses the
+   * scope only when it asks for revisions, where the request must name a key that the user may
+   * read.
    */
   liftScope(): void {}
 

@@ -47,8 +47,9 @@ async function recordOfMember(
       const last = spans.at(-1)?.last ?? 0;
       if (!page.more || last <= afterRevision || last >= current) {
         const { nowMillis } = page;
-        // The member has read its clock at some moment during the call. Its clock differs from ours
-        // only by as much as that reading lies before the start or after the end of the call.
+        // `nowMillis` is the member's clock at some moment during the call. If it lies between the
+        // start and the end of the call by our clock, the clocks count as equal. Otherwise the
+        // offset is its distance from the nearer of the two.
         const nearest = Math.min(Math.max(nowMillis, askedMillis), nodeClock.wallMillis());
         const clockOffsetMillis = nowMillis - nearest;
         return { name: "the member's record", spans, nowMillis, clockOffsetMillis };

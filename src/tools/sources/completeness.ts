@@ -1,10 +1,10 @@
 import { ToolError } from '../../base/tool-error.js';
 
 /*
- * A source reads on past damage, because half an answer helps on a bad day. It must then say what
- * the answer may lack. Each such reason is a `Shortfall`, and all of them together are the
- * `Completeness` of an answer. `cli/sources/completeness-report.ts` prints them, and chooses the
- * exit code.
+ * A source does not stop at a damaged file or backup, because during an outage a partial answer is
+ * better than none. It must then say what the answer may lack. Each such reason is a `Shortfall`,
+ * and all of them together are the `Completeness` of an answer.
+ * `cli/sources/completeness-report.ts` prints them, and chooses the exit code.
  */
 
 /** The reasons for which an answer may be incomplete, the gravest first. */
@@ -15,7 +15,7 @@ const SHORTFALL_KINDS = [
   'stale-end',
   // A backup cannot be used. Changes may be missing, but the states that are read are right.
   'unusable-backup',
-  // A log lacks changes, or does not prove them.
+  // A write-ahead log lacks some changes, or does not show what some of its requests did.
   'missing-in-log',
   // Something may be missing, but that is unlikely or may be intended. For example, the newest file
   // of changes is gone, and a user may have removed it on purpose.
@@ -96,14 +96,18 @@ export function damageShortfall({ file, offset, reason }: SourceDamage): Shortfa
 }
 
 /**
- * Call this after reading, and before writing what was read.
+ * Keeps values from a damaged file from being written anywhere. Damage is found only while reading,
+ * so call this after the reads, and before writing what was read.
  * @throws ToolError if a file of the source is damaged
  */
 export async function requireSound(source: CheckedSource): Promise<void> {
   (await Completeness.of(source)).refuse('damaged-file');
 }
 
-/** Whether what was read is right, but may not be all. */
+/**
+ * Whether the source may lack keys or changes although no file is damaged: its newest backups
+ * cannot be used, or its log is incomplete. A command that copies keys from it reports that.
+ */
 export function mayLackKeys(source: CheckedSource): boolean {
   return Completeness.soFar(source).has('stale-end', 'missing-in-log');
 }

@@ -57,8 +57,9 @@ export interface DatabaseSourceOptions {
 }
 
 /**
- * The sorted keys of the database. `generation` tells from which replacement they were read, see
- * {@link ReadableDatabase.generation}.
+ * The sorted keys of the database. `ReadableDatabase` switches to a temporary copy if the file is
+ * changed or damaged, and an index fits only the file that it was built from. `generation` tells
+ * which that was, see {@link ReadableDatabase.generation}.
  */
 interface Index {
   readonly generation: number;
@@ -66,8 +67,11 @@ interface Index {
 }
 
 /**
- * Keys in a database file. The file is sorted by revision, so the first read in key order builds a
- * {@link KeyRowIndex}. Reading changes does not need that index.
+ * A source that reads a database file. The rows of the file are sorted by revision, so the first
+ * read in key order builds a {@link KeyRowIndex}. Reading changes does not need that index.
+ *
+ * The database is *replaced* by a temporary copy if a server writes to the file, or if the file
+ * turns out to be damaged (`readable-database.ts`). The index is then built again.
  */
 export class DatabaseSource implements UnsortedSource {
   readonly kind = 'database';

@@ -44,12 +44,14 @@ export class UnknownValueError extends ToolError {
 }
 
 /**
- * Turns the error of a read that a joined history cannot answer into undefined. That looks like an
- * absent key, so use it only for what is shown, and never to decide a write.
+ * Returns undefined instead of failing, if a joined history does not know the answer to a read. The
+ * result then looks as if the key had not existed. So use this only for values that are displayed,
+ * and never to decide what is written.
  */
 export function unlessUnknown<T>(reading: Promise<T>): Promise<T | undefined> {
   return reading.catch((error: unknown) => {
-    // A backup may have been left out during the read, with a warning.
+    // `Compacted` occurs if the oldest backup has turned out to be unreadable during the read. The
+    // history then begins later, and the user has already been warned.
     const isLost = error instanceof GapError || isEtcdError(error, 'Compacted');
     if (isLost || error instanceof UnknownValueError) return undefined;
     throw error;
@@ -88,7 +90,10 @@ export function gapsIn({ gaps = [] }: SourceRevisions, from: number, to: number)
   return clipped(gaps, from, to);
 }
 
-/** Returns the gap that hides the keys of a revision. */
+/**
+ * Returns the gap because of which the state at a revision cannot be read, or undefined. The state
+ * at the last revision of a gap is known, so that revision has no such gap.
+ */
 export function gapAround(
   { gaps = [] }: SourceRevisions,
   revision: number,
@@ -96,7 +101,10 @@ export function gapAround(
   return gaps.find(({ from, to }) => from <= revision && revision < to);
 }
 
-/** Returns the last state before a change that can be read. */
+/**
+ * Returns the revision of the last readable state before a change. For the net change of a gap,
+ * that is the revision before the gap.
+ */
 export function revisionBefore({ gap, keyValue }: SourceChange): number {
   return (gap?.from ?? keyValue.modRevision) - 1;
 }
@@ -132,9 +140,9 @@ export async function* newestFirst(source: KeySource): AsyncGenerator<RevisionSp
 }
 
 /**
- * Makes the changes from a revision on readable. If no revision is given, a joined history is
- * opened in full. A single data directory then offers only the history in its database, because
- * reading its log as well is slow.
+ * Makes the changes from the revision `from` on readable, by opening backups and logs as needed.
+ * Without `from`, a joined history opens all its places. A single data directory then does not read
+ * its log, which is slow, and so offers only the history in its database.
  */
 export async function reachBack(source: KeySource, from = 0): Promise<void> {
   if (from > 0 || isJoined(source)) await extendTo(source, Math.max(0, from - 1));

@@ -23,8 +23,9 @@ export interface KeyChange extends SourceChange {
 
 export interface HistoryRequest extends ChangesRequest {
   /**
-   * Also asks for compacted revisions from this one on. Their changes are gone, but the oldest
-   * state still has each key's last put, which is yielded if it lies in these revisions.
+   * Set this to also get what is left of the compacted revisions from `keptFrom` on. Their changes
+   * are gone, but the state at the compaction still has the last put of each key. Such a put is
+   * yielded if its revision is `keptFrom` or later.
    */
   readonly keptFrom?: number | undefined;
   /**
@@ -33,8 +34,8 @@ export interface HistoryRequest extends ChangesRequest {
    */
   readonly needsPrevious?: boolean | undefined;
   /**
-   * A version of a key that the caller has already read. If the first change replaces it, no backup
-   * needs to be fetched for that earlier value.
+   * A version of a key that the caller has already read. If a change writes the very next version
+   * of that key, this is its previous value, and no backup needs to be fetched to find it.
    */
   readonly knownVersion?: KeyValue | undefined;
 }
@@ -81,8 +82,8 @@ export async function* keyHistory(
 }
 
 /**
- * Whether the key may have existed before a change. Version 1 creates a key, but the net change of a
- * gap may stand for a deletion and a new creation.
+ * Whether the key may have existed before a change. Version 1 creates a key, but the net change of
+ * a gap may stand for a deletion and a new creation.
  */
 function mayReplaceValue({ isDelete, keyValue, gap }: SourceChange): boolean {
   return isDelete || keyValue.version !== 1 || gap !== undefined;

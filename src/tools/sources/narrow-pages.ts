@@ -16,9 +16,10 @@ import {
  * etcd visits every key of a range to count them, whatever the limit of the request. Paging through
  * a million keys with the same range end would visit each key hundreds of times. So the rest of a
  * large range is cut into narrow, disjoint ranges, whose bounds come from the last key that was
- * read. After `a/17` these are `a/18`, `a/19`, ..., then `a/2`, `a/3`, ..., then `b`. Each key is
- * then visited only a few times. The count in each response tells when no key is left, so that most
- * of these ranges are never asked for.
+ * read. After the keys that begin with `a/17`, for example, come those that begin with `a/18`,
+ * `a/19` and so on, then with `a/2`, `a/3` and so on, up to the end of the range. Each key is then
+ * visited only a few times. The first response has the number of all keys, so the listing stops
+ * after the last one, and most of the possible ranges are never asked for.
  */
 
 const FIRST_PAGE_KEYS = 20;
@@ -29,7 +30,10 @@ const PAGE_BYTES = 4 * 1024 * 1024;
  * range.
  */
 const UNCUT_KEYS = 4_000;
-/** The bounds of the narrow ranges use at most this many further bytes of the last key. */
+/**
+ * The bounds of the narrow ranges are made from a prefix of the last key that was read. That prefix
+ * is at most this many bytes longer than the prefix that all keys of the range share.
+ */
 const MAX_CUT_BYTES = 128;
 const BYTE_VALUES = 256;
 
@@ -113,8 +117,9 @@ class Walk {
       }
       yield { revision, keyValues, skipped, total };
       if (left <= 0) return count;
-      // The range is cut after the keys that begin like those of this page. These are read first,
-      // and then the narrow ranges that follow them.
+      // `cut` is a prefix of the page's last key: one byte more than all keys of the page share, or
+      // the skipped directory. If many keys are left, the remaining ones with that prefix are read
+      // first, and then the narrow ranges that follow them.
       const path = directory ?? last.slice(0, commonLength(first, last) + 1);
       const cut = path.slice(0, level + MAX_CUT_BYTES);
       const cutEnd = endOf(cut);
@@ -126,9 +131,10 @@ class Walk {
   }
 
   /**
-   * Reads the keys that follow all those with the prefix `path`, in narrow ranges. It counts up the
-   * last byte of `path`, then the byte before it, and so on.
+   * Reads the keys that follow all those with the prefix `path`, in narrow ranges. It increments
+   * the last byte of `path` through all its values, then the byte before it, and so on.
    * @param limit the end of the whole range
+   * @param level the length of the prefix that all keys of the whole range share
    * @param keys how many keys are left, so that it can stop after the last
    */
   async *#readAfter(
@@ -147,17 +153,20 @@ class Walk {
         const end = byte < BYTE_VALUES ? stem + String.fromCharCode(byte) : endOf(stem);
         const found = yield* this.read({ start, end: isBefore(end, limit) ? end : limit });
         left -= found;
-        // After an empty range the next one is wider. Near the common prefix the width doubles.
-        // Deeper in the key, an empty range most often means that no key with this stem is left, so
-        // the next range takes all remaining values of the byte.
+        // `step` is the number of byte values that the next range covers, and grows after an empty
+        // range. In the first two bytes after the shared prefix it doubles. Further into the key,
+        // an empty range most often means that no key that begins with `stem` is left, so the next
+        // range covers all remaining values of the byte.
         step = found > 0 ? 1 : at <= level + 1 ? 2 * step : BYTE_VALUES;
       }
     }
   }
 
   /**
-   * Counts the unread keys of a directory.
-   * @param rest the unread part of the range, which has `left` keys and begins inside the directory
+   * Counts the unread keys of a directory. The bounds `start` and `end` are the unread part of the
+   * range, which begins inside the directory.
+   * @param level the length of the prefix that all keys of the range share
+   * @param left the number of keys in the unread part
    */
   async #countInDirectory(
     directory: KeyText,
@@ -167,8 +176,9 @@ class Walk {
   ): Promise<number> {
     const after = endOf(directory);
     if (!isBefore(after, end)) return left;
-    // If the directory's name is hardly longer than the range's common prefix, the directory has
-    // most of the keys, and counting the others is faster.
+    // If the directory's name is hardly longer than the prefix that all keys share, as `/app/` is
+    // when `/app` is listed, the directory probably has most of the keys. Counting the keys after
+    // it, and subtracting them, is then faster.
     const fillsRange = directory.length <= level + 2;
     return fillsRange ? left - (await this.#count(after, end)) : this.#count(start, after);
   }
@@ -177,7 +187,10 @@ class Walk {
     return this.#source.count(rangeOf(start, end), this.#revision);
   }
 
-  /** Lets the pages grow fourfold, up to {@link PAGE_BYTES}. */
+  /**
+   * Chooses the size of the next page: four times as many keys after a full page, but no more than
+   * fit into {@link PAGE_BYTES} if they are as large as the keys of this page.
+   */
   #resize({ keyValues, rest }: KeyPage): void {
     if (keyValues.length === 0) return;
     let bytes = 0;

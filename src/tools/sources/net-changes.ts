@@ -22,7 +22,10 @@ import type { SourceState } from './source-diff.js';
 
 /** Number of keys that are read at the same time. */
 const BATCH_KEYS = 32;
-/** The keys that differ across a gap are sorted by revision in memory. */
+/**
+ * Maximum number of keys that may differ across a gap. There is a limit because these keys are
+ * sorted by revision in memory.
+ */
 const MAX_KEYS = 5_000_000;
 
 /** Two sources do not belong to one history. */
@@ -46,8 +49,9 @@ export async function* keysOf(
 }
 
 /**
- * Whether two versions of a key cannot be of one history. For example, a key that says it was
- * created at revision 5 must be in the state of revision 200, with the same create revision.
+ * Whether two versions of a key cannot be of one history. For example, if a later state has a key
+ * with the create revision 5, the state at revision 200 must have that key too, with the same
+ * create revision.
  * @param before the key at `revision`
  * @param after the key at that or a later revision
  */
@@ -112,7 +116,10 @@ export function differenceText(key: Buffer): string {
   return `they disagree about ${shownKey(key)}`;
 }
 
-/** Whether one of the states comes from a log that leaves it open what the key was. */
+/**
+ * Whether the key may be missing or wrong in one of the states, because that state was rebuilt from
+ * a log that does not show the key's value.
+ */
 export async function isUncertainIn(states: readonly SourceState[], key: Buffer): Promise<boolean> {
   const range = { key, rangeEnd: Buffer.alloc(0) };
   for (const { source, revision } of states)

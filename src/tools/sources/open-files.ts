@@ -7,16 +7,25 @@ import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js
 import type { KeySource } from './source.js';
 
 export interface FileSourceOptions extends DatabaseSourceOptions {
-  /** The directory of the log, if `path` is a data directory without it. */
+  /**
+   * The directory of the write-ahead log, if `path` is a data directory that keeps its log
+   * elsewhere.
+   */
   readonly walDirectory?: string | undefined;
-  /** A revision that will be read. */
+  /**
+   * A revision that the caller will read. If the database has compacted it, the log is read too.
+   */
   readonly revision?: number | undefined;
 }
 
 /**
- * Opens the keys of a database file, a data directory, a WAL directory or a file of a log. Changes
- * that the database has compacted are read from the log if the log itself is named, or if
- * `revision` needs them. A named log also adds the changes that the database has not got yet.
+ * Opens a member's files as a source: a database file, a data directory, a WAL directory or one
+ * file of a log.
+ *
+ * Reading a log is slow, so it is read at once only if there is no database, if the database has
+ * compacted `revision`, or if the user has named the log (as `path` or as `walDirectory`). The log
+ * then supplies the changes that the database has compacted. If the user has named the whole log,
+ * it also supplies the newest changes, which the member had not yet written to its database.
  * @throws ToolError, NoLogError, and the errors of `openDatabase`
  */
 export async function openFiles(options: FileSourceOptions): Promise<KeySource> {
@@ -67,8 +76,8 @@ async function logAt(fs: Fs, path: string): Promise<LogFiles | undefined> {
   try {
     return await findLog(fs, path);
   } catch (error) {
-    // Without permission for the log, the database may still be readable. If it is not, opening it
-    // reports the same error.
+    // Without permission to read the log, the database may still be readable. If it is not, opening
+    // the database reports the missing permission.
     if (error instanceof NoLogError || isErrno(error, 'EACCES')) return undefined;
     throw error;
   }

@@ -17,9 +17,9 @@ import type { SourceDamage } from './completeness.js';
 import { ReadableDatabase } from './readable-database.js';
 
 /*
- * Makes a temporary data directory from a snapshot, a database or a data directory, so that a
- * server can be started on a copy of a past state. Any client can then look at that state, and the
- * source stays untouched.
+ * Makes a temporary data directory from a snapshot, a database or a data directory, so that `serve
+ * --read-only` can start a server on a copy of a past state. Any client can then look at that
+ * state, and the source stays untouched.
  */
 
 const AUTH_ENABLED = Buffer.from('authEnabled');
@@ -135,9 +135,10 @@ async function trimCopy(
     const start = encodeMainRevision(atRevision + 1);
     const [change] = backend.range('key', encodeMainRevision(atRevision), start, 1);
     if (change === undefined) {
-      // The history of a standby has revisions without a row. If the wanted revision is one of
-      // them, the copy would start at a lower one, so it is recorded the way a standby records its
-      // revision.
+      // A server takes its current revision from the last row of the bucket `key`. But the history
+      // of a standby has revisions without a row, and if the wanted revision is one of them, the
+      // copy would start at a lower one. A standby therefore also records its revision in the
+      // bucket `meta`, and the same record is written here.
       const state = FollowState.create({ revision: atRevision });
       backend.put('meta', FOLLOW_STATE_KEY, FollowState.encode(state).finish());
     }

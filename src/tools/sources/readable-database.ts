@@ -202,8 +202,8 @@ interface RowPosition {
 
 /**
  * Yields batches for {@link ReadableDatabase.rows} from one database, and moves the position on.
- * Returns false if a server has written to the database meanwhile. The batch that was being collected
- * is then dropped, because it may come from overwritten pages.
+ * Returns false if a server has written to the database meanwhile. The batch that was being
+ * collected is then dropped, because it may come from overwritten pages.
  */
 async function* pickedRows<T>(
   database: Database,
@@ -246,9 +246,10 @@ async function copySettled(fs: Fs, { path }: Database, directory: string): Promi
   for (let attempt = 0; attempt < MAX_COPIES; attempt++) {
     const source = await openDatabase(fs, path);
     try {
-      // An open reader keeps LMDB from overwriting its pages, but the server may still commit. The
-      // copy may then begin with the meta page of that later commit, which needs more pages than
-      // the file had when it was opened. So an LMDB file is copied to its very end.
+      // While `source` is open, LMDB does not overwrite the pages that it reads, but the server may
+      // still commit. The first pages of the copy, which point to the root of the tree, may then be
+      // those of a later commit. That commit may use pages beyond the size that the file had when
+      // it was opened, so an LMDB file is copied up to its present end.
       const bytes = source.kind === 'lmdb' ? Number.POSITIVE_INFINITY : source.bytes;
       await copyFile(fs, path, copy, bytes);
       if (!(await source.isChanged())) return copy;

@@ -41,7 +41,10 @@ export interface SelectedKeys {
   readonly selector: ObjectSelector;
   /** Sorted ranges that do not overlap. They may contain keys that `selector` does not match. */
   readonly ranges: readonly SourceRange[];
-  /** The kinds, as typed, that are not built in, and of which no state has a definition or a key. */
+  /**
+   * The kinds that the user has typed, but that are unknown: they are not built into Kubernetes,
+   * and none of the states has a CustomResourceDefinition or a key for them.
+   */
   readonly unknownKinds: readonly string[];
   /** How values are read, if the selection asks for their labels. */
   readonly decoding: DecodeOptions;
@@ -116,8 +119,9 @@ export async function* selectedObjects(
 }
 
 /**
- * Checks that each part of a selection, such as each namespace, names something: passes the
- * selected objects of a state to `matches`, and stops as soon as every part has matched one.
+ * Finds out whether each part of a selection, such as each namespace that the user has named,
+ * matches at least one object. It passes the selected objects of a state to `matches`, and stops as
+ * soon as every part has a match. The caller then asks `matches` for the parts without one.
  */
 export async function findMatches(
   { source, revision }: ReadState,
@@ -138,8 +142,8 @@ export async function findMatches(
 }
 
 /**
- * Returns the registry prefix with a slash at its end. Unless one is typed, this is the default
- * prefix if it has keys, and otherwise the one below which there are namespaces.
+ * Returns the registry prefix with a slash at its end. If the user has not typed one, the result is
+ * `/registry/` if that has keys, and otherwise the prefix that has a directory `namespaces/`.
  * @throws SeveralRegistriesError
  */
 export async function findRegistryPrefix(

@@ -123,14 +123,15 @@ export interface ChangesRequest {
   /** The last revision. Default: the current revision. */
   readonly to?: number | undefined;
   /**
-   * Whether a backup that cannot be read may become a gap, and need not fail the read. A caller
-   * sets it if it only shows the changes, and asks for the gaps afterwards.
+   * Whether the read goes on if a backup cannot be read. The revisions of that backup then become a
+   * gap. A caller sets this if it only displays the changes, and must then ask for the gaps after
+   * the read.
    */
   readonly acceptsLoss?: boolean | undefined;
   /**
-   * Says which keys of the range the caller looks at, so that stored changes without them need not be
-   * fetched. Changes of other keys may be yielded all the same. It is asked at any time, so its answer
-   * for a key must not change.
+   * Says which keys of the range the caller looks at, so that files of stored changes without these
+   * keys need not be fetched. Changes of other keys may be yielded all the same. The filter may be
+   * called long before a change is yielded, so its answer for a key must not change.
    */
   readonly keyFilter?: ((key: Buffer) => boolean) | undefined;
   /**
@@ -190,8 +191,9 @@ export interface RequestOrigin {
 }
 
 /**
- * Which times a caller needs. The first two fields say how to read Kubernetes' Leases, whose
- * renewals date the revisions around them.
+ * Says for which revisions a caller needs times. `decoding` and `registryPrefix` are needed to find
+ * and read Kubernetes' Leases. Each renewal of a Lease has a time in its value, from which the
+ * times of the revisions around it are estimated.
  */
 export interface TimesRequest {
   readonly decoding?: DecodeOptions | undefined;
@@ -201,7 +203,10 @@ export interface TimesRequest {
    * changes, only the files around these times are read.
    */
   readonly moments?: readonly number[] | undefined;
-  /** The changes that will be shown with their times: between two times, and after a revision. */
+  /**
+   * The changes that the caller will list with their times: those made between the times `since`
+   * and `until` (in ms since 1970), with a revision above `after`. A missing field sets no limit.
+   */
   readonly listed?: Partial<Record<'since' | 'until' | 'after', number | undefined>> | undefined;
 }
 

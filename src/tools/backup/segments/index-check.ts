@@ -25,7 +25,7 @@ export interface IndexCheckOptions {
   readonly keys?: DecryptionKeys | undefined;
   /** Whether the indexes that are missing or cannot be used are written. */
   readonly reindexes?: boolean | undefined;
-  /** Default: the limits of the backup follower. */
+  /** The size limits of new indexes. Default: the same limits that the backup follower uses. */
   readonly indexLimits?: IndexLimits | undefined;
   readonly onNotice?: ((line: string) => void) | undefined;
 }
@@ -64,8 +64,8 @@ export class IndexCheck {
    * @throws StoreError
    */
   readonly see = async (segment: Segment, { header, body }: SegmentContent): Promise<void> => {
-    // There is nothing to compare with: the segment is empty, or is lost and its changes came from
-    // other files.
+    // Without a body, there is nothing to compute an index from. The segment is either empty, or
+    // its own file is lost and its changes were taken from other segments that overlap it.
     if (body === undefined) return;
     const { clusterId, backup, firstRevision, lastRevision, previousHash } = header;
     const facts = { clusterId, backup, firstRevision, lastRevision, previousHash };
@@ -121,9 +121,9 @@ export class IndexCheck {
   }
 
   /**
-   * Returns the keys for a new index. Nobody should be able to read an index who cannot read its
-   * segment, but an encrypted file does not name its recipients. So the index is encrypted for
-   * those of the user's identities that open the segment.
+   * Returns the encryption keys for a new index. Nobody should be able to read an index who cannot
+   * read its segment, but an encrypted file does not name its recipients. So each of the user's
+   * identities is tried on the segment, and the index is encrypted for the ones that open it.
    */
   async #keysLike(segment: Segment): Promise<EncryptionKeys> {
     this.#identities ??= segmentDecryption(this.#store, this.#manifest, this.#options.keys).then(

@@ -8,9 +8,9 @@ import { extractFile, indexFile, SegmentIndex } from './segment-index.js';
 import type { SegmentReader } from './segment-store.js';
 
 /*
- * Fetches and checks the index and the extract of a segment (see `segment-index.ts`). Neither is
- * ever needed for a right answer, so callers use `isIndexLoss` to tell when to read the segment
- * instead.
+ * Fetches and checks the index and the extract of a segment (see `segment-index.ts`). Both only
+ * save time: the segment itself has everything that they have. So if a read here fails with an
+ * error that `isIndexLoss` accepts, the caller reads the segment instead.
  */
 
 /** @throws what {@link isIndexLoss} accepts; StoreError */

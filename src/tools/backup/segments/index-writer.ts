@@ -56,8 +56,10 @@ interface Extract {
 }
 
 /**
- * Publishes the index of a segment, and its extract. Returns false if they are not worth their room.
- * @param keys those of the segment
+ * Publishes the index of a segment, and its extract. Writes nothing and returns false if the
+ * segment is too small to need an index, or if the index would be too large (see
+ * {@link IndexLimits}).
+ * @param keys the encryption keys with which the segment was written
  * @throws StoreError
  */
 export async function publishIndex(
@@ -84,7 +86,7 @@ export async function publishIndex(
   const extract = await fittingExtract(census, limits, (records) =>
     pack(encodeExtract(header, records), keys),
   );
-  // The extract comes first, so that no index names one that is not there yet.
+  // The extract is written first, so that no index refers to an extract that does not exist yet.
   if (extract !== undefined) await writeStored(store, extractFile(segment), extract.file);
   await writeStored(store, indexFile(segment), extract ? await packIndex(extract) : withoutExtract);
   return true;

@@ -29,7 +29,10 @@ export interface SegmentHeader {
   readonly backup: string;
   readonly firstRevision: number;
   readonly lastRevision: number;
-  /** Hash of the rows of revision `firstRevision - 1`, as the segment's writer received them. */
+  /**
+   * Hash of the rows of the revision before the segment, as the backup follower received them. A
+   * reader compares it with the end of the previous segment, to check that both are of one history.
+   */
   readonly previousHash?: number | undefined;
 }
 
@@ -114,7 +117,8 @@ export function recordsSha256(parts: readonly Buffer[]): string {
 
 /**
  * Yields a whole segment with the encoded records in `parts`.
- * @param format for another file that is framed like a segment
+ * @param format the format to name in the first line. Indexes and extracts have the same layout as
+ *   a segment, and pass their own.
  */
 export function* segmentContent(
   header: SegmentHeader,
@@ -132,8 +136,8 @@ export interface SegmentContent {
   readonly header: SegmentHeader;
   records(): Iterable<SegmentRecord>;
   /**
-   * The encoded records. Absent if the segment is empty, or if its changes were taken from other
-   * files because it is lost.
+   * The encoded records. Absent if the segment is empty, or if its file is lost and its changes
+   * were taken from other segments that have the same revisions.
    */
   readonly body?: Buffer;
 }
@@ -172,7 +176,8 @@ function parseHeader(
   if (fields.format !== format) {
     throw new BackupDamage(`it has the format ${fields.format}; a later etcdkit may read it`);
   }
-  // Damage to the fields is found when they are compared with the file's name and the rows.
+  // The fields are not validated here. Callers compare them with the file's name and with the rows,
+  // which shows any damage.
   return fields as unknown as ReturnType<typeof parseHeader>;
 }
 

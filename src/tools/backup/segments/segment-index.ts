@@ -9,16 +9,21 @@ import {
 } from './segment-content.js';
 
 /*
- * The formats of the two files that let a reader skip a segment, which is mostly heartbeats:
+ * Most changes in a segment of a Kubernetes cluster are heartbeats, which nobody asks about. Two
+ * small files beside a segment let a reader avoid fetching it. This file has their formats:
  * - The *index* lists the keys that change in the segment, with their numbers of changes.
  * - The *extract* has a copy of all changes of some of these keys, with their times. It holds the
- *   keys that change seldom, which are those that people ask about.
+ *   keys that change seldom, because people mostly ask about those.
  *
- * Both are framed, compressed and encrypted like the segment, and can be made again from it.
- * docs/reference/backup-stores.md has the details.
+ * Both have the layout of a segment (a line of JSON, then binary data), are compressed and
+ * encrypted like it, and can be made again from it. docs/reference/backup-stores.md has the
+ * details.
  */
 
-/** Versions of the formats. They differ from a segment's, so neither is ever taken for one. */
+/**
+ * The values of `format` in the first line. They differ from a segment's, so that an index or an
+ * extract is never mistaken for a segment.
+ */
 const INDEX_FORMAT = 'index 1';
 const EXTRACT_FORMAT = 'extract 1';
 /**
@@ -55,7 +60,9 @@ export function extractFile({ file }: Pick<Segment, 'file'>): string {
   return file.replace(/\.log\.gz(?=(\.age)?$)/, '.extract.gz');
 }
 
-/** Returns the name of the segment that an index or an extract is for; undefined for other files. */
+/**
+ * Returns the name of the segment that an index or an extract is for; undefined for other files.
+ */
 export function indexedFile(name: string): string | undefined {
   const [, start, age = ''] = /^(.+)\.(?:index|extract)\.gz(\.age)?$/.exec(name) ?? [];
   return start && `${start}.log.gz${age}`;

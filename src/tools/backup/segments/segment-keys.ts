@@ -15,13 +15,15 @@ export const KEY_SUFFIX = '.key.age';
 /** Number of trailing characters of the recipient that go into the file name to make it unique. */
 const NAME_CHARACTERS = 8;
 
-/** Returns the files that have keys for the segments of a backup. */
+/** Returns the files with the passphrase-encrypted identities for the segments of a backup. */
 export function keyFiles(files: readonly StoredFile[], backup: string): StoredFile[] {
   return files.filter(({ name }) => name.startsWith(`${backup}.`) && name.endsWith(KEY_SUFFIX));
 }
 
 /**
- * Returns the keys for new segments of a backup.
+ * Returns the encryption keys for new segments of a backup. Recipients are returned unchanged. For
+ * a passphrase, the result is the recipient of the backup's stored identity, which is created if
+ * there is none yet.
  * @throws StoreError
  */
 export async function segmentEncryption(
@@ -51,8 +53,9 @@ export async function segmentEncryption(
 }
 
 /**
- * Returns the keys for reading the segments of a backup.
- * @throws BackupDamage if their key is lost; StoreError
+ * Returns the keys for reading the segments of a backup: the user's own, and the stored identities
+ * that the user's passphrase decrypts.
+ * @throws BackupDamage if the file with the identity is missing; StoreError
  */
 export async function segmentDecryption(
   store: BackupStore,
@@ -61,8 +64,9 @@ export async function segmentDecryption(
 ): Promise<DecryptionKeys | undefined> {
   if (keys?.passphrase === undefined) return keys;
   const files = keyFiles(await store.list(), name);
-  // The key file is missing. That is damage only if the user has given no identity either: an
-  // earlier release may have encrypted the segments of such a backup for a recipient.
+  // A backup with a passphrase should have a file with an identity. If the user has also given an
+  // identity, a missing file is not reported, because an earlier release may have encrypted the
+  // segments for that identity instead.
   if (files.length === 0 && key_kind === 'passphrase' && keys.identities.length === 0) {
     throw new BackupDamage(`the file with its key, ${name}.*${KEY_SUFFIX}, is missing`);
   }

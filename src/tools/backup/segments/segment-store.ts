@@ -30,31 +30,34 @@ import {
 import { segmentDecryption } from './segment-keys.js';
 
 /*
- * Moves single segments into and out of a store: compresses, encrypts and publishes one, and
- * fetches, unpacks and checks one. A reader may meet a file that the backup follower has merged
- * into a larger one since the listing, so it can take the same changes from other files.
+ * Writes and reads single segments of a store. Writing compresses, encrypts and publishes a
+ * segment, and reading fetches, unpacks and checks it.
+ *
+ * The backup follower merges small segments into larger ones, and removes the small ones. So a file
+ * that a reader has listed may be gone when it is fetched. The reader then takes the same changes
+ * from other files, and does likewise if a file is damaged. Such a file is called *lost* here.
  */
 
 /** Limits of what is fetched ahead: the number of files, and their size in the store. */
 const AHEAD_FILES = 32;
 const AHEAD_BYTES = 16 * 1024 * 1024;
 /**
- * A smaller file is decompressed on the main thread, because handing it to another costs more than
- * it saves.
+ * A file below this size is decompressed on the main thread, because handing it to another thread
+ * costs more time than it saves.
  */
 const SMALL_BYTES = 32 * 1024;
 /**
- * The size of zlib's output buffer: this many times the file's size, up to a limit. Content that
- * fits is decompressed in one step, and not copied again.
+ * The size of zlib's output buffer: `factor` times the compressed size, but at most `bytes`.
+ * Content that fits into the buffer is decompressed in one step, and is not copied again.
  */
 const ROOM = { factor: 16, bytes: 9 * 1024 * 1024 };
 /** The search for files that replace a lost one ends after this many unreadable ones. */
 const MAX_REPLACEMENTS = 8;
 
 /**
- * Publishes a segment: nobody sees it before it is complete.
- * @param keys see segmentEncryption
- * @param hash gets the bytes of the file
+ * Publishes a segment: nobody sees the file before it is complete.
+ * @param keys the result of `segmentEncryption` (`segment-keys.ts`)
+ * @param hash is updated with the bytes of the file, for a caller that wants its checksum
  * @throws StoreError
  */
 export async function publishSegment(
@@ -77,9 +80,10 @@ export async function publishSegment(
     await file.publish();
     return { ...facts, file: name, bytes };
   } catch (error) {
-    // A failed call may have stored the file all the same, or an earlier attempt has. The listing
-    // then shows it, and it is used. A caller that wants the hash gets the error, because the
-    // stored file may have other bytes than those hashed here.
+    // The file may exist despite the error: the store's answer may have been lost, or an earlier
+    // attempt may have stored it. If the store lists the file, the write counts as done. A caller
+    // that wants the checksum gets the error instead, because the stored file may have other bytes
+    // than the ones that were hashed here.
     if (hash !== undefined) throw error;
     return { ...facts, file: name, bytes: (await listedInstead(store, name, error)).bytes };
   } finally {
@@ -97,13 +101,15 @@ export class SegmentReader {
   readonly #fetchFile: (name: string) => Promise<Buffer>;
   #segmentKeys: Promise<DecryptionKeys | undefined> | undefined;
   /**
-   * The file that has last supplied the changes of a lost one. A merged file replaces many small
-   * ones, so it probably has the next ones too.
+   * The file from which the changes of a lost file were last taken. A merged file replaces many
+   * small ones, so it probably also has the changes of the next lost file, and is kept for that.
    */
   #replacement: { readonly segment: Segment; readonly content: SegmentContent } | undefined;
   #replacing: Promise<unknown> = Promise.resolve();
 
-  /** @param fetchFile returns the content of a file, for a caller that may have fetched it already */
+  /**
+   * @param fetchFile returns the content of a file, for a caller that may have fetched it already
+   */
   constructor(
     store: BackupStore,
     manifest: Manifest,
@@ -148,7 +154,8 @@ export class SegmentReader {
         for (const next of segments.slice(at + ahead.length, at + AHEAD_FILES)) {
           if (ahead.length > 0 && bytes + next.bytes > AHEAD_BYTES) break;
           const fetching = this.#fetch(next);
-          // A failure is thrown when its turn comes.
+          // This only prevents an unhandled rejection. The error is thrown when the loop reaches
+          // that segment.
           fetching.catch(() => {});
           ahead.push(fetching);
           bytes += next.bytes;
@@ -162,8 +169,8 @@ export class SegmentReader {
   }
 
   /**
-   * An empty segment is not fetched: its name tells all, and the backup follower may have replaced
-   * it already.
+   * Fetches the file of a segment, unless the segment has no changes. Such a segment only records a
+   * time, which is in its name, and the backup follower removes it when it writes the next one.
    */
   async #fetch(segment: Segment): Promise<Buffer> {
     return isEmptySegment(segment) ? EMPTY_BYTES : this.#fetchFile(segment.file);
@@ -178,7 +185,8 @@ export class SegmentReader {
       this.#replacing = Promise.allSettled([replacing]);
       const content = await replacing;
       if (content === undefined) throw error;
-      // A missing file is no damage, because it was merged since the listing.
+      // A missing file is not reported as damage, because the backup follower removes the files
+      // that it has merged.
       if (error instanceof SegmentDamage && !isFileRefusal(error.cause))
         this.replacedDamage ??= error;
       return content;

@@ -24,11 +24,13 @@ interface SegmentWriterOptions {
   /** See segmentEncryption. */
   readonly keys: EncryptionKeys | undefined;
   /**
-   * The last stored segment of the backup, if it is empty. It only records a time, so it is removed
-   * when the next segment is published.
+   * The file of the backup's last stored segment, if that segment has no changes. It only records
+   * that the cluster was idle until some time, so it is removed when the next segment is published.
    */
   readonly idleFile?: string | undefined;
-  /** Gets failures that leave needless files, but lose nothing. */
+  /**
+   * Is called if merging or removing files fails. That leaves needless files, but loses no changes.
+   */
   readonly onUntidy: (error: StoreError) => void;
   /** Gets failures that leave a segment without its index. */
   readonly onUnindexed?: ((error: StoreError) => void) | undefined;
@@ -67,15 +69,17 @@ export class SegmentWriter {
   }
 
   /**
-   * Call {@link tidy} before the next segment. A call that has failed can be repeated.
+   * Writes the collected changes as a new segment. A call that has failed can be repeated. After a
+   * successful one, call {@link tidy} before the next segment is published.
    * @param previousHash hash of the last revision before the segment
    * @throws StoreError
    */
   async publish(open: OpenSegment, previousHash: number | undefined): Promise<Segment> {
     const { store, manifest } = this.#options;
     const { start, end, untilMillis, isBehind, untimed, buffer } = open;
-    // The marks of periods without times are written first. Otherwise a listing between the two
-    // writes would show the segment, and promise a restore to any time in it.
+    // If some changes have no exact times, the marks that say so are written before the segment.
+    // Otherwise somebody who lists the store between the two writes would see the segment without
+    // them, and conclude that any time within it can be restored.
     for (const period of untimed) {
       await writeMark(store, { backup: manifest.name, kind: 'untimed', ...period });
     }
@@ -86,12 +90,13 @@ export class SegmentWriter {
   }
 
   /**
-   * Merges and removes files from before the newest segment, and returns how many bytes of the
-   * store that has saved.
+   * Merges the segments before the newest one if a merge is due, and removes the files that are
+   * then needless. Returns how many bytes of the store that has saved.
    *
-   * The newest segment is never merged. A listing that runs meanwhile may miss both a merged file
-   * and the files that it replaces. With the newest segment in place, its reader sees a gap and
-   * lists again. Without it, the reader would take the history to end earlier.
+   * The newest segment is never merged, for the sake of readers that list the store meanwhile. Such
+   * a listing may miss both the new merged file and the small files that it replaces. If the newest
+   * segment is still there, the reader sees a gap before it, and lists again. If the newest were
+   * missing too, the reader would believe that the history ends earlier.
    */
   async tidy(): Promise<number> {
     const [newest, idle] = [this.#newest, this.#idleFile];
@@ -105,7 +110,8 @@ export class SegmentWriter {
     const merging = this.#mergeable.splice(isFull ? 0 : this.#firstToMerge());
     const merged = merging.length > 1 ? await this.#merge(merging) : undefined;
     if (merged !== undefined && !isFull) this.#mergeable.push(merged);
-    // After a refused merge the files before it stay too, because only neighbours can be merged.
+    // Either the merged file has reached its final size, or the merge has failed. After a failure
+    // the earlier segments are no longer merged either, because only consecutive segments can be.
     else if (merging.length > 0) this.#mergeable = [];
     await this.#holdOrIndex(newest);
     if (isFull) {
@@ -115,19 +121,27 @@ export class SegmentWriter {
     return merged ? sumOf(merging.map((each) => each.segment)) - merged.segment.bytes : 0;
   }
 
-  /** Keeps a new segment for a later merge. One that is too large for that gets its index at once. */
+  /**
+   * Keeps a new segment for a later merge. One that is too large for that gets its index at once.
+   */
   async #holdOrIndex(newest: HeldSegment): Promise<void> {
     if (newest.bytes > MERGED_BYTES) await this.#index(newest);
-    // The copy has the exact size, so the unused rest of the last buffer is freed.
+    // The records are copied into one buffer of their exact size, which frees the unused end of the
+    // last buffer that they were collected in.
     else this.#mergeable.push({ ...newest, parts: [Buffer.concat(newest.parts)] });
   }
 
-  /** Call it after the last segment. Writes the indexes of those that were still to be merged. */
+  /**
+   * Call this after the last segment. The segments that were waiting for a merge now stay as they
+   * are, so it writes their indexes.
+   */
   async finish(): Promise<void> {
     for (const each of this.#mergeable.splice(0)) if (!(await this.#index(each))) return;
   }
 
-  /** Only a segment that is not merged again gets an index. Returns false if the store fails. */
+  /**
+   * Writes the index of a segment that will not be merged again. Returns false if the store fails.
+   */
   async #index({ segment, previousHash, parts }: HeldSegment): Promise<boolean> {
     const { store, keys, onUnindexed } = this.#options;
     try {
@@ -145,9 +159,10 @@ export class SegmentWriter {
   }
 
   /**
-   * Returns the position from which the held segments are merged now; their number if no merge is
-   * due. Sixteen files of level 0 are due. If their result would be the sixteenth of level 1, those
-   * fifteen are merged in the same step, and so on upwards.
+   * Returns the position in `#mergeable` from which the segments are to be merged now, or the
+   * length of that array if no merge is due. A merge is due when the last sixteen segments have
+   * level 0. If fifteen of level 1 precede them, the result would be the sixteenth of that level,
+   * so these fifteen are included in the same merge, and likewise for higher levels.
    */
   #firstToMerge(): number {
     let first = this.#mergeable.length;
@@ -167,8 +182,9 @@ export class SegmentWriter {
     const segment = await this.#write(facts, previousHash, parts, hash).catch(this.#report);
     if (segment === undefined) return undefined;
     const areRemoved = await this.#remove(held.map((each) => each.segment.file));
-    // The store now has these changes twice, and a later prune may remove the small files. It has
-    // no key to check the merged file first, so it gets a checksum.
+    // The small files could not be removed, so the store has these changes twice. A later `backup
+    // prune` may remove the small files, but must first check that the merged file is sound. It
+    // cannot decrypt that file, so a checksum of the encrypted bytes is stored for it.
     if (!areRemoved && segment.isEncrypted) {
       const checksum = checksumFile(segment, hash.digest('hex'));
       await writeStored(this.#options.store, checksum).catch(this.#report);

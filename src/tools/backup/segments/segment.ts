@@ -1,18 +1,19 @@
 import type { StoredFile } from '../store.js';
 
 /*
- * A *segment* is a file of changes that the backup follower stores after a full backup. This file
- * has what the segment's name tells, so that a listing of the store shows the whole history without
- * any key. `segment-content.ts` has what is inside.
+ * A *segment* is a file of changes that the backup follower stores after a full backup. This module
+ * builds and parses the names of segments. A name has the revisions and the time that the segment
+ * covers, so a listing of the store shows the whole history, and nothing must be decrypted for it.
+ * `segment-content.ts` has the format of the content.
  */
 
-/** A place in the history of a cluster. */
+/** A point in the history of a cluster. */
 export interface Position {
   /** All changes up to this revision are included. */
   readonly revision: number;
   /**
-   * Hash of the rows of this revision, see {@link hashRow}; undefined if it is not known. It proves
-   * that the changes after the position belong to the same history.
+   * Hash of the rows of this revision (`hashRow` in `segment-content.ts`); undefined if it is not
+   * known. The next segment records the same hash, which shows that it continues the same history.
    */
   readonly hash: number | undefined;
 }
@@ -91,7 +92,9 @@ export function checksumFile({ file }: Segment, sha256: string): string {
   return `${file}.${sha256}.sha256`;
 }
 
-/** Returns the name of the segment that a {@link checksumFile} is for; undefined for other files. */
+/**
+ * Returns the name of the segment that a {@link checksumFile} is for; undefined for other files.
+ */
 export function checkedFile(name: string): string | undefined {
   return /^(.+\.log\.gz\.age)\.[0-9a-f]{64}\.sha256$/.exec(name)?.[1];
 }

@@ -18,10 +18,11 @@ export interface WantedKeys extends RangeBounds {
 type Needed = 'nothing' | 'extract' | 'segment';
 
 /**
- * The index of one file of stored changes (a segment), as `chain-rows.ts` uses it. It fetches the
- * index, and then says what must be read for some keys: nothing, the extract, or the whole segment.
- * While the index is unread, and if it or the extract turns out to be missing or damaged, the
- * answer is the whole segment. So an index can save time, but cannot change a result.
+ * The index of one file of stored changes (a segment). `chain-rows.ts` calls such a file a *block*,
+ * and asks this class what must be read of it for some keys: nothing, the extract, or the whole
+ * segment. The answer is the whole segment while the index is unread, and also if the index or the
+ * extract is *lost*, which means missing or damaged. So an index can save time, but cannot change a
+ * result.
  */
 export class BlockIndex {
   /** Whether {@link read} has ended, with or without an index. */
@@ -49,8 +50,9 @@ export class BlockIndex {
     if (this.reading !== undefined) return this.reading;
     this.reading = unlessLost(readIndex(this.#reader, this.#segment)).then((index) => {
       const expected = this.#previousHash;
-      // The index records which revision its segment continues. If that is not the end of the file
-      // before, the index is ignored. The segment is then read itself, which reports the mismatch.
+      // The index has the hash of the revision before its segment. If the previous file ends with
+      // another hash, the two files are not of one history. The index is then ignored, so that the
+      // segment itself is read, and that read reports the mismatch.
       const fits = expected === undefined || expected === (index?.header.previousHash ?? expected);
       this.#index = fits ? index : undefined;
       this.isRead = true;

@@ -39,12 +39,14 @@ import { RowFile } from './row-file.js';
 /*
  * Fetches as little as possible of one full backup and its stored changes to answer a read.
  *
- * The files are grouped into *blocks*, each of which is fetched as a whole or not at all. What is
- * read goes into a `RowFile`. There are four ways to read a block, from the cheapest to the
- * dearest:
- * - Its *extract* is loaded, if the index says that this has all changes of the wanted keys.
- * - It is *searched*: only the last rows of a fixed set of keys are kept, to find earlier values.
- * - It is *skimmed*: only the last row of each key is kept, which is enough for a later state.
+ * The files are grouped into *blocks*, each of which is fetched as a whole or not at all. The rows
+ * that are read go into a `RowFile`. There are four ways to read a block, from the cheapest to the
+ * most expensive:
+ * - Its *extract* is loaded, if the index says that the extract has all changes of the wanted keys.
+ * - It is *searched*: only the last row of each key in a given set is kept. That finds the values
+ *   that later changes have replaced.
+ * - It is *skimmed*: only the last row of every key is kept, which is enough to list the keys at a
+ *   revision after the block.
  * - It is *loaded*: all rows are kept, with their times.
  *
  * Each of these runs at most once for a block. The promise is kept in the block, so that concurrent
@@ -52,8 +54,8 @@ import { RowFile } from './row-file.js';
  */
 
 /**
- * Small files without an index are grouped into one block, up to the file that reaches one of these
- * limits.
+ * Consecutive files without an index are grouped into one block, until the block has this many
+ * files or more than this many revisions.
  */
 const BLOCK = { files: 32, revisions: 2000 };
 /** After a key was not found in this many blocks, the search starts to fetch further ones ahead. */
@@ -75,14 +77,14 @@ export interface StoreAccess extends UnpackSettings {
 /** The rows that have been loaded from one block, or from its extract. */
 export interface Changes {
   /**
-   * The numbers of the rows in the `RowFile`, in the order of their revisions. Each run excludes
-   * its end. There may be several, because blocks that load at the same time add their rows in
-   * turn.
+   * The numbers of these rows in the `RowFile`, as ranges whose end is excluded, in revision order.
+   * There may be several ranges, because blocks that load at the same time add their rows in turn.
    */
   readonly runs: [start: number, end: number][];
   /**
-   * When the backup follower received the changes. There are three numbers for each run of
-   * revisions with one time: its last revision, and the lower and the upper bound of the time.
+   * When the backup follower received the changes, as a flat list of triples. Consecutive revisions
+   * with the same time share one triple: their last revision, and the lower and the upper bound of
+   * their time.
    */
   readonly receipts: number[];
   loading?: Promise<void>;
@@ -101,7 +103,7 @@ export interface Block extends RevisionSpan, Changes {
   readonly index?: BlockIndex | undefined;
   /** The changes of the keys that the index marks as extracted. */
   readonly extract: Changes;
-  /** Reads only the times of its changes, in the form of {@link Changes.receipts}. */
+  /** The read of only the times of the block's changes. It gives {@link Changes.receipts}. */
   timing?: Promise<number[] | undefined>;
   searching?: Promise<void>;
   /**
@@ -114,8 +116,9 @@ export interface Block extends RevisionSpan, Changes {
 }
 
 /**
- * Finds a key as a full backup has it, without that backup. Returns undefined if it cannot, and an
- * undefined `keyValue` if the backup lacks the key.
+ * Looks up the value that a key has in a full backup by other means, so that the backup need not be
+ * fetched. Returns undefined if that is not possible, and `{ keyValue: undefined }` if the key did
+ * not exist at the backup's revision.
  */
 type BackupLookup = (
   key: KeyText,
@@ -141,9 +144,9 @@ export class ChainRows {
   readonly #clocks: LeaseClocks;
   readonly #closing = new AbortController();
   /**
-   * The keys that a search looks for. A history asks for the earlier value of one changed key after
-   * another, so the first search also looks for all other keys that have been seen so far. One pass
-   * then serves them all.
+   * The keys that a search looks for. `history` asks for the previous value of one changed key
+   * after another. So the first search looks not only for its own key, but for all keys that have
+   * been read so far, and one pass over a block serves them all.
    */
   #search: KeySearch | undefined;
   /** The unpacked full backup. Loaded rows refer to their values in it, so it stays open. */
@@ -178,9 +181,9 @@ export class ChainRows {
   }
 
   /**
-   * Yields some blocks in order. With each come loaded changes that include all those of the wanted
-   * keys: none, those of its extract, or the block itself. The next block is fetched while the
-   * caller works on one.
+   * Yields some blocks in order, each with loaded rows that include all its changes of the wanted
+   * keys. These rows are none at all, the rows of the block's extract, or all rows of the block,
+   * whichever is cheapest. The next block is fetched while the caller works on the current one.
    */
   async *changesOf(blocks: readonly Block[], wanted: WantedKeys): AsyncGenerator<[Block, Changes]> {
     const choose = this.#partsAhead(blocks, () => wanted);
@@ -224,9 +227,9 @@ export class ChainRows {
   }
 
   /**
-   * Returns a key as it was at a revision. It reads one block after another, going backwards from that
-   * revision, until no unread block can have a newer row of the key.
-   * @param findElsewhere is asked before the full backup is fetched
+   * Returns a key as it was at a revision. It reads one block after another, going backwards from
+   * that revision, until no unread block can have a newer row of the key.
+   * @param findElsewhere is tried before the full backup is fetched, and may save that
    */
   async keyAt(
     key: KeyText,
@@ -243,13 +246,17 @@ export class ChainRows {
       const keyValue = found?.isDelete ? undefined : found?.keyValue;
       if (unread === undefined || (found?.keyValue.modRevision ?? 0) > unread.to) return keyValue;
 
-      // The first known row after the revision may settle the question, or say where to look.
+      // A row of the key after the revision may save further reads. If the key was created in the
+      // very next revision, it did not exist before. If that row is the next version after the one
+      // found, no change lies between them. Otherwise its create revision tells how far back to
+      // look.
       const later = next === undefined ? undefined : (await file.read(next)).keyValue;
       if (later?.createRevision === revision + 1) return undefined;
       if (isNextVersion(keyValue, later)) return keyValue;
       const created = later && later.createRevision <= revision ? later.createRevision : 0;
       const origin = blocks.find(({ to }) => created <= to) ?? unread;
-      // Before version 2 comes version 1, which is in the block of the key's creation.
+      // If the later row is version 2, the wanted row is version 1. That is the key's creation, so
+      // the blocks in between are skipped.
       const isAtOrigin = created > 0 && later?.version === 2 && mayHaveRow(origin);
       const block = isAtOrigin ? origin : unread;
 
@@ -269,7 +276,10 @@ export class ChainRows {
     }
   }
 
-  /** Searches a block for a key if its last row there is enough, and otherwise loads the block. */
+  /**
+   * Reads a block to find a key. If the whole block lies at or before `revision`, only the key's
+   * last row in it matters, and a search is enough. Otherwise all rows are loaded.
+   */
   #readForKey(block: Block, key: KeyText, revision: number): Promise<void> {
     if (block.loading !== undefined) return block.loading;
     const search = this.#search;
@@ -279,8 +289,10 @@ export class ChainRows {
   }
 
   /**
-   * Without indexes nothing says where a key is. A long search therefore starts on the block before
-   * `current`, and on the full backup if the key may be that old.
+   * Fetches ahead for a search that has already read several blocks in vain. Without indexes it is
+   * not known which block has the key. So this starts to read the block before `current`, and also
+   * the full backup if the key may be that old. It does nothing if the chain has indexes.
+   * @param current the block that the search reads next
    * @param origin the oldest block that can have the key
    */
   #searchAhead(key: KeyText, revision: number, current: Block, origin: Block): void {
@@ -292,8 +304,9 @@ export class ChainRows {
   }
 
   /**
-   * Gives the unpacked full backup to other rows of the same chain, which cover more keys, so that
-   * it is not fetched twice. Does nothing if a read may still be using it.
+   * Gives the unpacked full backup to another `ChainRows` of the same chain, which was created for
+   * a wider range of keys, so that the backup is not fetched twice. Does nothing if a read of this
+   * object may still be using the backup.
    */
   handOverBackup(heir: ChainRows): void {
     const { isSearched, loading } = this.blocks[0];
@@ -306,7 +319,10 @@ export class ChainRows {
     return this.#database !== undefined;
   }
 
-  /** Returns the granted seconds of the lease that a revision has used. */
+  /**
+   * Returns the TTL with which a lease was granted.
+   * @param revision a revision that has put a key with this lease. Its block also has the lease.
+   */
   async leaseSeconds(id: bigint, revision: number): Promise<number | undefined> {
     await this.load(this.blocks.find(({ to }) => revision <= to) ?? this.blocks[0]);
     return this.#leases.get(id);
@@ -314,7 +330,8 @@ export class ChainRows {
 
   /** Returns when the changes of a block were received, in order. */
   async timesOf(block: Block): Promise<TimeSpan[]> {
-    // A file with an index is seldom needed for anything else, so its rows are not kept.
+    // If the file has an index, other reads will mostly use that and not need the file's rows. So
+    // only its times are read, and the rows are not kept.
     if (block.index !== undefined && block.loading === undefined) {
       block.timing ??= this.#readTimes(block);
       const receipts = await block.timing;
@@ -336,7 +353,10 @@ export class ChainRows {
     return receipts;
   }
 
-  /** Returns what Kubernetes' Leases tell about the changes in the full backup. */
+  /**
+   * Returns times for the revisions in the full backup. A backup stores none, so they are estimated
+   * from the renewal times in the values of Kubernetes' Leases.
+   */
   async leaseTimes(): Promise<TimeEvidence> {
     await this.load(this.blocks[0]);
     return this.#clocks.evidence();
@@ -371,7 +391,8 @@ export class ChainRows {
     return (at) => {
       for (const block of blocks.slice(choices.length, at + AHEAD_INDEXES)) {
         const choice = this.#smallestPart(block, wantedIn(block));
-        // A failure is thrown when its turn comes.
+        // This only prevents an unhandled rejection. The caller gets the error when it asks for
+        // that block.
         choice.catch(() => {});
         choices.push(choice);
       }
@@ -380,8 +401,9 @@ export class ChainRows {
   }
 
   /**
-   * Returns the cheapest changes that include those of the wanted keys: none, or the extract, which
-   * it loads, or else the block, which the caller must load.
+   * Chooses the least that must be read of a block to have all changes of the wanted keys. Returns
+   * empty changes if the keys do not change there, or the extract, which this method loads.
+   * Otherwise it returns the block itself, which the caller must load.
    */
   async #smallestPart(block: Block, wanted: WantedKeys): Promise<Changes> {
     const { index, extract } = block;
@@ -448,8 +470,9 @@ export class ChainRows {
 
   async #searchBackup(search: KeySearch): Promise<void> {
     await this.#openDatabase();
-    // More extracts have arrived while the backup was fetched. Their keys are asked for next, so they
-    // join the search, unless other blocks have already been searched without them.
+    // More rows may have been read while the backup was being fetched. The previous values of their
+    // keys will be asked for next, so these keys join the search. That is not possible if another
+    // block has already been searched without them, because its rows of these keys would be missed.
     const isFirstSearch = this.blocks.slice(1).every(({ searching }) => searching === undefined);
     if (isFirstSearch && this.file.keys.length < MAX_SEARCHED_KEYS) search.add(this.file.keys);
     await this.#eachLeaf('key', ({ bytes, count, places }) => {
@@ -477,9 +500,9 @@ export class ChainRows {
   }
 
   /**
-   * Yields the files of a block, and checks that each continues the one before. The name of a plain
-   * file has the hash of its last revision, so the file before the block need not be fetched for
-   * that.
+   * Yields the files of a block, and checks that each continues the one before. The name of an
+   * unencrypted file has the hash of its last revision, so the file before the block need not be
+   * fetched for that check.
    */
   async *#contentsOf({ segments, previous }: Block): AsyncGenerator<[Segment, SegmentContent]> {
     let end = previous?.end;
@@ -600,7 +623,10 @@ export class ChainRows {
     this.#leases.set(ID, TTL);
   }
 
-  /** Records that the rows from `start` on belong to some changes, and ends the batch. */
+  /**
+   * Adds the rows of the `RowFile` from the number `start` on to the `runs` of a block or an
+   * extract. Then calls {@link #endBatch}.
+   */
   #endRun({ runs }: Changes, start: number): Promise<void> | undefined {
     const last = runs.at(-1);
     if (last?.[1] === start) last[1] = this.file.count;
@@ -638,7 +664,12 @@ function keyIn(bytes: Buffer, start: number, end: number): KeyText {
     : keyOf(bytes.subarray(start, end)).toString('latin1');
 }
 
-/** Whether a block may have an unread row that is the last of a key at a revision. */
+/**
+ * Whether a block must still be read to know a key's value at a revision. It need not if it begins
+ * after the revision, or is loaded. Nor need it if it ends by that revision and the key's last row
+ * in it is known from a skim or a search.
+ * @param isKeySearched whether the key is among those that a search looks for
+ */
 function mayHaveUnreadRow(block: Block, revision: number, isKeySearched = false): boolean {
   const hasLastRow = block.isSkimmed || (isKeySearched && block.isSearched);
   return block.from <= revision && !block.isLoaded && !(hasLastRow && block.to <= revision);
@@ -661,8 +692,9 @@ function noChanges(): Changes {
 }
 
 function addReceipt(receipts: number[], revision: number, time: TimeRecord): void {
-  // A watching backup follower receives a change within a second after it was made. If none was
-  // watching, the record has an earlier lower bound.
+  // The record has the time at which the change was received. A running backup follower receives a
+  // change within a second after it was made, which gives the lower bound. If none was running when
+  // the change was made, `sinceMillis` is earlier than that, and is the bound.
   const notBefore = Math.min(time.sinceMillis, time.millis - EXACT_MILLIS);
   if (receipts.at(-3) === revision) return;
   if (receipts.at(-2) === notBefore && receipts.at(-1) === time.millis) receipts.length -= 3;

@@ -35,12 +35,12 @@ import { ReadAhead } from './read-ahead.js';
  */
 
 /**
- * The rows of this many backups are kept after their use. Two are needed to compare the states on
- * both sides of a gap.
+ * The `ChainRows` of this many backups stay open after their use. Comparing the states on both
+ * sides of a gap needs two.
  */
 const KEPT_CHAINS = 2;
 const BATCH = { changes: 1000, bytes: 4 * 1024 * 1024 };
-/** The answers of a filter are remembered for this many keys. */
+/** The results of a request's `keyFilter` are cached for this many keys. */
 const MAX_FILTERED_KEYS = 100_000;
 const EVERY_KEY: RangeBounds = { start: '', end: undefined };
 
@@ -49,11 +49,17 @@ interface OpenRows {
   readonly rows: ChainRows;
   /** The number of running reads. Rows that are in use are not closed. */
   users: number;
-  /** Rows remember a failed fetch, so after a failure the next read gets new ones. */
+  /**
+   * `ChainRows` caches its fetches, including failed ones. After a failure it is therefore not used
+   * again, and the next read creates a new one.
+   */
   hasFailed: boolean;
 }
 
-/** Keeps the rows of the backups of one store that were read last. */
+/**
+ * A cache of `ChainRows`, which hold what has been fetched of one backup so far. All backups of a
+ * store share one cache, and it keeps the rows of the most recently used backups.
+ */
 export class RowCache {
   /** All backups of the history, oldest first. */
   readonly chains: readonly Chain[];
@@ -71,8 +77,8 @@ export class RowCache {
   }
 
   /**
-   * Returns rows of a backup that cover some keys, new ones if none are open. The caller lowers
-   * `users` when it is done.
+   * Returns a `ChainRows` of a backup whose scope includes `keys`, and creates one if the cache has
+   * none. The caller must decrement `users` when it is done.
    */
   async hold(chain: Chain, keys: RangeBounds = this.scope): Promise<OpenRows> {
     const held = this.#open.find(
@@ -88,8 +94,8 @@ export class RowCache {
       users: 0,
       hasFailed: false,
     };
-    // If rows for fewer keys have fetched the full backup already, the new rows take that file
-    // over.
+    // If a `ChainRows` with a narrower scope has already fetched this full backup, the new one
+    // takes the unpacked file over.
     if (!this.#open.includes(held)) {
       for (const other of this.#open)
         if (other.chain === chain) other.rows.handOverBackup(held.rows);
@@ -103,9 +109,10 @@ export class RowCache {
   }
 
   /**
-   * Finds a key as a chain's full backup has it, in the rows of the chain before, if these have
-   * already fetched their own backup. A period of one day mostly lies in two chains. The changes of the
-   * first lead up to the backup of the second, so one full backup is enough for both.
+   * Looks up the value that a key has in a chain's full backup, without fetching that backup. This
+   * works if an earlier chain has already fetched its own full backup, and its stored changes reach
+   * the revision of the later one. With daily backups, a question about the last 24 hours touches
+   * two chains, and then fetches only one full backup. Returns undefined if there is no such chain.
    */
   async findInEarlierRows(
     { manifest: { revision } }: Chain,
@@ -118,7 +125,8 @@ export class RowCache {
         !hasFailed &&
         rows.hasBackup &&
         isWithin(key, rows.scope) &&
-        // Without indexes, a search of all its changes could cost more than another backup.
+        // If the earlier chain has no indexes, searching all its stored changes could cost more
+        // than fetching another full backup.
         rows.blocks.some(({ index }) => index),
     );
     if (earlier === undefined) return undefined;
@@ -126,7 +134,8 @@ export class RowCache {
     try {
       return { keyValue: await earlier.rows.keyAt(key, revision) };
     } catch {
-      // The caller's own backup has the answer too. A read that needs the earlier chain reports this.
+      // The error is not lost: the caller now reads its own full backup, which has the answer too,
+      // and any read that really needs the earlier chain will meet the error again and report it.
       earlier.hasFailed = true;
       return undefined;
     } finally {
@@ -152,7 +161,7 @@ export class ChainSource implements KeySource {
   readonly name: string;
   chain: Chain;
   readonly #cache: RowCache;
-  /** For each lease that a page has shown, a revision that used it. */
+  /** For each lease of a key that {@link page} has returned: the revision of that key. */
   readonly #leased = new Map<bigint, number>();
 
   constructor(chain: Chain, cache: RowCache) {
@@ -265,7 +274,8 @@ export class ChainSource implements KeySource {
   /** Returns the readable indexes of the files that lie wholly within a span. */
   indexes(span: RevisionSpan): Promise<(RevisionSpan & { readonly index: SegmentIndex })[]> {
     return this.#using(undefined, async (rows) => {
-      // The index of a file that overlaps the one before it also counts changes of that one.
+      // A file whose first revisions are also in the previous file is left out, because its index
+      // would count those changes a second time.
       const within = rows.blocks.filter(
         ({ from, to, segments }) =>
           span.from <= from && to <= span.to && segments[0]?.firstRevision === from,
@@ -283,8 +293,9 @@ export class ChainSource implements KeySource {
   }
 
   /**
-   * Knows only the leases of keys that {@link page} has returned, because a lease is stored in the
-   * same file as the change that uses it.
+   * Returns the TTL of a lease, but only if {@link page} has returned a key with that lease. A
+   * lease is stored in the same file as the change that uses it, so the key tells which file to
+   * read.
    */
   async leaseSeconds(id: bigint): Promise<number | undefined> {
     const revision = this.#leased.get(id);
@@ -332,7 +343,10 @@ export function storedBytes(segments: readonly Segment[], { from, to }: Revision
   return within.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-/** Returns a test for the wanted keys. It asks the filter once for a key, which may have many changes. */
+/**
+ * Returns a test for the wanted keys. It asks the filter once for a key, which may have many
+ * changes.
+ */
 function keyTest(wanted: WantedKeys): (key: KeyText) => boolean {
   const { keyFilter } = wanted;
   const answers = new Map<KeyText, boolean>();
@@ -377,9 +391,9 @@ async function* changesIn(
 }
 
 /**
- * Returns a function that dates the revisions of a block. It must be called in ascending order.
- * Stored changes have their times with them, and the history inside a full backup is dated by
- * Kubernetes' Leases.
+ * Returns a function that gives the time of each revision of a block. That function must be called
+ * with ascending revisions. Stored changes have their times with them. The revisions inside a full
+ * backup have none, so their times are estimated from the renewals of Kubernetes' Leases.
  */
 async function clockOf(
   rows: ChainRows,

@@ -8,9 +8,9 @@ import type { CountedChanges, KeySource, RevisionSpan, TimesRequest } from '../s
  *
  * A *place* is something that may have a part of a cluster's history: a store of backups, a
  * snapshot, a data directory. Opening it gives *extents*. An extent is a range of revisions for
- * which one source has every state and every change. A full backup at revision 100 with stored
- * changes up to 200 gives two: 100 to 100, and 100 to 200. Extents may overlap, and the functions
- * here choose the best one for each revision.
+ * which one source has every state and every change. For example, a full backup at revision 100
+ * that was compacted at 80, with stored changes up to 200, gives two extents: 80 to 100, and 100 to
+ * 200. Extents may overlap, and the functions here choose the best one for each revision.
  */
 
 /**
@@ -60,8 +60,8 @@ export interface Place {
    */
   readonly role: 'named' | 'backups' | 'member';
   /**
-   * Whether a named place, too, is left out with a warning if it does not answer. That holds for a
-   * server or a bucket among several sources.
+   * Whether the place is left out with a warning if it cannot be reached, even though the user has
+   * named it. This is set for a server or a bucket that is one of several named sources.
    */
   readonly mayBeAway?: boolean;
   /** @param clusterId the id of the cluster, if a source that is already open tells it */
@@ -111,7 +111,8 @@ export function lastOf(extents: readonly Extent[]): number {
 
 /**
  * Assigns every revision between the oldest and the newest known state to the best extent that has
- * its change, or to a gap. A single known state, such as a snapshot, divides a gap into two.
+ * its change, or to a gap. An extent with only one state has no changes, but divides a gap: with
+ * such a snapshot at revision 250, the gap 201 to 300 becomes 201 to 250 and 251 to 300.
  */
 export function assignRanges(extents: readonly Extent[]): AssignedRange[] {
   const waiting = extents.toSorted((a, b) => b.first - a.first);

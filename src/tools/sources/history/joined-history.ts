@@ -73,8 +73,9 @@ export class JoinedHistory implements JoinedSource {
 
   shortfalls(): Shortfall[] {
     const { sources, open } = this.#known;
-    // Beside a running cluster, an unusable backup was only a warning when the store was opened.
-    // The latest state comes from the cluster, and the revisions of that backup show as a gap.
+    // If the history includes a running cluster, an unusable backup is no shortfall: the latest
+    // state comes from the cluster, and the revisions of that backup show as a gap. The user has
+    // been warned of the backup when the store was opened.
     const ofStores = this.#cluster ? [] : open.flatMap(({ group }) => group.shortfalls);
     return [...sources.flatMap((source) => source.shortfalls()), ...ofStores];
   }
@@ -226,8 +227,9 @@ export class JoinedHistory implements JoinedSource {
   }
 
   /**
-   * Yields the cluster's exact times first, then those of the places, and last the cluster's
-   * estimates. A caller stops as soon as it has enough, so the places are often not opened at all.
+   * Yields evidence about the times of revisions, the best first: the exact times that the cluster
+   * has, then the times from backups and files, and last the cluster's rough estimates. A caller
+   * stops as soon as it has enough, so the backups and files are often not opened at all.
    */
   async *times(_: SourceRevisions, request: TimesRequest): AsyncGenerator<TimeEvidence> {
     const known = this.#known;
@@ -239,13 +241,15 @@ export class JoinedHistory implements JoinedSource {
     }
     await known.openAll('backups');
     if (known.all.every(({ kind }) => kind !== 'stored changes')) await known.openAll('member');
-    // A change that is read from a store carries its own time. So the places are asked only for the
-    // times of the changes that the cluster itself supplies, which are those after its compaction.
+    // `listed` names the changes that the caller will show with their times; `{}` means all. A
+    // change that is read from a store carries its own time. So the places are asked only for the
+    // times of the changes that are read from the cluster, which are those after its compaction.
     const listed = request.listed ?? (request.moments ? undefined : {});
     const asked = { ...request, listed: listed && { ...listed, after: compacted } };
     const hasStoredChanges = ({ extents }: { readonly extents: readonly Extent[] }): number =>
       Number(extents.some(({ kind }) => kind === 'stored changes'));
-    // A place of which nothing could be read may be of another history.
+    // A place without a readable extent is skipped. It could not be compared with the others, so
+    // its times may be those of another history.
     const usable = known.open.filter(({ extents }) => extents.length > 0);
     for (const { place, group } of usable.toSorted(
       (a, b) => hasStoredChanges(b) - hasStoredChanges(a),
@@ -281,8 +285,9 @@ export class JoinedHistory implements JoinedSource {
   }
 
   /**
-   * Returns the extent from which the keys of a revision are read (default: the newest). Before it
-   * settles for a log, it opens further places, because these may have a better one.
+   * Returns the extent from which the keys of a revision are read (default: the newest). If only a
+   * log has the revision so far, further places are opened first, because a state that is rebuilt
+   * from a log may lack keys.
    * @throws GapError, EtcdError Compacted or FutureRev
    */
   async #extentAt(wanted: number | undefined): Promise<Extent> {
@@ -326,8 +331,9 @@ export class JoinedHistory implements JoinedSource {
   }
 
   /**
-   * Returns the present version of a key if it was written at or before a compacted revision. It is
-   * then also the version of that revision, and no backup must be fetched.
+   * A shortcut for reading a key at a revision that the cluster has compacted. If the key's present
+   * version was written at or before that revision, the key has not changed since, so no backup
+   * needs to be fetched. Returns that version, or undefined if the shortcut does not apply.
    */
   async #unchangedSince(key: Buffer, revision: number): Promise<KeyValue | undefined> {
     if (this.#known.all.length === 0) await this.#known.refresh();
@@ -403,7 +409,8 @@ export class JoinedHistory implements JoinedSource {
     const open = async (revision: number) => {
       reading.extent = await this.#extentAt(revision);
       const { source } = reading.extent;
-      // This read loads the state now, while `reading` names its extent.
+      // This small read makes the source fetch the state now. If that fails, `reading` names the
+      // extent that is to blame. A failure inside `netChanges` could come from either of the two.
       await source.page({ range, revision, limit: 1, keysOnly: true });
       return { source, revision };
     };

@@ -4,8 +4,8 @@ import { keyOf, PlainKeyValue } from '../../../protocol/proto/hot/key-value.js';
 import type { RowFile } from './row-file.js';
 
 /**
- * A key that is searched for, and where its last row so far is: in `bytes[start, end)`, which is
- * empty for a deletion.
+ * A key that is searched for. The last row that has been seen of it is the encoded KeyValue in
+ * `bytes[start, end)`. That range is empty if the row is a deletion.
  */
 interface Wanted {
   readonly key: KeyText;
@@ -20,13 +20,13 @@ interface Wanted {
 }
 
 /**
- * Picks the last row of each of some keys out of a backup or a file of changes. `chain-rows.ts`
- * uses it to find earlier values. A backup may have a million rows, of which a few are wanted, so
- * keys are compared as bytes through a hash table, and no string or object is made for the other
- * rows.
+ * Finds the last row of each wanted key in a full backup or a file of stored changes.
+ * `chain-rows.ts` uses it to find the values that later changes have replaced. A backup may have a
+ * million rows, of which a few are wanted. So keys are compared as bytes through a hash table, and
+ * no string or object is made for the other rows.
  */
 export class KeySearch {
-  /** Undefined for all keys. */
+  /** The wanted keys. Undefined if every key is wanted. */
   readonly #keys: Set<KeyText> | undefined;
   readonly #byHash = new Map<number, Wanted>();
   readonly #plain = new PlainKeyValue();
@@ -67,7 +67,10 @@ export class KeySearch {
     wanted.revision = revision;
   }
 
-  /** Adds the last row that was seen of each key to a file. */
+  /**
+   * Copies into `file` the last row of each wanted key that has been seen since the previous call.
+   * Keys outside of `scope` are left out.
+   */
   keep(file: RowFile, scope: RangeBounds): void {
     for (const wanted of this.#found.splice(0)) {
       const { key, revision, bytes = EMPTY_BYTES, start, end } = wanted;
@@ -93,7 +96,9 @@ export class KeySearch {
   }
 }
 
-/** The hash FNV-1a, cut to 30 bits so that V8 needs no object for the number. */
+/**
+ * The hash FNV-1a. It is cut to 30 bits, because V8 stores such small integers without allocating.
+ */
 function hashOf(bytes: Buffer, start: number, end: number): number {
   let hash = 0x811c9dc5 | 0;
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);

@@ -31,8 +31,8 @@ export interface JoinOptions {
   readonly places: readonly Place[];
   readonly scope: SourceRange;
   /**
-   * Gets the size of the stored changes that a read has dealt with, and the size of all that it
-   * must deal with.
+   * Is called while stored changes are read, with the bytes of the files that have been read or
+   * skipped so far, and the bytes of all files that the read covers.
    */
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
   readonly onNotice?: ((line: string) => void) | undefined;
@@ -68,7 +68,10 @@ export class KnownExtents {
   readonly #extended = new Set<KeySource>();
   /** The warnings so far. Each is printed only once. */
   readonly #told = new Set<string>();
-  /** The places that were replaced or refuted. Reads may still use them. */
+  /**
+   * Places that are no longer in use, because they were opened anew or have turned out to be of
+   * another history. They are not closed yet, because running reads may still use them.
+   */
   #retired: readonly OpenPlace[] = [];
   /**
    * The requests for the cluster's revisions are numbered, so that a late answer does not replace a
@@ -95,9 +98,10 @@ export class KnownExtents {
   }
 
   /**
-   * Asks the cluster for its revisions again. The places are opened anew if the cluster was
-   * restored, or if it has compacted revisions that they did not have when they were listed. A
-   * backup follower may have stored these since.
+   * Asks the cluster for its revisions again. The places are closed and opened anew in two cases.
+   * One is that the cluster's revision has fallen, which means that it was restored. The other is
+   * that the cluster has compacted revisions that the places did not have when they were opened,
+   * because a backup follower may have stored those revisions since.
    */
   async refresh(): Promise<void> {
     const { live: before, open } = this;
@@ -139,7 +143,7 @@ export class KnownExtents {
   /**
    * Drops the part of an extent that could not be read, with a warning, so that the read can go on
    * without it.
-   * @throws the error, if the user has named the place, or if the extent belongs to no open place
+   * @throws the error, if {@link warn} throws it, or if the extent belongs to no open place
    */
   lose(extent: Extent, error: unknown): void {
     const isOwner = ({ group }: OpenPlace): boolean =>
@@ -152,7 +156,8 @@ export class KnownExtents {
 
   /**
    * Warns that a place has failed.
-   * @throws the error, if it is unexpected or the user has named the place
+   * @throws the error, if it is unexpected, or if the user has named the place. A named place with
+   *   {@link Place.mayBeAway} that cannot be reached is only warned of.
    */
   warn(place: Place, error: unknown, consequence: string): void {
     const known = backupError(error);
@@ -201,8 +206,9 @@ export class KnownExtents {
     let refuted: Refutation[] = [];
     try {
       group = await place.open(identity?.clusterId);
-      // The cluster is asked after the place was listed. A place of the same history can then not
-      // be ahead of the cluster, so being ahead proves another history.
+      // The cluster's revision is read after the place has been opened, so a place of the same
+      // history cannot have a later revision than the cluster. If it has one, it is of another
+      // history.
       await this.#askCluster();
       const opened = { place, group, extents: group.extents, losses: 0 };
       for (const { source } of this.#isScopeLifted ? group.extents : []) source.liftScope();
@@ -226,10 +232,12 @@ export class KnownExtents {
   }
 
   /**
-   * Compares a new place with the cluster and with the open places. A place that overlaps the
-   * cluster's own revisions, and agrees with them, is proven to be of its history. A comparison
-   * across a gap proves less. So if a proven place disagrees with an earlier unproven one, the
-   * earlier one is wrong, and is returned.
+   * Checks that a new place is of the same history as the cluster and the open places.
+   *
+   * A place is *proven* if it has revisions that the cluster still has, and agrees with the cluster
+   * about them. An older place can be compared only across a gap, which may miss a difference. So
+   * if the new place is proven, and disagrees with an open place that is not, the open place is the
+   * wrong one. The result lists such places, and the caller removes them.
    * @throws OtherHistoryError if the new place is the one that does not fit
    */
   async #requireSameHistory(opened: OpenPlace): Promise<Refutation[]> {
@@ -262,7 +270,8 @@ export class KnownExtents {
       try {
         return await disagreement(others, opened.extents, this.#options.scope);
       } catch (error) {
-        // The key of the backups is missing or wrong, so trying an older backup would not help.
+        // The key to decrypt the backups is missing or wrong, so trying an older backup would not
+        // help.
         if (error instanceof ToolError && error.kind === 'invalid-input') throw error;
         this.#drop(opened, newest, error);
       }
@@ -276,7 +285,7 @@ export class KnownExtents {
   #drop(owner: OpenPlace, extent: Extent, error: unknown): void {
     if (error instanceof OtherHistoryError) throw error;
     this.warn(owner.place, error, `a part of ${owner.place.name} is left out`);
-    // Several reads may have failed at the same time.
+    // Another read that failed at the same time has already dropped or shortened this extent.
     if (!owner.extents.includes(extent)) return;
     const cause = error instanceof ToolError ? error.cause : undefined;
     const isOfFile = cause instanceof SegmentDamage || cause instanceof SegmentRefusal;

@@ -18,11 +18,12 @@ type EarlyFile = Promise<Buffer | undefined>;
 /**
  * Fetches the small files of the next backups while one backup is being read.
  *
- * A question about two weeks reads the indexes of 14 backups, one backup after the other, and would
- * wait for the bucket each time. So, like an operating system that sees a file being read in
- * sequence, this class guesses: after the changes of three neighbouring backups, it fetches the indexes
- * of the following ones in the same direction, and their small files without an index. The files stay
- * packed and encrypted, and a failure is ignored, so a wrong guess costs only some requests.
+ * With daily backups, a question about two weeks reads the indexes of 14 backups, one backup after
+ * the other, and would wait for the bucket each time. So this class guesses, like an operating
+ * system that sees a file being read in sequence. When three neighbouring backups have been read in
+ * a row, it fetches files of the next ones in the same direction: their indexes, and their small
+ * segments that have no index. The files stay compressed and encrypted, and a failure is ignored,
+ * so a wrong guess costs only some requests.
  */
 export class ReadAhead {
   readonly #store: BackupStore;
@@ -32,7 +33,10 @@ export class ReadAhead {
   readonly #files = new Map<string, EarlyFile>();
   /** The positions of the backups whose files have been asked for. */
   readonly #visited = new Set<number>();
-  /** Each lane fetches one file after the other, which bounds the requests. */
+  /**
+   * The queues of requests, each given by its last file. A queue fetches one file at a time, so at
+   * most {@link PARALLEL_FILES} requests run at once.
+   */
   readonly #lanes: EarlyFile[] = [];
   #nextLane = 0;
   #lastPosition: number | undefined;
@@ -62,7 +66,8 @@ export class ReadAhead {
     const goesOn = step === this.#direction && Math.abs(step) === 1;
     this.#direction = step;
     if (!goesOn) {
-      // What was fetched for another sequence of reads would only take up the room.
+      // The reads no longer go in one direction. The files that were fetched ahead will probably
+      // not be needed, and would count against `MAX_FILES`.
       this.#files.clear();
       this.#visited.clear();
       return;

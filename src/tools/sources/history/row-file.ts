@@ -10,7 +10,7 @@ import { deletionOf, type SourceChange } from '../source.js';
 const PAGE_BYTES = 1024 * 1024;
 /** The first pages stay in memory, so that a small history needs no file. */
 const MEMORY_PAGES = 8;
-/** Maximum number of written pages whose memory waits to be used again. */
+/** After a page has been written to the file, its buffer is reused. At most this many are kept. */
 const SPARE_PAGES = 8;
 /** Maximum number of keys. Each takes about 100 bytes of memory in addition to its length. */
 const MAX_KEYS = 10_000_000;
@@ -23,7 +23,10 @@ const BLOCK_ROWS = 4096;
  * list.
  */
 const Column = { revision: 0, key: 1, earlier: 2, page: 3, offset: 4, bytes: 5 } as const;
-/** In the column `page`: the value is in the full backup, and `offset` counts from its start. */
+/**
+ * A special value of the column `page`. It says that the row's value is in the unpacked full
+ * backup, and that `offset` is a position in that file.
+ */
 const IN_BACKUP = -1;
 const COLUMNS = Object.keys(Column).length;
 
@@ -177,7 +180,8 @@ export class RowFile {
   }
 
   async close(): Promise<void> {
-    // The caller of `flush` has had the error of a file that could not be created.
+    // If the file could not be created, `flush` has already thrown that error, so it is ignored
+    // here.
     await (await this.#file?.catch(() => undefined))?.close();
   }
 

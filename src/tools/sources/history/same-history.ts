@@ -25,9 +25,12 @@ const SAMPLE = 32;
 
 /**
  * Returns why two groups of extents cannot be one history, or undefined if nothing speaks against
- * it. After the ids, the keys are compared where the older group ends. If the newer group has that
- * revision too, the last changes of the older one must be in its state. If a gap lies between them,
- * no key of the later state may contradict the earlier state.
+ * it. It first compares the ids of clusters and members, and then keys, at the last revision of the
+ * group that ends earlier:
+ * - If the newer group has that revision too, its state there must have the results of the older
+ *   group's last changes.
+ * - If a gap lies between the groups, no key after the gap may contradict the state before it (see
+ *   `contradicts` in `net-changes.ts`).
  * @param scope the keys to compare if the user may not read all
  */
 export async function disagreement(
@@ -87,8 +90,8 @@ function hasNewLog(one: SourceIdentity, other: SourceIdentity): boolean {
 }
 
 /**
- * Returns the last change of each of the keys that changed last in an extent, as a sample to
- * compare.
+ * Returns a sample to compare: the most recently changed keys of an extent, each with its last
+ * change. Returns none if these changes are all deletions.
  */
 async function lastChanges(
   { source, first, last }: Extent,
@@ -111,8 +114,8 @@ async function lastChanges(
 }
 
 /**
- * Returns a key whose value in a state is not the one that its change has written; undefined if all
- * agree.
+ * Checks that a state has the result of each change: the value that was put, or no key after a
+ * deletion. Returns the first key for which it has not, or undefined.
  */
 async function differingChange(
   changes: readonly SourceChange[],
@@ -132,8 +135,8 @@ async function differingChange(
 
 /**
  * Returns a key that proves that the later state has not come from the earlier one; undefined if
- * there is none. The revisions and versions of all keys are compared, and the values of the newest
- * unchanged ones.
+ * there is none. The revisions and versions of all keys are compared. Values are compared only for
+ * a sample: the most recently written of the keys that have the same revision in both states.
  */
 async function differingKey(
   early: SourceState,

@@ -8,19 +8,25 @@ import { ChainSource, RowCache, storedBytes } from './chain-source.js';
 import type { Extent, ExtentGroup } from './extent.js';
 
 /*
- * Presents the backups of a store as the extents of a joined history, and dates their revisions.
- * Each backup gives one extent for its snapshot, and one for its stored changes. Exact times are
- * inside the files of changes, but the names of the files bound them, so only a few files are read
- * for times.
+ * Presents the backups of a store as the extents of a joined history, and finds the times of their
+ * revisions. Each backup gives one extent for its snapshot, and one for its stored changes.
+ *
+ * The exact time of a change is inside its file. But the name of each file says up to which time it
+ * has changes, which gives a rough time for every revision without reading anything. So only the
+ * few files whose exact times matter are read.
  */
 
 /**
- * The changes that the running cluster still has carry no times, but the store has the same changes
- * with times. At most this many backups, files and revisions are read only to get these times, the
- * newest ones. The others are dated by the names of their files.
+ * Changes that are read from the running cluster have no times, but the store has the same changes
+ * with times. To get these times, at most the newest `chains` backups are read, and of each at most
+ * the newest `files` files and `revisions` revisions. Older changes get only the rough times from
+ * the names of their files.
  */
 const DATED = { chains: 2, files: 200, revisions: 20_000 };
-/** This many exact times are kept on each side of a time that the user has named. */
+/**
+ * When files are read to find the revision of a time that the user has named, this many exact times
+ * before that time and this many after it are kept, see {@link spansNear}.
+ */
 const NEAR_SPANS = 1000;
 
 /**
@@ -72,7 +78,11 @@ async function countsOf(source: ChainSource, span: RevisionSpan): Promise<Counte
   });
 }
 
-/** Yields when each backup was made, and the exact times near those that the request names. */
+/**
+ * Yields what the store tells about times: when each backup was made, and the exact times of the
+ * changes around the request's `moments` and of those that it will list. For a moment that no
+ * stored changes cover, estimates from Kubernetes' Leases follow.
+ */
 async function* storedTimes(
   sources: readonly ChainSource[],
   { moments = [], listed }: TimesRequest,
@@ -91,8 +101,9 @@ async function* storedTimes(
 /** Collects what a store tells about the times that one request asks for. */
 class StoredTimes {
   /**
-   * For each wanted time at which no backup follower ran: the next full backup. The Kubernetes Leases
-   * in its history may date that time.
+   * If no backup follower ran at a wanted time, no stored changes cover it. This set has the next
+   * full backup after each such time. That backup may still have the revisions of that time, and
+   * the renewals of Kubernetes' Leases among them tell when they were made.
    */
   readonly backupsAfterPauses = new Set<ChainSource>();
   readonly #sources: readonly ChainSource[];
@@ -154,9 +165,10 @@ class StoredTimes {
 }
 
 /**
- * Keeps only the times of a file that lie close to a wanted time. A large file has tens of thousands,
- * and building a timeline of them all would take longer than the rest of the question. The other
- * revisions are still dated by the file's name, like those of the files that are not read.
+ * Keeps only the times of a file that lie close to a wanted time. A large file has tens of
+ * thousands, and building a timeline of them all would take longer than the rest of the question.
+ * The other revisions are still dated by the file's name, like those of the files that are not
+ * read.
  */
 function spansNear(spans: TimeSpan[], millis: number): TimeSpan[] {
   // If the clock was set back, the timeline must see all times to notice it.
@@ -173,9 +185,11 @@ function startOf({ manifest }: Chain): number {
 }
 
 /**
- * Returns what is known without any file of changes: the backup's revision was made before the
- * backup was complete, the next one after the backup began, and the revision after the last stored
- * change after the time up to which the changes are complete.
+ * Returns three facts about times that need no file to be read. For a full backup at revision 100
+ * with stored changes up to 200, they are:
+ * - Revision 100 was made before the backup ended.
+ * - Revision 101 was made after the backup began.
+ * - Revision 201 was made after the time up to which the stored changes are complete.
  */
 function endsOf(chain: Chain): TimeSpan[] {
   const { manifest, end, untilMillis } = chain;
@@ -192,7 +206,10 @@ function endsOf(chain: Chain): TimeSpan[] {
   ];
 }
 
-/** Returns what the names of the files with stored changes tell. */
+/**
+ * Returns the rough times of the stored changes, from the names of their files. The changes of a
+ * file were made between the time in the previous file's name and the time in its own.
+ */
 function fileSpans(chain: Chain): TimeSpan[] {
   const spans: TimeSpan[] = [];
   let [first, since] = [chain.manifest.revision + 1, startOf(chain)];

@@ -35,7 +35,10 @@ interface ConnectedCluster {
   readonly client: Client;
 }
 
-/** One state of one backup, see `olderBackups`. */
+/**
+ * The last state of one older backup in a store. `olderBackups` (`stored-history.ts`) opens these
+ * one after another, to search back in time for a deleted key.
+ */
 interface StoredState {
   readonly name: string;
   /** The directory or bucket, and the name of the backup in it. */
@@ -56,18 +59,22 @@ export interface SourceOptions extends Omit<UnpackSettings, 'keys'> {
   /** The state to take from a directory or bucket of backups. Default: the latest. */
   readonly state?: RecoveryTarget | undefined;
   /**
-   * Whether the caller passes `state.revision` to its own reads. Any source may then be opened with
-   * a revision. Otherwise only a store of backups may, because only that is rebuilt at the
-   * revision.
+   * Whether the caller passes `state.revision` to each of its reads. If so, any source may be
+   * opened with a revision. If not, the caller reads the source's latest state, so a revision is
+   * accepted only for a store of backups, from which a snapshot at exactly that revision is built.
    */
   readonly readsRevisions?: boolean | undefined;
-  /** The directory of the log, if the location is a data directory without it. */
+  /**
+   * The directory of the write-ahead log, if the location is a data directory that keeps its log
+   * elsewhere.
+   */
   readonly walDirectory?: string | undefined;
   /** Whether anything but a backup, a store of backups or a snapshot is refused. */
   readonly isBackup?: boolean | undefined;
   /**
-   * The start of the path of a temporary directory for the unpacked snapshot, for a caller that wants
-   * to move the file and keep it. Default: the system's temporary directory.
+   * Where to unpack the snapshot: the path of a temporary directory, to which a random ending is
+   * added. A restore chooses one on the file system of the new data directory, so that it can move
+   * the snapshot there instead of copying it. Default: in the system's temporary directory.
    */
   readonly keptPrefix?: string | undefined;
   /** Returns the keys of encrypted backups. It is called only if something must be unpacked. */
@@ -83,13 +90,16 @@ export interface SourceRequest extends SourceOptions {
   readonly location: string | ConnectedCluster | StoredState;
   /** Further locations with parts of the same history. `state` must then have no time. */
   readonly others?: readonly string[] | undefined;
-  /** Only used if the location is a cluster. */
+  /** The cluster's backups and data directory. Only used if the location is a cluster. */
   readonly past?: ClusterPast | undefined;
-  /** Whether a directory or bucket is read as one history of all its backups. */
+  /**
+   * Whether the caller reads changes. A directory or bucket is then opened as one history of all
+   * its backups, instead of being unpacked at one state.
+   */
   readonly readsChanges?: boolean | undefined;
   /**
-   * Whether the scope is a single key, which is read only at `state`. A directory or bucket then need
-   * not rebuild that whole state.
+   * Whether the caller reads only a single key, and only at `state`. That key is then looked up in
+   * a directory or bucket of backups, and no snapshot of the whole state is built.
    */
   readonly readsOneKey?: boolean | undefined;
   /** Whether a member may answer from its local data. */
@@ -113,7 +123,10 @@ export interface Source {
    * @throws the errors of `openDatabase`, ToolError
    */
   keys(options?: KeysOptions): Promise<KeySource>;
-  /** Returns a local file or directory. Of a cluster, each call fetches a snapshot. */
+  /**
+   * Returns the source as a local file or directory. For a cluster, each call fetches a new
+   * snapshot.
+   */
   path(): Promise<string>;
   /** Creates an empty, private directory, which is removed when the source is closed. */
   temporaryDirectory(): Promise<string>;
@@ -181,14 +194,14 @@ class OpenedSource implements Source {
   backup: RecoveredSnapshot | undefined;
   readonly #request: SourceRequest;
   #client: Client | undefined;
-  /** The copy of what a pipe gave. */
+  /** If the location is a pipe: the path of the file into which it was copied. */
   #received: string | undefined;
   #unpacked: string | undefined;
   #temporary: Promise<TemporaryDirectory> | undefined;
   #kept: TemporaryDirectory | undefined;
   /**
-   * Whether the location is read in place, as a part of a joined history. It is then unpacked only
-   * if {@link path} is called.
+   * Whether the location is a place of a joined history, which fetches only the files that a read
+   * needs. The location is then unpacked only if {@link path} is called.
    */
   #isPlace = false;
   /** The backups at the location, if they have been listed. */
@@ -228,7 +241,10 @@ class OpenedSource implements Source {
     }
   }
 
-  /** A database is not read from front to back, so what a pipe gives is copied into a file first. */
+  /**
+   * Returns the location, or a temporary copy if it is a pipe. Reading a database needs random
+   * access, which a pipe does not allow.
+   */
   async #readableLocation(): Promise<SourceRequest['location']> {
     const { location } = this.#request;
     if (typeof location !== 'string' || !(await isReadOnce(location))) return location;
@@ -264,8 +280,9 @@ class OpenedSource implements Source {
       '../../../base/platform/files/temporary-directory.js'
     );
     return temporaryDirectory(basename(keptPrefix), dirname(keptPrefix)).catch((error: unknown) => {
-      // The caller is going to write into the same directory, and then reports the same error with
-      // its own path.
+      // If the directory cannot be created, the system's temporary directory is used. The caller
+      // will then fail to write to the same parent directory, and its error names the path that the
+      // user has given instead of a temporary one.
       if (isSystemError(error)) return undefined;
       throw error;
     });
@@ -294,7 +311,10 @@ class OpenedSource implements Source {
     );
   }
 
-  /** Opens a store for the single key of the scope. Rebuilds the state only if that fails. */
+  /**
+   * Opens a store of backups for reading one key, `options.scope`. Only if that key cannot be
+   * looked up directly is a snapshot of the whole state built.
+   */
   async #oneKey(backups: readonly BackupTarget[], options: KeysOptions): Promise<KeySource> {
     const { openStoredKey } = await import('./stored-key.js');
     const { state = {}, decoding } = this.#request;

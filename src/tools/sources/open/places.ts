@@ -70,9 +70,9 @@ export async function extentsOfStore(
 }
 
 /**
- * Leaves out each backup that is encrypted for a key that the user has not given, if readable
- * backups have all its revisions too. Any other such backup stays, so that reading it fails with a
- * clear error and does not look like a gap.
+ * Leaves out each backup that the user's keys cannot decrypt, if the backups that they can decrypt
+ * have all its revisions too. A backup whose revisions no other has is kept, so that reading them
+ * fails with an error about the missing key, and does not look like a gap.
  */
 async function withoutOtherKeys(
   chains: readonly Chain[],
@@ -111,7 +111,9 @@ export async function extentsOfSource(
   };
 }
 
-/** Returns what a store tells about the times in a state that was unpacked from one of its backups. */
+/**
+ * Returns what a store tells about the times in a state that was unpacked from one of its backups.
+ */
 export async function timesOfBackup(
   backup: string,
   { location, scope, ...access }: StoreRequest,
@@ -126,8 +128,8 @@ export async function timesOfBackup(
   if (store === undefined || last === undefined) return undefined;
   const group = storedExtents(lineageOf(chains, last), { ...access, store }, scope);
   try {
-    // Only the first evidence is taken. The rest comes from Kubernetes' Leases, which the caller
-    // finds in the unpacked state too.
+    // Only the first evidence is taken, which has the times that the store has recorded. The later
+    // ones are estimates from Kubernetes' Leases, which the caller finds in the unpacked state too.
     for await (const evidence of group.times({ listed: {}, ...request })) return evidence;
     return undefined;
   } finally {

@@ -10,7 +10,8 @@ import type { UnpackSettings } from '../../backup/restore/recovered-snapshot.js'
 import { MAX_UNPACKED_BYTES } from '../../backup/unpacking/refusal.js';
 
 /**
- * Copies a pipe, a device or standard input into a file in `directory`, and returns its path.
+ * Copies a pipe, a device or standard input into a file in `directory`, and returns its path. A
+ * snapshot that arrives through a pipe needs this, because a database is read with random access.
  * @throws ToolError
  */
 export async function receiveStream(

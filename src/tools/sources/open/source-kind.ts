@@ -11,13 +11,15 @@ import { DatabaseNotFoundError, databasePath } from '../../files/database/databa
 import { isEndpoint } from '../endpoint-text.js';
 
 /*
- * Tells backups and packed files, which must be unpacked, from the sources that are read where they
+ * Decides whether a source must be unpacked before it can be read. That is so for backups, and for
+ * *packed* files, which are compressed or encrypted snapshots. Other sources are read where they
  * are.
  */
 
 /**
- * Checks the flags for a source that is no store of backups.
- * @throws ToolError if a revision or time is chosen, because only a store can be opened at one
+ * Refuses `--rev` and `--time` for a source that is not a store of backups. Only from a store can a
+ * snapshot of a chosen revision or time be built.
+ * @throws ToolError if `state` has a revision or a time
  */
 export function requireNoBackups(name: string, state: RecoveryTarget): void {
   if (isLatest(state)) return;

@@ -9,9 +9,10 @@ import type { Shortfall } from '../completeness.js';
  * Returns the reasons for which answers from a store may be incomplete: backups with an unusable
  * manifest, missing files of changes, and changes whose backup is gone.
  *
- * A loss *after* the last usable backup is graver than one before it, because the store's latest
- * state is then silently an older one (`stale-end`). That does not matter if the caller has chosen
- * a state before the loss.
+ * A loss *after* the last usable backup is graver than one before it. The store then seems to end
+ * earlier than it did, and an outdated state would be taken for the latest. Such a loss has the
+ * kind `stale-end`, unless the caller has chosen a revision or time before the loss. Other losses
+ * have the kind `unusable-backup`.
  * @param targets all backups of the store, oldest first
  * @param last the last usable backup of the history
  */

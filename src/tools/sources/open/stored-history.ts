@@ -8,8 +8,9 @@ import { backupsAt, openSource, type SourceOptions, unpacking } from './open-sou
 import { needsUnpacking } from './source-kind.js';
 
 /*
- * Questions about the backups at a location that need more than one opened state: the older
- * backups, for a search that goes back in time, and what the manifests say.
+ * Looks at all backups of a directory or bucket, whereas `open-source.ts` opens one source.
+ * `undelete` and `backup restore` use `olderBackups` to search for keys that the latest backup
+ * lacks. The other functions read only the manifests.
  */
 
 /**
@@ -19,8 +20,9 @@ import { needsUnpacking } from './source-kind.js';
 const MAX_OLDER_BACKUPS = 30;
 
 /**
- * Yields the backups of a directory or bucket before the latest, newest first. Each is open until
- * the next is asked for. Yields none for other sources, or if a state is chosen.
+ * Yields the backups of a directory or bucket as sources, newest first, without the latest one.
+ * Each is closed when the caller asks for the next. Yields none if the location is not a store of
+ * backups, or if the user has chosen a revision or time.
  * @throws ToolError
  */
 export async function* olderBackups(
@@ -57,7 +59,9 @@ export async function* olderBackups(
 }
 
 /**
- * Whether a location has backups with manifests, so that a time chooses which of them is read.
+ * Whether a location has backups with manifests. The manifests have times, so a time that the user
+ * names can then choose the backup to read. For other sources, the caller must first turn the time
+ * into a revision.
  * @throws ToolError
  */
 export async function hasManifests(location: string): Promise<boolean> {

@@ -15,16 +15,17 @@ interface StoredKeyRequest extends Omit<StoreAccess, 'store'> {
   readonly location: string;
   /** The only key that will be read. */
   readonly scope: SourceRange;
-  /** Has a revision or a time. */
+  /** The revision or the time at which the key is read. */
   readonly state: RecoveryTarget;
 }
 
 /**
  * Opens a past state of a store for reading one key, as `get KEY --time T --from STORE` does.
  *
- * It chooses the same backup and revision as a restore would, but looks the key up with the indexes,
- * and rebuilds no database. It returns undefined if a file that the key needs cannot be read. The
- * caller then rebuilds the state, which also tries other backups, and says what else the user can do.
+ * It chooses the same backup and revision as a restore would, but looks the key up with the
+ * indexes, and rebuilds no database. It returns undefined if a file that the key needs cannot be
+ * read. The caller then rebuilds the state, which also tries other backups, and says what else the
+ * user can do.
  * @param targets all backups of the store
  * @throws ToolError if the store does not have the state; StoreError
  */
@@ -49,7 +50,8 @@ export async function openStoredKey(
     scope,
   });
   try {
-    // The rows that this reads are kept, so the caller's own read of the key fetches nothing.
+    // This trial read shows whether the needed files can be read. What it fetches is cached, so the
+    // caller's own read of the key fetches nothing.
     await keyAt(history, scope.key, revision);
   } catch (error) {
     await history.close();
