@@ -9,7 +9,7 @@ import {
 import { printable } from './member-findings.js';
 
 /*
- * What `etcdkit salvage` checksums: the report for people, with the counts of keys, the damage, the
+ * What `etcdkit salvage` prints: the report for people, with the counts of keys, the damage, the
  * losses and the next steps, and the same as JSON.
  */
 

@@ -26,9 +26,9 @@ import type { StartingState } from './starting-state.js';
  */
 
 /**
- * A replay records compactions, but removes no rows. Removing them costs another pass over the
- * database, so that is left to the server's first start unless the entries have made the database
- * grow by more than this share.
+ * A replay records compactions, but does not remove the rows that they make obsolete. Removing
+ * these rows costs another pass over the database, so that is left to the server's first start,
+ * unless the applied entries have made the database grow by more than this share.
  */
 const MAX_GROWTH = 0.1;
 
@@ -54,11 +54,12 @@ export interface FinalState {
 
 interface Attempt {
   readonly start: StartingState;
-  /** Entries that only a `.broken` copy of a log file still has. */
+  /** Entries that a server has cut off its log, and kept only in a file `NAME.wal.broken`. */
   readonly cut: CutEntries | undefined;
   /**
    * Set for a second attempt, if the first one found that the member had skipped or repeated
-   * entries: the first entry whose client had seen other revisions than the log leads to.
+   * entries. It is the index of the first entry with a condition such as "if /a has mod revision
+   * 52", although the replay never gave /a that revision.
    */
   readonly divergedAt?: number;
 }
@@ -116,10 +117,13 @@ export async function applyLog(remains: Remains, attempt: Attempt): Promise<Fina
 }
 
 /**
- * Whether something proves that the replay has the revisions that clients saw, so that a condition
- * with an impossible revision must have been made up by its client. In a cluster of several
- * members, the log is the truth. A single member's database is proof if it has all entries up to
- * `index` and has not diverged from them, even if some of its bytes are wrong.
+ * Whether the replay is known to give the keys the same revisions that clients saw. If so, a
+ * condition that names a revision which its key never had was made up by its client, and is no sign
+ * of damage.
+ *
+ * In a cluster of several members, the shared log defines the revisions. A single member may have
+ * skipped entries unnoticed, so there the proof is a database that has all entries up to `index`
+ * and has not diverged from them, even if some of its bytes are wrong.
  */
 function areRevisionsConfirmed({ cluster, members }: Remains, index: number): boolean {
   const { agreement, position } = members[0]?.database ?? {};
@@ -175,7 +179,8 @@ async function applyEntries(
   { replay, inexact, named, losses }: Appliers,
 ): Promise<number> {
   const lose = (text: string) => losses.addChanges('entries', text, replay.store.currentRevision);
-  // Only some patch releases of etcd permit the request, and the log does not name its release.
+  // Handles a request whose permissions the patch releases of etcd check differently. The log names
+  // only the minor release, so this does what most of its patch releases do, and reports a loss.
   const applyAsMostReleases = (entry: LogEntry, logged: LoggedRequest): void => {
     // Nearly all releases of 3.4 accept such a request.
     const isAccepted = replay.version.startsWith('3.4.');
@@ -193,7 +198,8 @@ async function applyEntries(
     (entry) => {
       signal?.throwIfAborted();
       const { index } = entry;
-      // A later leader has replaced an entry whose term is below that of the database.
+      // Terms never fall along a log. So an entry after the starting state with a lower term than
+      // that state was overwritten by a later leader, and must not be applied.
       if (entry.term < start.term) return undefined;
       const logged = loggedRequestOf(entry);
       if (index > last + 1) lose(gapText(last + 1, index - 1));
@@ -218,8 +224,11 @@ async function applyEntries(
 }
 
 /**
- * Says why the result is no longer exact once an entry is applied; undefined if it still is.
- * @param commitsAll whether the given members are enough to commit every entry that they have
+ * Says why the result is no longer exact once an entry is applied; undefined if it still is. A
+ * `pending` entry is above the commit index in the log, and an `uncertain` one may have been
+ * overwritten in a missing part of the log.
+ * @param commitsAll whether every majority of the cluster includes one of the given members, so
+ *   that their pending entries count as committed
  */
 function whyInexact(
   { index, status }: LogEntry,

@@ -33,7 +33,8 @@ export interface CutEntries {
 }
 
 /**
- * Reads the `.broken` files of all members. Returns undefined if none has lost entries.
+ * Reads the `.broken` files of all members, and returns the committed entries that only these files
+ * have. Returns undefined if there are no such entries.
  * @param live the log that the members have now
  * @param faults gets a sentence for each `.broken` file that has nothing to add
  */
@@ -87,9 +88,10 @@ async function isRefused(fs: Fs, directory: string, copy: string): Promise<boole
 }
 
 /**
- * Applies the entries that were cut off, but only to single keys that the live log has not written
- * since, because its writes are newer. If the live log has a gap, nothing tells which keys these
- * are, and the entries are only reported.
+ * Applies the entries that were cut off, but only their writes of single keys, and only to keys
+ * that the members' present log (`live`) has not written since, because those writes are newer. If
+ * the present log has a gap, nothing tells which keys it has written, and the entries are only
+ * reported as a loss.
  */
 export async function applyCutEntries(
   { log, from, paths }: CutEntries,

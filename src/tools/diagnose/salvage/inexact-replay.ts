@@ -45,9 +45,15 @@ type Guessed = Outcome & { readonly isGuess?: boolean };
 export class InexactReplay {
   readonly #replay: Replay;
   readonly #losses: Losses;
-  /** For each key that was changed here, the highest revision that it is known to have had. */
+  /**
+   * For each key that this class has written: the highest mod revision, as clients saw it, that
+   * such a write has replaced. A later condition must name a higher one to succeed.
+   */
   readonly #superseded = new Map<KeyText, number>();
-  /** The conditions that the entries before the starting state have used up. */
+  /**
+   * The conditions that have already succeeded among the entries of the starting state. Each can
+   * succeed only once, so a later request with the same condition is taken to fail.
+   */
   readonly #claimed = new ClaimedRevisions();
   /** Entries before this one needed no permission, because authentication was still off. */
   #authEnabledAt = 0;
@@ -67,8 +73,8 @@ export class InexactReplay {
   apply(entry: EntryFields, logged: LoggedRequest, user?: string): void {
     const request = operationOf(logged);
     if (request && 'caller' in logged) this.#write([{ request }], user ?? logged.caller.username);
-    // A compaction is skipped: its revision is one of the old numbering, and the result of a
-    // salvage with losses has all its history compacted anyway.
+    // A compaction is skipped. It names a revision as clients saw it, which means something else in
+    // this state, and a salvage with lost changes compacts all history anyway.
     else if (logged.kind !== 'compaction') this.#replay.apply(entry, this.#sentBy(user, logged));
   }
 
@@ -79,9 +85,11 @@ export class InexactReplay {
 
   /**
    * Repairs a database that claims to have the entries up to `index`, but has lost rows or skipped
-   * entries. These entries are applied again, but only to the keys that may lack their writes, and
-   * of each lease only the last grant or revocation. Users and leases that are older than the rows
-   * are brought up to date.
+   * entries. These entries are applied again, but only in part:
+   * - Writes are made only to the keys that may lack them (`lacking`).
+   * - Of each lease, the last grant or revocation is applied.
+   * - The database's users and leases are those after the entry `smallBucketsIndex`, which may be
+   *   before `index`. All later changes of users and leases are applied.
    */
   async reapplyLacking(
     log: EntryLog,
@@ -116,8 +124,10 @@ export class InexactReplay {
   }
 
   /**
-   * Adds a guess to the outcome of a conditional write, if the files do not tell which branch it took.
-   * @param isBefore whether the state has a key as it was before this entry, and not a later row
+   * Adds a guess to the outcome of a conditional write, if the files do not tell which branch it
+   * took.
+   * @param isBefore whether the replay has a key as it was before this entry, so that the condition
+   *   can be tested on it. If the replay has a later row of the key, only the log can tell
    */
   #withGuess(logged: LoggedRequest, known: Outcome, isBefore: (key: KeyText) => boolean): Guessed {
     if (known.kind === 'refused') return known;
@@ -182,7 +192,9 @@ export class InexactReplay {
         });
       }
     }
-    // Whether a request of unknown outcome was permitted is judged by the users of today.
+    // A request whose outcome is unknown may have been refused for lack of permission. So it is
+    // applied in its sender's name, and the users and roles that the replay has now decide. Any
+    // other request is applied as root, so that it cannot be refused.
     const mayBeRefused = kind === 'unknown' && index > this.#authEnabledAt;
     if (wanted.length > 0) this.#write(wanted, mayBeRefused ? logged.caller.username : 'root');
   }
@@ -212,8 +224,8 @@ export class InexactReplay {
   }
 
   /**
-   * Returns a transaction whose conditions on mod revisions are replaced by ones that hold or fail
-   * on this state as the rule of thumb says.
+   * Rewrites the conditions on mod revisions in a transaction, so that each holds on this state
+   * exactly if `#holds` guesses that it held on the member.
    * @param named gets the revision of each condition that is taken to have held
    */
   #translated({ compare, success, failure }: TxnRequest, named: Map<KeyText, number>): TxnRequest {
@@ -237,7 +249,12 @@ export class InexactReplay {
     return { ...compare, targetUnion: { $case: 'modRevision', value: holds ? own : NO_REVISION } };
   }
 
-  /** Guesses whether a key had the mod revision that a condition names. */
+  /**
+   * Guesses whether a key had the mod revision `wanted` that a condition names. It had if the key
+   * still has its original row with that revision. It is also taken to have had it if `wanted` is
+   * higher than every revision known for the key, and lies after the first loss: the client has
+   * then seen a write that is lost, or that has another revision here.
+   */
   #holds(key: KeyText, wanted: number): boolean {
     if (this.#claimed.isClaimed(key, wanted)) return false;
     const [own, superseded] = [this.#replay.modRevisionOf(key), this.#superseded.get(key)];

@@ -66,7 +66,10 @@ export interface SalvageOptions extends MemberPlace, OperationOptions {
 
 export interface SalvageReport
   extends Omit<SalvagedState, 'view' | 'losses' | 'notes' | 'estimatedKeys' | 'isRevisionKnown'> {
-  /** Every key whose last change is at or before this revision is right, unless it is listed. */
+  /**
+   * The last revision before the first lost change, or the last of all if none is lost. Up to this
+   * revision the history is right, except for the keys that `grades` calls doubtful or lost.
+   */
   readonly exactRevision: number;
   /** The revision at which the result starts. It is raised if changes may be lost. */
   readonly startRevision: number;
@@ -83,9 +86,9 @@ export interface SalvageReport
    * Undefined if that directory was not among the given ones.
    */
   readonly home: (MemberPlace & DirectoryPlace) | undefined;
-  /** The other members of the old cluster; all of them if the files do not tell which one this is. */
+  /** The old cluster's other members; all its members if the files do not tell whose they are. */
   readonly peers: readonly Member[];
-  /** The program that last used the source. */
+  /** The program that last ran on the damaged member's directory. */
   readonly program: 'etcd' | 'etcdkit';
   readonly alarms: readonly AlarmName[];
 }
@@ -136,10 +139,11 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
           onProgress,
         };
         const state = await salvageState(remains, backup, options.to);
-        // If writes are lost, the result must start above every revision that a client has seen. An
-        // entry makes at most one revision, so the number of entries bounds the lost ones. But an
-        // earlier restore may have raised the revision by any number, which only the revisions that
-        // clients name in the log can show.
+        // If writes are lost, the result must start above every revision that a client has seen.
+        // `missed` estimates how far above the salvaged revision that can be. An entry makes at
+        // most one revision, so the last index is a bound. But an earlier restore with
+        // `--bump-revision` may have raised the revision by any number. Without a database, the
+        // only sign of that is a higher revision in a client's condition or compaction (`named`).
         const named = Math.max((await LogContents.of(log)).namedRevision - state.revision, 0);
         const missed = named + Math.max(...members.map(lastIndexOf));
         const mayBeRaised = !log?.outline.beginsEmpty && named === 0 && !state.isRevisionKnown;

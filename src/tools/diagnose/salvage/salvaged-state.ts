@@ -133,9 +133,10 @@ async function noteOtherLosses(
 }
 
 /**
- * Handles a backup that has higher revisions than the result. Such a backup was not merged, because
- * it is from another history of the cluster, or may be. If a restore has abandoned that history,
- * its later revisions are no loss, and this returns a note for the user. Otherwise it adds a loss.
+ * Handles a backup that has higher revisions than the result. The merge has left these revisions
+ * out, because the backup may be of another history of the cluster. If they seem to be from before
+ * a restore, the user has given them up on purpose, and this only returns a note. Otherwise it adds
+ * a loss.
  */
 function noteNewerBackup(
   copies: readonly Copy[],

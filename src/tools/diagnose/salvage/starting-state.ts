@@ -31,7 +31,10 @@ export interface StartingState {
    */
   readonly index: number;
   readonly term: number;
-  /** The last entry that its users and leases have. Lower than `index` if its rows are newer. */
+  /**
+   * The last entry whose effects the users and leases of `base` have. It is lower than `index` if
+   * free pages have supplied rows of keys from later entries.
+   */
   readonly smallBucketsIndex: number;
   /** The first entry whose effects come from the log, and not from a database or a backup. */
   readonly firstLogged: number;
@@ -43,7 +46,10 @@ export interface StartingState {
   readonly uncheckedRevision: number;
   /** Tells which writes of the entries up to `index` are missing in `base`. */
   readonly comparison: OutcomeComparison | undefined;
-  /** Rows of `base` that are wrong, and in whose place the log has a write. */
+  /**
+   * The rows of `base` that contradict the log, given by their keys in the bucket `key`. They are
+   * left out when the log's writes are applied again.
+   */
   readonly wrongRows: readonly KeyText[];
 }
 
@@ -97,8 +103,9 @@ export async function startingState(
   if (comparison !== undefined && !isUnplacedBackup(newest))
     noteContradictions(reconciled, comparison, losses);
   findings.hasCompactedRows ||= isReplayed(newest) && newest.hasCompactedRows;
-  // Rows that contradict the log are dropped only if the log has writes to put in their place.
-  // Otherwise such a row may just be from before the log, under a damaged revision.
+  // Rows that contradict the log are dropped only if the log has writes that the database lacks,
+  // which can take their place. If it has none, such a row may have a right value from before the
+  // log begins, and only its revision number may be damaged.
   const faults = comparison?.lacking.size ? comparison.faults : [];
   const stored = isReplayed(newest) ? newest.start : newest;
   return {
@@ -153,7 +160,8 @@ function outvotedTexts({ merged, copies }: Reconciled): string[] {
 }
 
 /**
- * Two copies have forked and nothing tells which is right, so all from the fork on is uncertain.
+ * Adds a loss for each fork in which nothing tells which of the two copies is right. All revisions
+ * from the fork on are then uncertain.
  */
 function noteDisputes({ disputes }: Reconciled, losses: Losses): void {
   for (const { text, revision, doubtfulKeys } of disputes) {
@@ -206,8 +214,9 @@ async function noteGaps({ merged }: Reconciled, losses: Losses): Promise<void> {
     const range = Number.isFinite(high)
       ? rangeText('revision', 'revisions', low, high)
       : `the revisions from ${low} on`;
-    // A compaction keeps only the newest row of each key. So if the lost revisions are compacted,
-    // none of them had changed a key whose row is still there: keys can be missing, but not stale.
+    // A finished compaction keeps only the newest row of each key. If a lost row from before it had
+    // replaced an older row, the compaction would have removed that older row. So a gap among
+    // compacted revisions can make keys missing, but cannot make them stale.
     const isCompacted = high <= finished;
     const effect = isCompacted
       ? 'changed then are missing'

@@ -42,9 +42,10 @@ export async function agreementOf(
   { appliedIndex, term }: { readonly appliedIndex: number; readonly term: number },
   given: EntryLog | undefined,
 ): Promise<Agreement> {
-  // If the database has a later term than the log at the same index, the log has lost its end, and
-  // its last entries were replaced. It proves nothing then. Nor does the log of a standby, whose
-  // rows were copied and not made by requests.
+  // Two kinds of logs prove nothing about the database, and are ignored. One has a lower term than
+  // the database at the database's last index: it has lost its end, in which a later leader had
+  // replaced its last entries. The other is the log of a standby, whose rows were copied from its
+  // source and not made by requests.
   const isOutdated = given !== undefined && (termAt(given.outline, appliedIndex) ?? term) < term;
   const log = isOutdated || (await LogContents.of(given)).isOfStandby ? undefined : given;
   const isWhole = log?.outline.beginsEmpty && lastSoundIndex(log.outline, 0) >= appliedIndex;

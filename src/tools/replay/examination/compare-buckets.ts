@@ -10,8 +10,8 @@ import type { Bucket, Row } from '../../../storage/backend/backend.js';
  */
 
 /**
- * A member raises a short TTL to one and a half election timeouts, which are at most 50 s. Members
- * may have different timeouts, so all TTLs up to this many seconds count as equal.
+ * A member raises a short TTL to its minimum, which is 1.5 times its election timeout. That timeout
+ * is at most 50 s, and may differ between members, so all TTLs up to 75 s count as equal.
  */
 const MAX_MINIMUM_TTL = 75;
 /** The part of a bcrypt hash that holds its version, cost and salt. */
@@ -85,9 +85,12 @@ function permissionsOf(role: Buffer): string[] {
 }
 
 /**
- * etcd 3.4 logs passwords in plain text, and each member hashes them with a salt of its own. So
- * the hashes of two members prove a difference only if they share their salt or their digest. A
- * replay has no hash of such a password.
+ * Whether the rows of a user may have the same password.
+ *
+ * etcd 3.4 logs passwords in plain text, and each member hashes them with a salt of its own. So two
+ * members' hashes may differ in both salt and digest for the same password. Only hashes that agree
+ * in one of the two parts and differ in the other show a fault. A replay stores an empty hash for
+ * such a password, which matches any.
  */
 function hasSamePassword(one: Buffer, other: Buffer, source: Source): boolean {
   const [a = '', b = ''] = [one, other].map((row) => keyText(User.decode(row).password));

@@ -73,7 +73,8 @@ async function compareParts(
   b: NamedDatabase,
   log: EntryLog | undefined,
 ): Promise<Pick<DatabasePair, 'part' | 'isPartWrong'>> {
-  // etcd 3.4 stores no term, and its index lags behind entries that change no key.
+  // etcd 3.4 stores no term, and does not advance its stored index for entries that change no key.
+  // Its database may so have changes of leases and users from any later entry.
   const isIndexExact = [a, b].every(({ examined }) => examined.position?.term);
   const from = Math.min(indexOf(a), indexOf(b)) + 1;
   const to = isIndexExact ? Math.max(indexOf(a), indexOf(b)) : Number.POSITIVE_INFINITY;
@@ -113,9 +114,9 @@ export function pairText(pair: DatabasePair): string {
 }
 
 /**
- * Returns the differences in which the database `own` may be the wrong side. It is in the right if
- * the other side is known to be damaged, if only its own log confirms the revision, or if a third
- * member agrees with it.
+ * Returns the differences in which the database `own` may be the wrong side. A difference is not
+ * held against `own` if the other database is known to be damaged, if the log or checksums prove
+ * the revision only for `own`, or if a third member agrees with `own`.
  */
 export function disputesOf(own: NamedDatabase, pairs: readonly DatabasePair[]): DatabasePair[] {
   const mine = pairs.filter(({ sides }) => sides.includes(own));
@@ -218,7 +219,10 @@ export async function compareMembers(
   };
 }
 
-/** Returns the last entry up to which a member's own files give the whole state. */
+/**
+ * Returns the index of the last entry whose state can be rebuilt from a member's own files: from
+ * its database, and the entries that follow it in the log without a gap.
+ */
 export function reachOf({ database, isDatabaseForeign, reader }: OpenMember): number {
   const isUsable = database !== undefined && database.fault === undefined && !isDatabaseForeign;
   const index = isUsable ? indexOf({ examined: database }) : 0;

@@ -19,7 +19,8 @@ import { WriteOrder } from './write-order.js';
 const MAX_FAULTS = 10_000;
 
 /**
- * What the caller already knows to be wrong with the database. The comparison does not rely on it.
+ * What the caller already knows to be wrong with the database, so that the comparison does not rely
+ * on the damaged parts.
  */
 export interface KnownDamage {
   /** Revisions of which rows may be missing. */
@@ -67,8 +68,9 @@ export function compareWithOutcomes(
       log && !damage.lacksUsersOrLeases
         ? LogOutcomes.given(fs, log, { ...facts, trusted })
         : undefined;
-    // First assume that the database is right. If that contradicts the log, trust only its users,
-    // leases and alarms, and at last nothing of it.
+    // The outcomes of the requests are worked out with the help of the database, in up to three
+    // attempts. The first trusts its revision and rows. If these contradict the log, the second
+    // trusts only its users, leases and alarms. The third uses the log alone.
     const fitting = damage.hasDiverged
       ? undefined
       : await solve(damage.isBackup ? 'all-rows' : 'logged-rows');
@@ -90,8 +92,7 @@ export function compareWithOutcomes(
 
 /**
  * The comparison of {@link compareWithOutcomes}, and its result. It first reads the log, then takes
- * the database's rows from the newest to the oldest. `Agreement` describes the fields `fault`,
- * `hasDiverged`, `uncheckedRevision` and `isUnrelated`.
+ * the database's rows from the newest to the oldest.
  */
 export class OutcomeComparison {
   readonly faults: RowFault[] = [];
@@ -99,11 +100,18 @@ export class OutcomeComparison {
   readonly lacking = new Map<KeyText, number>();
   readonly writes = new LastWrites();
   readonly outcomes: LogOutcomes | undefined;
-  /** Whether the outcomes lead to the database's revision. */
+  /**
+   * Whether the log's requests can have led to the database's revision and rows. Only then do the
+   * outcomes tell which revisions an entry can have made.
+   */
   readonly fits: boolean;
+  /** A phrase that says how the database contradicts the log; undefined if it does not. */
   fault: string | undefined;
+  /** Whether the database has skipped or repeated entries, and does not just have wrong bytes. */
   hasDiverged: boolean;
+  /** The last revision that the log does not confirm; 0 if it confirms all. */
   uncheckedRevision: number;
+  /** Whether the log has puts and none is among the rows, which suggests another history. */
   isUnrelated = false;
   /** The last entry that is found to have made a row. */
   lastIndex = 0;
@@ -111,8 +119,8 @@ export class OutcomeComparison {
   readonly #lost: Bounds[];
   readonly #history: HistoryCheck;
   /**
-   * For each run of entries without a gap, its first index, and the revisions that it has made for
-   * certain. `low` is valid only if the outcomes fit the database.
+   * For each run of entries without a gap: its first index, and the revisions `low` to `high` that
+   * these entries have made for certain. `low` is valid only if `fits` is true.
    */
   readonly #covered: { from: number; low: number; high: number }[] = [];
   /** The keys whose newest row has been compared with the log. */
@@ -157,7 +165,8 @@ export class OutcomeComparison {
           [first, span] = [index, { from: index, low: before.high + 1, high: 0 }];
           this.#covered.push(span);
         }
-        // No entry of etcd makes more than one revision.
+        // If the outcomes do not fit, count back from the database's revision. An entry makes at
+        // most one revision, so 5 entries before the last one, the revision was at most 5 lower.
         [last, span.high] = [index, this.fits ? after.low : revision - (to - index)];
         this.writes.take(index, logged, this.outcomes.of(entry), after);
         if (!this.fits) this.#order.takeRequest(index, logged);
@@ -226,13 +235,15 @@ export class OutcomeComparison {
         (write.isMade !== false || (!this.fits && stored)) && this.writes.explains(write, stored),
     );
     if (stored !== undefined) this.lastIndex = Math.max(this.lastIndex, all[found]?.index ?? 0);
-    // A request seems to have failed for its condition, but the key had the very revision that the
-    // condition names, and still has it. So the database has skipped that request.
+    // Whether the database has skipped a conditional write. The write left no row, so it seems to
+    // have failed. But its condition names the very revision that the key had then and still has,
+    // so it should have succeeded.
     const isUnchanged = ({ demanded, revision: { low } }: LoggedWrite): boolean =>
       demanded === revision &&
       (stored ? revision <= low : revision === 0 && low > this.#facts.compacted);
-    // Whether a write is newer than the key's row for certain. It is not if the row may come from
-    // entries that the log has lost, or if a compaction may have removed such a row.
+    // `isFinal` tells whether a write is newer than the key's row for certain, so that the database
+    // should have it. That is not certain if the row, or a deletion that a compaction has removed,
+    // may come from a later gap in the log.
     const latest = stored ? revision : Math.max(revision, this.#facts.compacted);
     const isFinal = ({ index }: LoggedWrite): boolean =>
       index >= this.#unbrokenFrom ||
@@ -247,8 +258,9 @@ export class OutcomeComparison {
       this.hasDiverged ||= !later.some(isInLoss);
       this.#omission ??= `it lacks what entry ${omitted.index} did to the key ${shownKey(keyBytes(key))}`;
     }
-    // If the revisions do not fit, only hints tell whether the row is older than the write, or is the
-    // write's own row with damage. Otherwise it may come from entries that the log has lost.
+    // If the outcomes do not fit, a row that no write explains may come from entries that the log
+    // has lost, and so be the newer one. The log's write is preferred only if there is a hint that
+    // it is newer than the row, or that the row is this very write with one flipped bit.
     const seemsBetter = (write: LoggedWrite): boolean =>
       this.#order.isNewer(write.index, revision) ||
       (stored !== undefined && hasFlippedBit(write, stored));

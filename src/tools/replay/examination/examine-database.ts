@@ -140,8 +140,9 @@ export function isOfOtherCluster(
 }
 
 /**
- * Returns the result of `work`. An error about the member's files is returned, not thrown. A lack of
- * rights or resources says nothing about the files, and must not pass for damage.
+ * Returns the result of `work`. An error about the member's files is returned, not thrown. A lack
+ * of rights or resources is still thrown, because it says nothing about the files, and must not
+ * pass for damage.
  */
 export async function attempt<T>(work: () => Promise<T>): Promise<T | Error> {
   try {

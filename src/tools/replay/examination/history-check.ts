@@ -9,14 +9,18 @@ const MAX_AWAITED = 500_000;
 /** A change of a key whose previous change has not been read yet. */
 interface AwaitedChange {
   readonly revision: number;
-  /** Undefined for a deletion, which may follow any put. */
+  /**
+   * The version and creation revision that this change has stored. Undefined for a deletion, which
+   * may follow any put.
+   */
   readonly next: Pick<KeyValue, 'version' | 'createRevision'> | undefined;
 }
 
 /**
- * Checks that each change since the last compaction follows from the key's change before it, which
- * a compaction keeps: a row with version 3 needs an earlier row with version 2 and the same
- * creation revision. Takes the rows from the newest to the oldest.
+ * Finds damaged or missing rows in a database without the help of a log. Each change since the last
+ * compaction must follow from the key's previous change: a row with version 3 needs an earlier row
+ * with version 2 and the same creation revision. That earlier row must exist, because a compaction
+ * keeps the newest row of each key. Takes the rows from the newest to the oldest.
  */
 export class HistoryCheck {
   readonly brokenKeys = new Map<KeyText, number>();

@@ -48,7 +48,8 @@ export function findingsOf(evidence: MemberEvidence): readonly Finding[] {
     ];
   }
   const own = [...logDamage(evidence, log.verdict, log.outline), ...databaseFaults(evidence)];
-  // The files of a running member were read at different times.
+  // The remaining rules compare files with each other. The files of a running member were read at
+  // different times, so a mismatch between them proves nothing.
   if (files.isInUse) return own;
   return [
     ...own,
@@ -75,9 +76,9 @@ function firstIndexOf(segment: string): number {
 }
 
 /**
- * Judges damage in the log. Damage within the last write is a torn write, which a start cuts off
- * without harm. Whether it is that or a loss of entries was decided by the server's own code
- * (`start`).
+ * Judges damage in the log. Damage within the last write is a torn write, which a server cuts off
+ * at its start without harm. Any other damage may have destroyed entries. To tell the two apart,
+ * the examination has read the log with the server's own code, and `start` is the result.
  */
 function logDamage(
   { files, start }: MemberEvidence,
@@ -141,7 +142,8 @@ function lostEnd(evidence: MemberEvidence, outline: LogOutline): Finding[] {
   const found: Finding[] = [];
   if (commit > end)
     found.push(lost(`entries up to ${commit} are committed, but the log ends at ${end}`));
-  // The commit index is written without a sync, so it may be lower than the database's index.
+  // The database is compared with the log's last entry, and not with its commit index as etcd does.
+  // The commit index is written without a sync, so after a crash it may be below the database's.
   if (appliedIndex > end) {
     found.push(
       lost(

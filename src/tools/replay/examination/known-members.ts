@@ -57,8 +57,8 @@ export function knownMembers(
       if (entry.type === EntryType.Normal) learnAttributes(known, entry);
       else learnChange(known, removed, decodeConfChange(entry));
     } catch (error) {
-      // The entry has no readable description of its member. That is no damage, because Raft needs
-      // none.
+      // The entry's description of the member (name and URLs) cannot be parsed. That is not treated
+      // as damage, because Raft itself needs only the member's id.
       if (!(error instanceof SyntaxError || error instanceof DecodeError)) throw error;
     }
   };

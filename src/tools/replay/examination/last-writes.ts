@@ -14,7 +14,10 @@ import { writeOf } from '../outcomes/writes.js';
 /** Only the latest writes of each key are kept, and only the latest deletions of ranges. */
 const MAX_WRITES = 16;
 const MAX_RANGES = 100;
-/** Shorter values, such as counters, often differ in one bit because a client wrote them so. */
+/**
+ * `hasFlippedBit` ignores values of fewer bytes. Short values, such as counters, often differ in
+ * one bit just because a client wrote them so.
+ */
 const MIN_FLIPPED_BYTES = 8;
 /** The polynomial of CRC-32C, with its bits reversed. */
 const CRC_POLYNOMIAL = 0x82f63b78;
@@ -32,7 +35,10 @@ export interface LoggedWrite {
   readonly checksum?: number;
   /** Undefined if the key keeps its lease. */
   readonly lease?: bigint | undefined;
-  /** The mod revision that the key would have needed, if the request failed only for that. */
+  /**
+   * Set if the write was not made because the only condition of its transaction failed, and that
+   * condition was "this key has mod revision N". This is N.
+   */
   readonly demanded?: number | undefined;
 }
 
@@ -121,7 +127,9 @@ export class LastWrites {
     { index, isMade, revision }: LoggedWrite,
     succeeded: boolean | undefined,
   ): void {
-    // If a transaction failed for its only condition, that condition is kept with its key's write.
+    // If the transaction's only condition failed, the revision that it demanded is recorded with
+    // the write of the same key. The comparison can then check whether the condition really had to
+    // fail.
     const only = compare.length === 1 && succeeded === false ? compare[0] : undefined;
     for (const branch of [success, failure]) {
       const isTaken = succeeded === undefined ? undefined : succeeded === (branch === success);

@@ -79,7 +79,11 @@ function structureOf(type: string): Structure {
   return structure;
 }
 
-/** Returns undefined for a shape that is no message. See `Field` for the prefixes. */
+/**
+ * Returns the structure of a field's type, or undefined if that is no message. A shape is a type as
+ * the schema writes it: a name, after prefixes for an optional value (`*`), a list (`[`), a map
+ * (`{`) or a list that is wrapped in a message (`<`). Only names of messages have a dot.
+ */
 function structureOfShape(shape: string): Structure | undefined {
   const prefix = shape.charAt(0);
   if (!'*[{<'.includes(prefix)) return shape.includes('.') ? structureOf(shape) : undefined;

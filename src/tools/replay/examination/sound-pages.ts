@@ -35,9 +35,10 @@ import { attempt, resultOf } from './examine-database.js';
  */
 
 /**
- * A put repeats its revision in its value, so damage to that revision shows. A deletion does not.
- * So a deletion that is more than this many revisions behind the last readable put is taken to be
- * damaged.
+ * The row of a put has its revision twice, in its key and in its value, so damage to the revision
+ * is noticed. The row of a deletion has it only in its key. As a substitute for that check, a
+ * deletion is taken to be damaged if its revision is more than this much higher than that of the
+ * last readable put.
  */
 export const MAX_FINAL_DELETIONS = 1_000_000;
 /** At most this many gaps are kept apart. The last one is widened to include all further ones. */
@@ -120,7 +121,10 @@ export async function scanForRows(
   await found.commit();
 }
 
-/** Returns the highest revision of a put. Unlike a deletion, a put repeats it in its value. */
+/**
+ * Returns the highest revision of a put among the rows. Deletions are ignored, because damage to
+ * their revisions cannot be noticed (see {@link MAX_FINAL_DELETIONS}).
+ */
 export function lastPutIn(rows: Iterable<Row>): number {
   let revision = 0;
   for (const [key] of rows) {

@@ -126,8 +126,9 @@ function survivorOf(examination: OpenMember): Survivor {
     committedIndex: Math.max(commit, applied),
     lastIndex: outline === undefined ? 0 : endOf(outline),
     lastTerm: outline?.lastTerm ?? 0,
-    // etcd drops all entries after the commit index in the log, even if its database has them. It
-    // panics if the only member would be a learner.
+    // With `--force-new-cluster`, etcd drops all entries after the commit index in the log, even if
+    // its database has applied them. And etcd panics if the only member would be a learner. So in
+    // these two cases the directory is not offered for etcd.
     isEtcd:
       files.program === 'etcd' && commit >= applied && outline !== undefined && !self?.isLearner,
     problem: faults.length === 0 ? undefined : faults.slice(0, 2).join('; '),

@@ -25,8 +25,12 @@ interface Landmark {
 export class WriteOrder {
   /** The revisions that conditions name, each higher than the one before. */
   readonly #named: Landmark[] = [];
-  /** The first entry that made a row, and the most by which a row's revision exceeds its index. */
+  /** The lowest index among the entries that made the rows taken so far. */
   #firstMaker = Number.POSITIVE_INFINITY;
+  /**
+   * The highest value of revision minus index among these rows. If entry 90 made revision 52, it is
+   * at least -38: entry 87 then left the store at revision 49 or higher.
+   */
   #maxLead = Number.NEGATIVE_INFINITY;
 
   /** Call this for each entry, in the order of the log. */
@@ -44,9 +48,14 @@ export class WriteOrder {
     this.#maxLead = Math.max(this.#maxLead, revision - index);
   }
 
-  /** Whether the entry `index` is newer than the row at `revision`, which is the next to be taken. */
+  /**
+   * Whether the write of the entry `index` is newer than the row at `revision`. Call this before
+   * that row is given to {@link takeRow}, so that all rows taken so far are newer than it.
+   */
   isNewer(index: number, revision: number): boolean {
-    // No entry makes more than one revision, so a later landmark bounds an earlier entry too.
+    // The write is newer if its entry is not before one that made a newer row. It may also be a
+    // little before such an entry: each entry makes at most one revision, so counting back gives
+    // the lowest revision that the store can have had. The same two tests follow for a condition.
     if (index >= this.#firstMaker || index + this.#maxLead > revision) return true;
     const named = this.#firstNamedFrom(revision);
     if (named === undefined) return false;

@@ -49,9 +49,14 @@ const UNCHECKED: ReadonlySet<string> = new Set(['compaction', 'leaseGrant', 'ala
  * What admitted requests prove about unknown users and alarms. If one put has changed a key, no
  * alarm was active then, and so none was for any request between the same two changes of alarms.
  *
- * The time between two changes is an epoch, and a proof is an epoch's number with a fact: `3 no
- * alarm`, `2 disabled` for authentication, or `2 17` for the auth revision 17. The set is kept from
- * one pass over the log to the next, so that a proof also helps the requests before it.
+ * The part of the log between two changes is an epoch. Epochs are numbered, separately for alarms
+ * and for users and roles. A proof is a string with an epoch's number and a fact:
+ * - `3 no alarm`: no alarm was active in epoch 3.
+ * - `2 disabled`: authentication was off in epoch 2.
+ * - `2 17`: a request with the auth revision 17 was admitted in epoch 2.
+ *
+ * The set is kept from one pass over the log to the next, so that a proof also decides the earlier
+ * requests of its epoch.
  */
 export type AdmissionProofs = Set<string>;
 
@@ -61,9 +66,9 @@ interface Auth {
 }
 
 /**
- * Tracks users, roles and alarms through a log, with the member's own code. They are known in two
- * cases: from the first entry of a cluster on, and after their last change in the log, from where
- * on they are those in the member's database.
+ * Tracks users, roles and alarms through a log, with the server's own code. They are known exactly
+ * in two cases. If the log begins with its cluster, there are none at first, and the log has every
+ * change. And after the log's last change of them, they are those in the member's database.
  */
 export class Admission {
   readonly #keys: KnownKeys;
@@ -192,9 +197,11 @@ export class Admission {
   }
 
   /**
-   * Returns the auth revision at an entry, if two ways to find it agree. One is the database's auth
-   * revision minus the number of changes since the entry. The other is the auth revision in the
-   * request that made the next change.
+   * Returns the auth revision, which counts the changes of users and roles, as it was at an entry.
+   * There are two ways to find it, and the result is undefined unless both agree. One is the
+   * database's auth revision minus the number of changes since the entry. The other is the auth
+   * revision that the request of the next change carries. That second way fails with JSON web
+   * tokens, which carry the auth revision of their login.
    */
   #authRevisionAt(index: number, store: AuthStore): number | undefined {
     if (this.#survey?.hasLastingTokens !== false) return undefined;

@@ -13,7 +13,10 @@ import type { Put } from './writes.js';
 
 /** Maximum number of keys, and of leases, in memory. When there are more, all are forgotten. */
 export const MAX_KEYS = 250_000;
-/** Of a longer value, only this many bytes and a hash are kept. */
+/**
+ * Values are kept to decide conditions on them. A value of more bytes than this is shortened to
+ * this many bytes and a hash.
+ */
 const MAX_VALUE_BYTES = 32;
 /**
  * For a key whose state is unknown, this many of the mod revisions that it cannot have are kept.
@@ -48,12 +51,12 @@ interface LeaseState {
   exists: Maybe;
   /** The keys that may be attached. */
   readonly keys: Set<KeyText>;
-  /** Whether no other key can be attached. */
+  /** Whether `keys` has every key that can be attached to the lease. */
   isComplete: boolean;
 }
 
 export interface KnownKeysOptions {
-  /** Whether there are no keys and leases at first. */
+  /** Whether the log begins with its cluster, so that there are no keys and leases at first. */
   readonly beginsEmpty: boolean;
   /** The keys to track, besides those with leases; undefined for all keys. */
   readonly askedKeys: ReadonlySet<KeyText> | undefined;
@@ -195,9 +198,9 @@ export class KnownKeys {
         continue;
       }
       if (state.exists) this.#leases.get(state.lease)?.keys.delete(key);
-      // An absent key needs no entry if all keys are known. Otherwise the deletion of a range drops
-      // the entries of keys that were already absent, so that later deletions do not visit them
-      // again.
+      // If the log is known from its beginning, a key that is not in `#keys` counts as absent, so
+      // it is removed. Otherwise it must be recorded as absent. A deletion of a range still removes
+      // the keys that were absent before, so that repeated deletions do not visit them each time.
       if (this.#isComplete || (!isSingle && state.exists === false)) this.#keys.delete(key);
       else this.#set(key, ABSENT);
     }
@@ -211,6 +214,7 @@ export class KnownKeys {
   }
 
   /**
+   * Applies the grant of a lease.
    * @param isNew whether the lease is known not to have existed before
    * @param exists whether it exists now
    */

@@ -18,7 +18,7 @@ const MAX_PASSES = 6;
 /** Rows are compared for at most this many revisions, the latest ones. */
 const MAX_REVISIONS = 4_000_000;
 
-/** See {@link LogOutcomes.firstClearRevision}. */
+/** {@link LogOutcomes.firstClearRevision} looks for an exact revision in this many entries. */
 const MAX_UNCLEAR = 100;
 
 const NOT_COMMITTED: Outcome = { kind: 'not-committed', changesKeys: false };
@@ -54,8 +54,8 @@ export class LogOutcomes {
   readonly #bounds: RevisionBounds;
   readonly #proofs: AdmissionProofs = new Set();
   /**
-   * There are only a few different outcomes. For each position, this has the index of its own in
-   * `#distinct`.
+   * The outcome of each entry, by its position (see `LogPositions`). There are only a few different
+   * outcomes, so each is stored once in `#distinct`, and this array has indexes into that list.
    */
   readonly #codes: Uint8Array;
   readonly #distinct: Outcome[] = [UNKNOWN];
@@ -86,9 +86,10 @@ export class LogOutcomes {
    * @throws WalError, ErrnoException
    */
   static async find(fs: Fs, log: EntryLog, facts: StoredFacts | undefined): Promise<LogOutcomes> {
-    // If the assumptions contradict each other, drop them one by one. A member may have begun a new
-    // log on an old database, so that the store was not empty, or may have the database of another
-    // member.
+    // Two assumptions may contradict the log, and are then dropped in turn. The first is that the
+    // store was empty before entry 1, which is false if the member began a new log on an old
+    // database. The second is that the database belongs to this log. If nothing fits, all outcomes
+    // stay unknown.
     return (
       (await LogOutcomes.given(fs, log, facts)) ??
       (log.outline.beginsEmpty ? await LogOutcomes.given(fs, log, facts, false) : undefined) ??
@@ -178,7 +179,8 @@ export class LogOutcomes {
     if (this.beginsEmpty) bounds.limit(0, 1, 1);
     for (const { position, index } of facts ? this.#positions.around(facts.appliedIndex) : []) {
       const { appliedIndex, revision } = facts as StoredFacts;
-      // No entry of etcd makes more than one revision.
+      // The database's last entry may lie in a gap of the log, so that `index` is before it. An
+      // entry makes at most one revision, so counting back gives the lowest revision at `index`.
       const least = facts?.trusted === undefined ? 1 : revision - (appliedIndex - index);
       const low = index >= appliedIndex ? revision : least;
       bounds.limit(position, low, index <= appliedIndex ? revision : Number.POSITIVE_INFINITY);
@@ -282,7 +284,8 @@ export async function committedIndex(
 ): Promise<number> {
   const { hardState, lastIndex, beginsEmpty, gaps } = log.outline;
   const applied = facts?.appliedIndex ?? 0;
-  // If the log ends before the database, its last entries may have been replaced since.
+  // The database proves that the entries up to `applied` are committed. But if the log ends before
+  // `applied`, a later leader may have replaced its last entries, so it proves nothing about them.
   const known = Math.max(hardState.commit, log.files.isWhole && applied <= lastIndex ? applied : 0);
   if (known >= lastIndex) return known;
   const hasAll = facts === undefined ? beginsEmpty : applied >= log.outline.firstIndex - 1;

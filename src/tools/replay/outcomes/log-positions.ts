@@ -64,8 +64,9 @@ export class LogPositions {
   }
 
   /**
-   * Returns the position of an entry, or, for an entry in a gap, the positions whose states are
-   * just before and just after that gap. Each comes with the last index that it includes.
+   * Returns the position of an entry. For an entry in a gap, it returns two: the last position
+   * before the gap, and that of the gap itself. Each comes with the index of its last entry. In the
+   * example above, entry 94 gives position 3 with index 92, and position 4 with index 96.
    */
   around(index: number): { readonly position: number; readonly index: number }[] {
     const position = this.of(index);

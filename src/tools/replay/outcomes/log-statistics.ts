@@ -5,6 +5,11 @@ import { withBranch, writtenKeys } from '../../logs/written-keys.js';
 import type { MemberLog } from './member-log.js';
 import type { OutcomeKind } from './outcome.js';
 
+/*
+ * The numbers behind `wal stat`: how many writes and bytes a log has for each key prefix, and how
+ * fast they were written. `wal replay` uses that rate too.
+ */
+
 /** Maximum number of prefixes. Writes to further prefixes are counted under the empty prefix. */
 const MAX_PREFIXES = 100_000;
 

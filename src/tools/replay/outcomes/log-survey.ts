@@ -15,7 +15,10 @@ import {
 import type { StoredFacts } from './stored-facts.js';
 import { writeOf } from './writes.js';
 
-/** More changes of users and roles than this count as gaps. */
+/**
+ * At most this many changes of users and roles are recorded. Each further one is treated like a gap
+ * in the log, in which anything may have changed.
+ */
 const MAX_AUTH_CHANGES = 100_000;
 
 /** What a request changes of users and roles. */
@@ -39,7 +42,8 @@ export function authChangeOf(logged: AppliedRequest): AuthChange | undefined {
       return { role: logged.request.name };
     case 'authRoleRevokePermission':
       return { role: logged.request.role };
-    // A user may have had the role, which nothing shows afterwards.
+    // Deleting a role also takes it from all its users, and nothing shows afterwards who they were.
+    // So any user's permissions may have changed.
     case 'authRoleDelete':
       return 'everything';
     default:
@@ -52,9 +56,11 @@ export function changesAlarms(logged: AppliedRequest): boolean {
 }
 
 /**
- * What the first pass over a log finds out for the later ones. One is which keys the requests ask
- * about, so that only these need to be tracked. The other is where the log last changes users,
- * alarms and each lease: from there on, they are those in the member's database.
+ * `LogOutcomes` reads a log several times to work out what became of its requests. This is what the
+ * first pass collects for the later ones:
+ * - Which keys the requests compare or delete. Only the state of these keys needs to be tracked.
+ * - Where the log last changes users, alarms and each lease. After that entry, they are as the
+ *   member's database has them.
  */
 export class LogSurvey {
   /** The keys that are compared or deleted; undefined if any key may be. */
@@ -109,9 +115,10 @@ export class LogSurvey {
       this.#lastLogin = index;
     }
     if (index > this.#lastStored) return;
-    // A request that carries the database's auth revision shows that users and roles have not
-    // changed since. Enabling authentication does not raise that revision, so a login must show
-    // that it is on.
+    // Each change of a user or role raises the auth revision, and a request carries the one of its
+    // time. If that equals the database's, users and roles have not changed since, even in a later
+    // gap of the log. Enabling authentication does not raise the auth revision, so a login must
+    // also show that authentication was already on.
     this.#isAuthFinal ||=
       logged.caller.authRevision === this.#storedAuthRevision &&
       this.#lastLogin > this.lastChange.everything &&

@@ -33,7 +33,10 @@ function isBelow(key: Buffer, other: Buffer): boolean {
   return compareBytes(key, 0, key.length, other, 0, other.length) < 0;
 }
 
-/** Finds the first and the last entry that may match while a log is opened, to read less later. */
+/**
+ * Notes the indexes of the first and the last entry that may match a search. Opening a log reads
+ * all its records anyway, and passes them to `onRecord`. The search then reads only this range.
+ */
 export class MatchSpan {
   from = Number.POSITIVE_INFINITY;
   to = 0;

@@ -1,7 +1,10 @@
 import { type Bounds, Contradiction, type Maybe } from './outcome.js';
 import type { RevisionTraces } from './revision-traces.js';
 
-/** Up to this many revisions are tried one by one to see that a request made none of them. */
+/**
+ * A request changed no key if it fits none of the revisions that its bounds allow. That is tested
+ * only if the bounds are at most this far apart.
+ */
 const MAX_TRIED = 64;
 /** See {@link RevisionBounds.pinByUpdates}. */
 const MIN_MATCHES = 8;
@@ -87,7 +90,7 @@ export class RevisionBounds {
     return false;
   }
 
-  /** Carries all bounds backwards and then forwards. */
+  /** Lets the bounds at each position narrow those of its neighbours, in both directions. */
   narrow(): void {
     const last = this.#writes.length - 1;
     for (let position = last; position > 0; position--) this.#backward(position);
@@ -95,11 +98,14 @@ export class RevisionBounds {
   }
 
   /**
-   * Adds the one assumption that is not proved. In a purged log of conditional updates, nothing
-   * proves that even one of them succeeded: each could be a failed repetition of a request from
-   * before the log. But a client sends an update just after it has read the key. So once {@link
-   * MIN_MATCHES} updates match rows of the database in the same order, the last of these rows is
-   * taken to be newer than the log's beginning, or than its last jump.
+   * Narrows the bounds with an assumption. Everything else in this class is proved.
+   *
+   * Suppose that a purged log has only conditional updates, and that the database has rows with
+   * their values. Strictly, each update could be a failed repetition of a request from before the
+   * log, which made the row. So nothing would bound the revision at which the log begins. But a
+   * client sends an update just after it has read the key, and such repetitions are rare. So once
+   * `MIN_MATCHES` updates match rows in the same order, the last of these rows is taken to have
+   * been made after the log's beginning, or after the last jump before these updates.
    */
   pinByUpdates(): void {
     let start = 0;

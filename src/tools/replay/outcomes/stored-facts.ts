@@ -20,7 +20,7 @@ import { DatabaseRowError } from '../../files/database/row-error.js';
 
 /** Maximum number of attempts to read a running member's database between two of its commits. */
 const MAX_LOOKS = 5;
-/** Of more leases than this, the others count as unknown. */
+/** At most this many leases are read. Whether any other lease exists then counts as unknown. */
 const MAX_LEASES = 200_000;
 
 /** The buckets that decide whether a request is refused. */

@@ -27,7 +27,7 @@ export interface Put {
   readonly value: Buffer | undefined;
   /** 0 for no lease; undefined if the key keeps its lease. */
   readonly lease: bigint | undefined;
-  /** Whether the put keeps a part of the key, and so is refused unless that key exists. */
+  /** Whether the put keeps the old value or lease, and so is refused unless the key exists. */
   readonly needsKey: boolean;
 }
 
@@ -38,7 +38,10 @@ interface Deletion {
 
 export type KeyWrite = Put | Deletion;
 
-/** `prevKv` changes only the response, and the permission that the server's code checks for it. */
+/**
+ * Says what a put writes. `prevKv` is ignored: it affects only the response and the permissions
+ * that the request needs, and the server's own code checks these.
+ */
 export function putOf(
   request: WithOnly<
     PutRequest,
@@ -55,7 +58,7 @@ export function putOf(
   };
 }
 
-/** `prevKv` is as in {@link putOf}. */
+/** Says what a deletion removes. `prevKv` is ignored, as in {@link putOf}. */
 function deletionOf(
   request: WithOnly<DeleteRangeRequest, 'key' | 'rangeEnd' | 'prevKv'>,
 ): Deletion {

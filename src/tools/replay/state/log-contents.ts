@@ -10,7 +10,7 @@ import { MAX_KEYS } from '../outcomes/known-keys.js';
 import { forEachOperation, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
 import { putOf } from '../outcomes/writes.js';
 
-/** A higher number in a request is no revision that a client has seen. */
+/** A client may put any number into a condition. One this high is made up, and is ignored. */
 const MAX_REVISION = 2 ** 50;
 
 /**
@@ -30,7 +30,10 @@ export class LogContents {
   /** The highest revision that a condition or a compaction names. */
   namedRevision = 0;
   hasV2Writes = false;
-  /** The first entry in which a client without a login enables authentication; 0 if there is none. */
+  /**
+   * The index of the first entry that enables authentication and whose sender was not logged in,
+   * which suggests that authentication was off until then. 0 if there is none.
+   */
   authEnabledAt = 0;
   /**
    * Whether the log is that of a standby, whose rows were copied from its source and not made by

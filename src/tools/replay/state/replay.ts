@@ -159,7 +159,8 @@ export class Replay {
   async finish(): Promise<void> {
     const { backend } = this;
     await backend.commit();
-    // Some patch releases of 3.4 conclude from this row that a later release wrote the data.
+    // etcd 3.4 never writes the row `confState`. Some of its patch releases conclude from that row
+    // that a later release wrote the database, so it is removed.
     if (this.version.startsWith('3.4.')) backend.delete('meta', keyBytes('confState'));
     if (backend instanceof PassingBackend) return this.#options.onRows(backend.takeRows());
     const snapshot = await backend.snapshot();
@@ -176,8 +177,9 @@ export class Replay {
   }
 
   /**
-   * Marks the state as compacted at `revision` only. The rows of later compactions are all still
-   * there, so their history can be read.
+   * Replaces the recorded compaction with an earlier one at `revision`, or with none if that is 0.
+   * A replay removes no rows, so this makes the history readable that the replayed entries
+   * compacted.
    */
   markCompacted(revision: number): void {
     removeCompactionMarks(this.backend);
@@ -246,7 +248,8 @@ export class Replay {
       // The member has refused the request too.
       if (!(error instanceof EtcdError)) throw error;
     }
-    // A grant that is applied again gives the keys of the base their lease back.
+    // A salvage may apply the grant of a lease that `base` has lost. The keys that had that lease
+    // are then attached to it again, unless they were written since.
     for (const [key, { lease, revision }] of kind === 'leaseGrant' ? this.orphans : []) {
       if (!this.store.hasLease(lease)) continue;
       if (this.modRevisionOf(key) === revision) this.#parts.lessor.attach(lease, key);
@@ -274,7 +277,8 @@ class PassingBackend extends MemoryBackend {
   }
 
   /**
-   * The server's code reads the rows of other keys only for its responses, which nobody gets here.
+   * Returns an empty value for a row of the bucket `key` that was not kept. The server's code reads
+   * such a row only to build a response, and a replay discards all responses.
    */
   override get(bucket: Bucket, key: Uint8Array): Buffer | undefined {
     return bucket === 'key'

@@ -97,8 +97,9 @@ export function compactionOf({ store }: Replay): NonNullable<ReplayedFile['edit'
 }
 
 /**
- * Writes a database with every change of a base and of the committed entries after it, also those that
- * these entries compact. Returns false if an entry is missing, or its effect cannot be known.
+ * Writes a database with the rows of `file.base` and of all committed entries after it. The
+ * compactions among these entries are not carried out, so that the whole history stays readable.
+ * Returns false if an entry is missing, or its effect cannot be known.
  */
 export async function writeHistory(
   file: Omit<ReplayedFile, 'valueKeys'>,

@@ -37,7 +37,11 @@ export class RowComparison {
   readonly #batches: AsyncIterator<readonly Row[]> | undefined;
   readonly #compacted: readonly [number, number];
   readonly #limit: number;
-  /** Keys with rows that only one side has, since the last row that both have. */
+  /**
+   * The keys whose latest rows differ between the sides, each with the revision of the last such
+   * row and a checksum of the value on each side. A key is removed when both sides have an equal
+   * row.
+   */
   readonly #open = new Map<KeyText, { revision: number; values: (number | undefined)[] }>();
   #batch: readonly Row[] | undefined = [];
   #at = 0;
@@ -92,8 +96,8 @@ export class RowComparison {
     if (revision > this.#limit || row.length === 0) return;
     const compacted = this.#compacted[side === 0 ? 1 : 0];
     const mayBeCompacted = !isInBoth && revision <= compacted;
-    // The other side may have removed this row because of a change that this side has not reached
-    // yet.
+    // The other side is compacted beyond the last revision that is compared. It may have removed
+    // this row because of a later change, which this side has not applied yet.
     if (mayBeCompacted && compacted > this.#limit) return;
     if (!mayBeCompacted) this.#first = Math.min(this.#first, revision);
     const key = keyText(keyOf(row));

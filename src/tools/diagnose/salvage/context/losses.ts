@@ -28,12 +28,18 @@ export class Losses {
   #exactRevision = Number.POSITIVE_INFINITY;
   #staleRevision = 0;
 
-  /** Every key whose last change is at or before this revision is right, unless it is listed. */
+  /**
+   * The last revision before the first lost change; infinite if no change is lost. Up to this
+   * revision the history is right, except for the keys in `doubtfulKeys`.
+   */
   get exactRevision(): number {
     return this.#exactRevision;
   }
 
-  /** A lost change may have replaced the value of any key that is not newer than this revision. */
+  /**
+   * A key whose last known change is at or before this revision may be stale, because a lost change
+   * may have written it again. 0 if no key can be stale.
+   */
   get staleRevision(): number {
     return this.#staleRevision;
   }
@@ -63,9 +69,10 @@ export class Losses {
   }
 
   /**
-   * Notes that changes of keys may be lost.
-   * @param after the last revision that the loss does not affect
-   * @param before the last revision of a row that a lost change may have replaced
+   * Notes that changes of keys may be lost. If revisions 40 to 45 are lost, `after` is 39 and
+   * `before` is 45.
+   * @param after the last revision that the loss does not affect; 0 if it may affect any
+   * @param before keys that were last written at or before this revision may be stale; 0 if none is
    */
   addChanges(id: Loss['id'], text: string, after: number, before = Number.POSITIVE_INFINITY): void {
     this.add(id, text);

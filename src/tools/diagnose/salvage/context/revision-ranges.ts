@@ -1,8 +1,8 @@
 import type { Bounds } from '../../../replay/outcomes/outcome.js';
 
 /*
- * Sets of revisions, as lists of ranges. A salvage uses them for the revisions that a source has
- * completely, and for those that no source has.
+ * Sets of revisions, as lists of ranges. A salvage uses them for the revisions of which a database
+ * or a backup has all rows, and for the revisions that are lost.
  */
 
 /** Sorted ranges of revisions that neither overlap nor touch. */

@@ -33,7 +33,10 @@ export interface GivenBackup {
 export interface BackupCopy extends Copy {
   /** Set if the log does not show that the backup is an earlier state of these members. */
   readonly unproven?: UnprovenOrigin | undefined;
-  /** Whether it has stored changes. Its rows are right, but its users and leases are older. */
+  /**
+   * Whether this is the full backup with the changes that the backup follower has stored since. Its
+   * keys are then up to date, but its users and roles are still those of the full backup.
+   */
   readonly isExtended: boolean;
 }
 
@@ -85,7 +88,8 @@ export async function backupCopies(
   if (extended === undefined) return [full];
   const later = await examine(extended.path);
   const withChanges = await wholeCopy({ fs, path: later.path }, later, source);
-  // The store has checked the hashes of the backup and of its changes.
+  // `hasHash` is true because the hashes of the backup and of its stored changes were checked when
+  // they were read from the directory or bucket of backups.
   return [full, { ...withChanges, hasHash: true, position: undefined, unproven, isExtended: true }];
 }
 
@@ -138,9 +142,9 @@ function refusalOf(
   const loggedTerm = termAt(log.outline, position.appliedIndex) ?? position.term;
   if (position.term > loggedTerm || isForeign(remains, examined))
     return 'belongs to another cluster';
-  // If the member had skipped or repeated entries, its backup has the same state, and is still
-  // usable. A backup with other wrong rows is usable only beside a database, which can outvote
-  // them.
+  // A backup that contradicts the log is still usable in two cases. Its member may have skipped or
+  // repeated entries, and the backup then has the state that the member really had. Or a member's
+  // database is left too, whose rows the merge can prefer to the backup's wrong ones.
   const isUsable = fault === undefined || agreement?.hasDiverged === true || own.length > 0;
   return isUsable ? undefined : `does not match the log: it ${fault}`;
 }

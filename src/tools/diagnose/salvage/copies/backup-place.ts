@@ -11,7 +11,7 @@ import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 
 /** Number of the backup's last revisions that are searched in the log. */
 const SEARCHED_REVISIONS = 256;
-/** Maximum number of entries with which the whole backup is compared. */
+/** At most this many candidate entries are tried. Each costs a full comparison with the log. */
 const MAX_CANDIDATES = 8;
 
 /**
@@ -33,9 +33,10 @@ export async function placeInLog(
 /**
  * Returns the indexes of the entries that can have made the backup's last revision.
  *
- * Many entries may look alike, such as all revocations of leases. So the search goes back from the
- * last revision to a put that only one entry can have made. From there it goes forward one revision
- * at a time, and considers only entries behind the one that made the revision before.
+ * Many entries may fit one revision: any revocation of a lease can have deleted a key. So the
+ * search goes back from the last revision to an anchor, which is a put that only one entry can have
+ * made. From there it goes forward one revision at a time, and considers only entries that come
+ * after the first candidate for the previous revision.
  */
 async function candidatesOf({ fs, path }: DatabaseView, log: EntryLog): Promise<number[]> {
   const facts = await readDatabase(fs, path, factsOf);
@@ -54,7 +55,8 @@ async function candidatesOf({ fs, path }: DatabaseView, log: EntryLog): Promise<
   let revision = facts.revision;
   while (revision > first && !isAnchor(revision)) revision -= 1;
   let found = makers(revision);
-  // A revision that no entry has made is older than the log, so the search begins anew.
+  // If no entry fits a revision, that revision is taken to be older than the log. `found[0]` is
+  // then undefined, so all entries are candidates for the next revision.
   while (revision < facts.revision) found = makers(++revision, found[0]);
   return found;
 }

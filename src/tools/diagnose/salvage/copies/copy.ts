@@ -41,7 +41,8 @@ export interface RowSource {
 export interface LogPosition {
   readonly index: number;
   /**
-   * 0 if unknown. etcd 3.4 stores no term, and its index lags behind entries that changed no key.
+   * The term of that entry; 0 if unknown. etcd 3.4 stores no term. It also does not advance the
+   * stored index for entries that change no key, so `index` may then be too low.
    */
   readonly term: number;
 }
@@ -54,17 +55,21 @@ export interface Copy extends RowSource {
   /**
    * - `sound`: no fault was found.
    * - `damaged`: parts cannot be read, or contradict the log.
-   * - `end-lost`: likewise, and it may have had later revisions than those that can be read.
+   * - `end-lost`: damaged at its end, so that it may have had later revisions than those that can
+   *   be read.
    * - `diverged`: its member has skipped or repeated entries.
    */
   readonly condition: 'sound' | 'damaged' | 'end-lost' | 'diverged';
   /** The last revision that it is known to have. */
   readonly revision: number;
-  /** Undefined if the copy does not tell, or may be from before a restore renumbered the entries. */
+  /**
+   * The last log entry that the copy has. Undefined if the copy does not store its index, or if it
+   * may be from before a restore, which numbers the entries anew.
+   */
   readonly position: LogPosition | undefined;
   /** A small bucket with a row that is known to be wrong. */
   readonly faultyBucket?: string | undefined;
-  /** The size of its rows, if that is known. */
+  /** The size of its rows in bytes; 0 if unknown. */
   readonly bytes: number;
 }
 
@@ -83,6 +88,7 @@ export async function wholeCopy(
     database.close(),
   );
   const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
+  // etcdkit's own databases (LMDB) have checksums in their rows. etcd's (bbolt) have none.
   const hasChecksums = examined.position?.kind === 'lmdb';
   const unchecked = fault === undefined ? agreement?.uncheckedRevision : undefined;
   const flaw = agreement?.hasDiverged === true ? 'diverged' : 'damaged';

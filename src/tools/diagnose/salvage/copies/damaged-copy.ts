@@ -21,13 +21,19 @@ import { hasLmdbName } from './file-views.js';
 
 const NO_END = Number.POSITIVE_INFINITY;
 
-/** What the rest of a file tells about one of its commits. */
+/**
+ * A database file may hold the trees of several commits (see `file-views.ts`). This is what the
+ * whole file tells about the commit that is being read.
+ */
 interface CommitContext {
   /** The highest revision of a put on any page of the file. */
   readonly lastPut: number;
   /** Whether the file was copied while its member ran, so that any page may be of another time. */
   readonly isLiveCopy: boolean;
-  /** Whether a meta page names the commit. The pages of any other may have been reused. */
+  /**
+   * Whether one of the file's two meta pages points to the commit. Any other commit was found by
+   * searching the file, and its pages may have been reused for other data.
+   */
   readonly isNamed: boolean;
 }
 
@@ -44,21 +50,25 @@ export async function damagedCopy(
   const marks = await compactionMarksOf(view);
   const compacted = marks && Math.max(marks.scheduled ?? 0, marks.finished ?? 0);
   const tree = await surveyTree(view, compacted);
-  // A tree that ends without damage, but before the file's newest put, is not this commit's own.
-  // That happens in a copy of a running member, and nothing tells which rows it lacks.
+  // If the tree ends without damage, but other pages have newer puts, the commit may point to a
+  // page that was reused for some other part of the keys. That happens in a file that was copied
+  // while its member ran. Any row may then be missing, so all revisions count as a gap.
   if (tree.revision < lastPut && tree.gaps.at(-1)?.high !== NO_END)
     tree.gaps.push({ low: 0, high: NO_END });
   const revision = Math.max(tree.revision, compacted ?? 0);
   const damage = examined.verdict?.isSound === false ? examined.verdict.damage : undefined;
   const isLmdb = hasLmdbName(view.path);
-  // Whether the damage is known to be in a certain place, so that it cannot hide elsewhere.
+  // Whether it is known where the damage is: in a gap of the tree, in a certain row, or in a small
+  // bucket. In an LMDB file, which has checksums, damage always shows where it is.
   const isLocated =
     isLmdb ||
     tree.gaps.length > 0 ||
     damage?.row !== undefined ||
     (await soundBuckets(view, SMALL_BUCKETS)) === undefined;
-  // After the last compaction, revisions are consecutive, and a missing one shows. Among compacted
-  // revisions, rows can vanish unseen, so these are not covered if the damage may be anywhere.
+  // After the last compaction, revisions are consecutive, so a missing one is noticed. Before it,
+  // most revisions are absent anyway, and a lost row is not noticed. So the copy does not cover the
+  // compacted revisions if the damage may be anywhere, or if the tree may consist of reused pages
+  // (`mayBeForeign`).
   const mayBeForeign = isLiveCopy || (!isNamed && tree.revision < (compacted ?? 0));
   const mayBeAnywhere = tree.hasFailed || !isLocated || mayBeForeign;
   const unseen = mayBeAnywhere ? [{ low: 0, high: compacted ?? revision }] : [];
@@ -110,7 +120,8 @@ async function surveyTree(view: DatabaseView, compacted: number | undefined) {
     for (const row of part.rows) {
       const next = mainRevisionOf(row[0]);
       lastPut = Math.max(lastPut, lastPutIn([row]));
-      // A deletion this far behind the last put has a damaged revision.
+      // A row with a revision so much higher than that of the last put must be a deletion whose
+      // revision is damaged. It counts as a gap.
       if (next > Math.max(lastPut, compacted ?? 0) + MAX_FINAL_DELETIONS) {
         isInGap = true;
         continue;

@@ -17,10 +17,13 @@ import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 
 /** A truncated file is taken to have had at most this many bytes. */
 const MAX_FILE_BYTES = 2 ** 40;
-/** The header of the page that a cut has hit is searched this far before the cut. */
+/**
+ * In a truncated file, the header of the last page is searched at most this many bytes before the
+ * end. A page with a large value spans many blocks, and only the first has a header.
+ */
 const MAX_SEARCHED_BYTES = 64 * 1024 * 1024;
 
-/** Each commit that a search finds may cost a pass over the file. */
+/** A search returns at most this many commits, because examining each may read the whole file. */
 const MAX_FOUND_COMMITS = 3;
 
 const INDEX_NAME = 'consistent_index';
@@ -96,9 +99,12 @@ export async function commitViews(fs: Fs, path: string): Promise<CommitViews> {
 }
 
 /**
- * Returns the root pages of the newest commits in a bbolt file. A root page lists the buckets by
- * name, of which `alarm` is the first. The bucket `meta` is so small that it is stored inside that
- * list, and it has the index of the commit's last entry. The same pass finds the newest put in the file.
+ * Scans all pages of a bbolt file. Returns the root pages of the newest commits, and the highest
+ * revision of a put on any page.
+ *
+ * A root page lists the buckets by name, so it is recognized by its first name, `alarm`. The bucket
+ * `meta` is so small that bbolt stores it inside the root page. Its row `consistent_index` has the
+ * index of the commit's last log entry, by which the commits are sorted.
  */
 async function newestRoots(fs: Fs, path: string, lastIndex: number) {
   let lastPut = 0;
@@ -128,8 +134,9 @@ function metaPage(root: number, shape: { pageBytes: number; highWaterMark: numbe
 }
 
 /**
- * Returns where the page begins that is incomplete in a file of this size. bbolt has no checksums,
- * so a value that ended in zeros would pass for sound.
+ * Returns the offset at which the complete pages of a truncated file end. The incomplete last page
+ * must be hidden as a whole: bbolt has no checksums, so a value whose missing part was filled with
+ * zeros would pass for sound.
  */
 async function endOfWholePages(file: FileHandle, size: number, pageBytes: number): Promise<number> {
   const end = size - (size % pageBytes);
@@ -175,7 +182,8 @@ function viewedFile(file: FileHandle, head: Buffer, { whole, bytes }: Extent): F
       if (position < head.length) head.copy(result, 0, position);
       return result;
     },
-    // This returns no bytes of the head or of the zeros. A reader that gets too few calls `read`.
+    // This fast path reads only bytes that the view leaves unchanged. For the replaced meta pages
+    // and the added zeros it returns too few bytes, and the caller then falls back to `read`.
     readSync: (position, memory) => {
       const length = position < head.length ? 0 : Math.max(0, whole - position);
       return file.readSync?.(position, memory.subarray(0, length)) ?? memory.subarray(0, 0);

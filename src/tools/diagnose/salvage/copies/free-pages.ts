@@ -28,7 +28,8 @@ export async function freePagesOf(
   const { path } = view;
   const found = await openScratchBackend(fs, scratchPath());
   cleanups.add(() => found.close());
-  // A row may be on several pages. A later one replaces only a copy that looks damaged.
+  // A row may be on several pages. The first version that is found is kept, unless its value looks
+  // damaged.
   const isWanted = ([key]: Row): boolean => {
     if (!includes(wanted, mainRevisionOf(key))) return false;
     const known = found.get('key', key);

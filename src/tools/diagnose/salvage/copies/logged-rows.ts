@@ -20,7 +20,10 @@ import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 import { includes, type RevisionRanges, unionOf } from '../context/revision-ranges.js';
 import { type RowSource, wholeRows } from './copy.js';
 
-/** The rows are made in memory. Revisions beyond these limits stay lost. */
+/**
+ * The rebuilt rows are held in memory, so there are limits on the bytes of their values, on their
+ * revisions, and on the deletions of ranges among them. Revisions beyond these limits stay lost.
+ */
 const MAX_BYTES = 64 * 1024 * 1024;
 const MAX_REVISIONS = 50_000;
 const MAX_RANGES = 100;
@@ -40,8 +43,8 @@ export interface LoggedRowsOptions {
 }
 
 /**
- * A write that was made for certain. The `value` of a put is undefined if a later write has
- * replaced it before the compaction, which has therefore removed its row.
+ * A write that was made for certain. The `value` of a put is undefined if the put's row must not be
+ * rebuilt: the key was written again before the last compaction, which then removed that row.
  */
 type Change =
   | { kind: 'put'; key: KeyText; lease: bigint; value: Buffer | undefined }
@@ -163,8 +166,9 @@ function changesOf(writes: readonly Write[], isCompacted: boolean): Change[] | u
       continue;
     }
     const { key, value, lease } = write.put;
-    // The rows of one revision are numbered. After a compaction nothing tells how many keys a
-    // deletion removed, and so which number a put after it had.
+    // The rows of one revision are numbered by their sub-revisions, and a deletion takes one number
+    // for each key that it removes. After a compaction nothing tells how many keys these were, so
+    // the sub-revision of a put that follows a deletion in the same transaction is unknown.
     const isNumberLost = isCompacted && changes.some(({ kind }) => kind !== 'put');
     if (value === undefined || lease === undefined || isNumberLost) return undefined;
     changes.push({ kind: 'put', key: keyText(key), lease, value: Buffer.from(value) });
@@ -217,6 +221,7 @@ class RowMaker {
     const stored = summaryOf(row);
     const { key, lease } = stored;
     if (!isTombstoneKey(rowKey)) this.#correctVersions(stored, revision);
+    // This revision was just rebuilt from the log, so its stored rows are not tracked.
     if (revision === this.#revisions.at(-1)) return;
     const isTracked =
       this.#keys.has(key) ||
@@ -259,6 +264,8 @@ class RowMaker {
     ];
     this.#existing.set(key, { key, createRevision, version, lease });
     const isCompacted = revision <= compacted;
+    // Whether some earlier revision, from the first wanted one on, was not rebuilt. A lost row
+    // there may have been of this key, so that the put did not create it.
     const hasEarlierLoss = revision - (wanted[0]?.low ?? revision) > this.#revisions.length;
     const isUnknown = before === undefined && (isCompacted || hasEarlierLoss);
     if (isUnknown) this.#estimated.set(key, []);

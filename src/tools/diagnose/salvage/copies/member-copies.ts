@@ -63,8 +63,8 @@ export async function memberCopies(remains: Remains): Promise<Gathered> {
 }
 
 /**
- * Examines a database in a member's snap directory, and reports its damage. Returns undefined if the
- * file is empty, cannot be read at all, or belongs to another cluster.
+ * Examines a database in a member's snap directory, and reports its damage. Returns undefined if
+ * the file is empty, cannot be read at all, or belongs to another cluster.
  */
 async function usableDatabase(
   remains: Remains,
@@ -112,7 +112,8 @@ async function copiesIn(
     ? await wholeCopy({ fs, path }, examined, { ...source, name: path })
     : undefined;
   if (named !== undefined && named.condition !== 'diverged' && log !== undefined) {
-    // The log has all that a later commit in the file could have.
+    // If the log leads without a gap from this commit to its own end, a later commit in the file
+    // can add nothing, and the file need not be searched.
     if (lastSoundIndex(log.outline, indexOf(named)) >= lastIndex) return only(named);
   }
 
@@ -159,10 +160,12 @@ async function readCommit({ remains, path, source }: SearchedFile, view: Databas
 }
 
 /**
+ * Whether a commit that seems sound may point to a tree of keys that is not its own.
+ *
  * `cp` reads the pages of a running member at different times, and etcd reuses pages. So the page
- * to which a commit points for its keys may hold some other part of the keys. That part reads as a
- * sound tree, in which most keys are silently missing. A tree is above this suspicion if it has the
- * newest put in the file, or if the log confirms its last rows.
+ * that a commit names as the root of its keys may by then hold a small subtree of a later commit.
+ * That subtree reads as a sound tree, in which most keys are silently missing. A tree is trusted if
+ * it has the newest put in the file (`lastPut`), or if the log confirms its last rows.
  */
 function mayHaveForeignTree(copy: Copy, examined: ExaminedDatabase, lastPut: number): boolean {
   const { agreement } = examined;
@@ -179,7 +182,8 @@ async function laterWholeCommit(
   for (const { view } of commits.filter(({ index }) => index > indexOf(named))) {
     const { examined, copy } = await readCommit(file, view);
     if (copy === undefined || mayHaveForeignTree(copy, examined, file.lastPut)) continue;
-    // A restore numbers the entries anew, and leaves commits with higher numbers in free pages.
+    // A higher index does not prove that a commit is later. A restore numbers the entries anew, and
+    // commits from before it may remain on free pages. So the revision must be higher too.
     return copy.revision > named.revision ? copy : undefined;
   }
   return undefined;

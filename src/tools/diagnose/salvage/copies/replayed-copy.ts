@@ -14,7 +14,10 @@ export interface ReplayedCopy extends Copy {
    * The copy to which the entries were applied; undefined if the log begins with an empty cluster.
    */
   readonly start: Copy | undefined;
-  /** Whether it still has rows that its entries have compacted. */
+  /**
+   * Whether the replayed entries include a compaction. A replay records a compaction, but leaves
+   * the obsolete rows in the file.
+   */
   readonly hasCompactedRows: boolean;
 }
 
@@ -40,8 +43,9 @@ export async function replayedCopy(
   );
   if (log === undefined || atGoal.some(({ provedAfter }) => provedAfter === 0)) return undefined;
 
-  // Start where the log reaches furthest. Among those states, prefer a proved one, and then the
-  // newest.
+  // Choose the state from which the log continues furthest without a gap. `undefined` stands for
+  // the empty store of a new cluster. If several reach equally far, prefer one whose rows
+  // checksums, a hash or the log prove, and then the newest.
   const earlier = copies.filter((each) => canStart(each) && !atGoal.includes(each));
   const starts = [...(log.outline.beginsEmpty && !isPastGoal(0, 1) ? [undefined] : []), ...earlier];
   const [best] = starts
@@ -71,9 +75,10 @@ export async function replayedCopy(
           const { index, term, status } = entry;
           const isNext = index === position.index + 1 && term >= lastTerm && status !== 'uncertain';
           if (!isNext || isPastGoal(position.index, store.currentRevision)) return undefined;
-          // A single member may have skipped entries. Where other copies have rows, the merge shows
-          // that. Beyond them, only the revisions that clients name do, so stop at the first
-          // mismatch.
+          // The only member of a cluster may have skipped entries, so that the replay makes other
+          // revisions than the member did. As far as other copies have rows, the merge notices
+          // that. Beyond their last revision, the only sign is a condition that names a revision
+          // which its key never had in the replay. The replay stops at the first such condition.
           if (remains.cluster.length < 2 && store.currentRevision >= lastCovered)
             named ??= new NamedRevisions(store);
           const logged = loggedRequestOf(entry);
@@ -118,7 +123,8 @@ function lastCommitted(
   copies: readonly Copy[],
 ): number {
   const positions = copies.flatMap(({ position }) => position ?? []);
-  // A log that has lost its end may have entries that a later leader has replaced.
+  // If a database has a higher term at some index than the log, the log has lost its end, and a
+  // later leader has replaced its last entries. Only its own commit index can be trusted then.
   if (positions.some(({ index, term }) => (termAt(outline, index) ?? term) < term))
     return outline.hardState.commit;
   if (cluster.length === 1) return outline.lastIndex;

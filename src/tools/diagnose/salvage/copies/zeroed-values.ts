@@ -10,7 +10,10 @@ import { forEachWrite } from '../../../replay/outcomes/writes.js';
 import type { DatabaseView } from '../../../replay/state/replayed-file.js';
 import { type RowSource, wholeRows } from './copy.js';
 
-/** The rows are kept in memory. Further ones stay doubtful. */
+/**
+ * At most this many bytes of rows are repaired, because they are held in memory. The keys of
+ * further rows stay doubtful.
+ */
 const MAX_BYTES = 32 * 1024 * 1024;
 
 interface ZeroedRow {

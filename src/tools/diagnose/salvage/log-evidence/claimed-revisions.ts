@@ -18,7 +18,10 @@ export class ClaimedRevisions {
   /** The keys that a conditional write has created or changed, and that were not deleted since. */
   readonly #existing = new Set<KeyText>();
 
-  /** Whether an earlier write has used up a condition. Revision 0 demands that the key is absent. */
+  /**
+   * Whether the condition "the key has this mod revision" must fail, because an earlier write has
+   * succeeded with the same or a higher revision. Revision 0 demands that the key is absent.
+   */
   isClaimed(key: KeyText, revision: number): boolean {
     return revision === 0 ? this.#existing.has(key) : revision <= (this.#claimed.get(key) ?? 0);
   }

@@ -28,9 +28,11 @@ export function whyEndMayBeLost({
   if (trace !== undefined) return trace.text;
   const { torn, lastIndex, segments } = log.outline;
   if (isEndDamaged(log.outline)) return 'the end of the log is damaged';
-  // After a crash the last write may be torn, and that write was never acknowledged. But a disk
-  // that has damaged the database may have lost more of the log too. And a crash never makes a log
-  // file shorter, because the server gives the file its full length when it creates it.
+  // A torn last record is normally harmless, because that write was never acknowledged. There are
+  // two exceptions. If the database is damaged too, the disk may have lost more of the log. And if
+  // the file itself ends within the record (`cut`), something has truncated it, because the server
+  // gives a log file its full length when it creates it. That matters unless the database has the
+  // log's last entry.
   const isBehind = (database?.position?.appliedIndex ?? 0) < lastIndex;
   if (torn !== undefined && (findings.some(isOfDatabase) || (torn.kind === 'cut' && isBehind))) {
     return 'the log ends within a record, and the database does not confirm that end';
@@ -59,9 +61,10 @@ function isEndDamaged({ runs, damage }: LogOutline): boolean {
 }
 
 /**
- * Whether the given members must have every committed entry among them. That holds if each majority
- * of the cluster includes one of them, as with two of three voters. A single directory of a larger
- * cluster never suffices, because it may just be an old copy.
+ * Whether each committed entry must be in the log of at least one given member. A committed entry
+ * is on a majority of the voters, so that holds if every majority includes a given member, as with
+ * two of three voters. A single directory of a larger cluster never suffices, because it may just
+ * be an old copy.
  * @param members the whole cluster, as the most up-to-date member knows it
  */
 export function meetsEveryMajority(
@@ -98,7 +101,8 @@ export function noteLaterWrites(
     const text = `writes after revision ${revision} may be lost: ${reason}`;
     losses.addChanges('later-writes', text, revision);
   };
-  // A member that was emptied has forgotten what it had acknowledged.
+  // A blank member has never heard from a leader. Its directory may have been emptied, so that it
+  // has forgotten what it had acknowledged, and it does not count towards a majority.
   const given = members.length > 1 ? members.filter((each) => !isBlank(each)) : members;
   if (!meetsEveryMajority(given.filter(hasItsEnd), cluster)) {
     for (const member of members) {

@@ -20,9 +20,14 @@ const MAX_MADE_UP = 8;
 export class NamedRevisions {
   /** The first entry that names a revision that its key never had. */
   firstMismatch: { readonly index: number; readonly revision: number } | undefined;
-  /** The keys that requests with such a condition may write, and those that depend on these keys. */
+  /**
+   * The keys whose values are uncertain: those that a request with such an impossible condition may
+   * write, and those that a later request writes under a condition on one of these keys.
+   */
   readonly keys = new Set<KeyText>();
-  /** The different impossible revisions that were named since the last true one. */
+  /**
+   * The impossible revisions that were named since a client last named one that its key did have.
+   */
   readonly #impossible = new Set<number>();
   readonly #store: MvccStore;
   /** The state before the replay has the revisions up to this one, so they are not checked. */

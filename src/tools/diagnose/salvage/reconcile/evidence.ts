@@ -3,8 +3,12 @@ import { BACKUP, type RowSource } from '../copies/copy.js';
 
 /*
  * The rules by which a salvage decides between copies of one row that differ. They apply to the
- * rows of keys, and also to leases, users and roles. `../../../replay/DESIGN.md` gives their
- * reasons.
+ * rows of keys, and also to leases, users and roles. The first rule that tells two versions apart
+ * decides:
+ * 1. The log or a checksum proves the version. These were written together with the row.
+ * 2. The version does not look damaged. Clients seldom write blocks of zeros or broken objects.
+ * 3. More witnesses have the version.
+ * 4. A snapshot with a correct hash has the version, which so has not changed since it was saved.
  */
 
 /** What speaks for one version of a row. */
@@ -27,8 +31,10 @@ export interface Version {
 }
 
 /**
+ * Collects what speaks for one version of a row.
  * @param holders the sources that have this version
- * @param revision that of the row; 1 for a lease, a user or a role
+ * @param revision that of the row; 1 for a lease, a user or a role, which have no revisions
+ * @param suspect says why the value looks damaged. It is called only if that matters
  */
 export function evidenceOf(
   holders: readonly RowSource[],
@@ -37,8 +43,8 @@ export function evidenceOf(
 ): Evidence {
   const isProved = holders.some(({ provedAfter }) => provedAfter < revision);
   const witnesses = new Set(holders.map(({ witness }) => witness));
-  // If two members have the same suspect value, a client wrote it, because two disks do not fail alike.
-  // A backup does not count for this, because it may have been made after the damage.
+  // If two members have the same suspect value, a client wrote it, because two disks do not fail
+  // alike. A backup does not count for this, because it may have been made after the damage.
   const disks = witnesses.size - (witnesses.has(BACKUP) ? 1 : 0);
   return {
     isProved,

@@ -83,8 +83,8 @@ export class Disagreements {
   }
 
   /**
-   * Returns the fork to resolve first, or undefined if there is none. It drops the copy that most
-   * witnesses contradict, or else the least trusted one.
+   * Returns the fork to resolve first, or undefined if there is none. Of its two copies, `dropped`
+   * is the one that more witnesses contradict, or else the less trusted one (see `TRUST`).
    * @param isAlone whether the cluster has one member
    */
   worstFork(isAlone: boolean): Fork | undefined {
@@ -115,7 +115,10 @@ export class Disagreements {
   }
 }
 
-/** The rows on a damaged member's free pages show its history as well as those in its tree do. */
+/**
+ * Returns the version of a row that was found on the free pages of a damaged member's file. If the
+ * member's tree has lost the row, that version stands in for it when forks are looked for.
+ */
 function onFreePages(copy: Copy, versions: readonly Version[]): Version | undefined {
   const isDamaged = copy.condition === 'damaged' || copy.condition === 'end-lost';
   if (!isDamaged || copy.origin !== 'member' || copy.revision === 0) return undefined;
@@ -142,8 +145,9 @@ function kindOf(
   isAlone: boolean,
 ): (typeof TRUST)[number] {
   if (copy.origin === 'backup') {
-    // A single member has skipped entries, and its log has lost its end. Its backup then has the
-    // state that its clients saw, and later writes than any replay of the log.
+    // A backup is normally trusted least. The exception is the backup of a cluster's only member
+    // that had skipped entries, if the backup goes beyond the replay of the log. It then has the
+    // state that clients saw, and later writes than the replay.
     const isBeyondLog = isReplayed(opponent) && indexOf(copy) > indexOf(opponent);
     const isOfMember = isAlone && copy.condition === 'diverged' && isBeyondLog;
     return isOfMember ? 'later backup of the only member' : 'backup';

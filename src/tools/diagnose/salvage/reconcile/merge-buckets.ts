@@ -50,8 +50,9 @@ const GROUPS: readonly Group[] = [
  */
 const OTHER_BUCKETS: readonly Bucket[] = ['meta', 'cluster', 'alarm'];
 /**
- * The revision under which a lease, user or role is weighed. These rows have none of their own, so
- * only a source that is proved from its very first revision proves them.
+ * `evidenceOf` needs a row's revision, to see whether a source is proved at that revision. Leases,
+ * users and roles have none, so they are given the lowest. They then count as proved only in a
+ * source that checksums or the log prove as a whole.
  */
 const BEFORE_ANY_CHANGE = 1;
 
@@ -219,8 +220,10 @@ function versionsOf(bucket: Bucket, key: KeyText, readings: readonly Reading[]) 
   const rivals = groups.filter(({ members }, at) => at === 0 || members.some(isCurrent));
   return rivals
     .map(({ value, members }) => {
-      // An outdated copy may confirm a row that no current copy disputes. It has no vote in a
-      // dispute, and that it lacks a row proves nothing, because the row may be newer.
+      // A copy is outdated for this row if the log may have changed the row since. Such a copy
+      // counts as a witness only if there is no rival version. Nor does it confirm that a row is
+      // absent, because the row may be newer than the copy. The empty key (see `decideGroup`) is
+      // exempt from that last rule.
       const countsOlder = rivals.length === 1 && (value !== undefined || key === '');
       const voters = members.filter((each, at) => at === 0 || countsOlder || isCurrent(each));
       const holders = voters.map(({ copy }) => copy);
@@ -241,7 +244,8 @@ async function changesBetween(
   if (!canShareLog(copy, newest)) return ANY_CHANGES;
   const from = Math.min(indexOf(copy), indexOf(newest)) + 1;
   const last = Math.max(indexOf(copy), indexOf(newest));
-  // The index of etcd 3.4 lags behind entries that change no key.
+  // etcd 3.4, which stores no term, does not advance its stored index for entries that change no
+  // key. Its database may so have later changes of leases and users, up to the end of the log.
   const isIndexExact = copy.position.term > 0 && newest.position.term > 0;
   const to = isIndexExact ? last : Math.max(last, log?.outline.lastIndex ?? 0);
   const leases = new Set<KeyText>();
@@ -262,8 +266,9 @@ async function changesBetween(
 }
 
 /**
- * Whether the entries between two copies can explain the revisions between them, at one revision an
- * entry. If not, the older copy is from before a restore, and its index refers to another log.
+ * Whether the indexes of two copies can refer to the same log. An entry makes at most one revision,
+ * so a copy that is 100 revisions newer must be at least 100 entries further. If it is not, the
+ * older copy is from before a restore, which has numbered the entries anew.
  */
 function canShareLog(copy: Copy, newest: Copy): boolean {
   // A copy that has lost its last rows does not tell its revision.

@@ -52,8 +52,9 @@ export async function mergeCopies(
   // The revision of a copy that has lost its end is that of its last put. Deletions may follow it.
   const lastRevision =
     highest.revision + (highest.condition === 'end-lost' ? MAX_FINAL_DELETIONS : 0);
-  // A copy that was compacted beyond the newest state lacks rows that this state still had. So such
-  // a copy only supplies rows, and is no evidence against others.
+  // A copy may be compacted at a higher revision than the result will have, as a backup from before
+  // a restore can be. It then lacks rows that the result still needs. So such a copy only supplies
+  // rows, and is no evidence against the rows of others.
   const isAhead = ({ compacted }: Copy) => compacted > highest.revision;
   const sources = [
     ...copies.map((copy) => (isAhead(copy) ? rowsOnly(copy, lastRevision) : copy)),
@@ -85,9 +86,10 @@ export async function mergeCopies(
 }
 
 /**
- * Returns a member's database that is later than the copy with the highest revision, but has lost
- * its last rows. It still has the newest users and leases. That matters only if the log cannot bring
- * the other copy up to date.
+ * Finds a database that has applied more entries than the copy with the highest revision, but shows
+ * a lower revision because its last rows are lost. Such a database still has the newest users and
+ * leases, so the merge treats it as the newest copy. Returns undefined if there is none, or if the
+ * log can bring the copy with the highest revision just as far.
  */
 function laterWithoutRows(
   [highest, ...others]: [Copy, ...Copy[]],

@@ -29,7 +29,7 @@ export interface DoubtfulRow {
 
 /** What a merge has found out about the last row of each key. Keys that it omits are confirmed. */
 export class RowFindings {
-  /** The revision of each key that only one source without checksums has. */
+  /** The keys whose last row nothing confirms, each with the revision of that row. */
   readonly unchecked = new Map<KeyText, number>();
   readonly doubtfulKeys = new Map<KeyText, DoubtfulRow>();
   /** Keys that an older copy has, and a later one has compacted away. */
@@ -147,8 +147,9 @@ class RowJudge {
     // A restore that bumps the revision leaves a row with an empty value.
     if (best.row[1].length === 0) return best.row;
     const key = keyText(keyOf(best.row[1]));
-    // If a source is proved to have all rows of this revision and lacks this one, the row is really
-    // of another revision, and the bytes of its key are damaged.
+    // Suppose that the log or checksums prove a source to have all rows of this revision, and that
+    // it lacks this row. Then the row never existed under this revision: the revision number under
+    // which it is stored is damaged. The row is left out, unless it is proved itself.
     const isRefuted = lacking.some((each) => revision > Math.max(each.compacted, each.provedAfter));
     if (isRefuted && !best.evidence.isProved) return undefined;
     const isRemoved = lacking.some(({ compacted }) => revision <= compacted);

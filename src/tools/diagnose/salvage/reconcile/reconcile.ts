@@ -36,7 +36,7 @@ export interface Reconciled {
   readonly comparison: OutcomeComparison | undefined;
   /** The forks in which nothing tells the right side, with the keys that differ. */
   readonly disputes: readonly Dispute[];
-  /** See `LoggedRows`. */
+  /** Keys whose rows were rebuilt from the log, with a guessed version and creation revision. */
   readonly estimatedKeys: readonly KeyText[];
 }
 
