@@ -140,7 +140,7 @@ function peerLines({ peers, losses }: SalvageReport, { from }: SalvageRun): stri
   const flag = endpoints.length === 0 ? '' : ` --endpoints=${shellWord(endpoints.join())}`;
   const names = peers.map(({ name, id }) => name || id.toString(16)).join(', ');
   const lines = [
-    `This member is in a cluster with ${names}. If other members are healthy, do not use the result: replace this member, and it gets all data from these peers. This checksums the commands:`,
+    `This member is in a cluster with ${names}. If other members are healthy, do not use the result: replace this member, and it gets all data from these peers. This prints the commands:`,
     `  etcdkit doctor ${shellWord(from)}${flag}`,
     'The result is a new cluster of one. Stop all old members before you start it, and let them join it on empty directories.',
     '',
