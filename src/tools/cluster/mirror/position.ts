@@ -63,7 +63,8 @@ export function rangeReadOf({ clusterId, revision, keyCount, lastChange }: Posit
 }
 
 /**
- * Checks that the source still has the history that has led to a position. Returns its revision.
+ * Checks that the source still has the history that has led to a position.
+ * Returns the source's current revision.
  * @throws RollbackError if it was restored or replaced
  */
 export async function requireHistory(

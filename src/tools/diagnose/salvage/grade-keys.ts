@@ -27,8 +27,8 @@ export function gradeKeys(start: StartingState, final: FinalState): KeyGrades {
   const { findings, uncheckedRevision } = start;
   const { replay, losses, mismatchKeys } = final;
   const doubtfulKeys = new Map(losses.doubtfulKeys);
-  // A row that the merge found doubtful no longer matters if a later entry has written its key, or
-  // if the log has confirmed the row after all.
+  // A row that was found doubtful when the copies were merged no longer matters if a later entry has
+  // written its key, or if the log has confirmed the row after all.
   for (const [key, { revision, reason }] of findings.doubtfulKeys) {
     const atStart = replay.store.reader.lookUp(key, final.startRevision)?.main ?? 0;
     const isUnchanged = replay.modRevisionOf(key) === atStart;
