@@ -83,6 +83,10 @@ export class KeyJudge {
       if (sides.current && !overwrites) return { kind: 'conflict', reason: 'exists again' };
       return { kind: 'write' };
     }
+    if (!overwrites && this.#wouldCancelDeletion(sides, touched)) {
+      const reason = 'was already being deleted before; --overwrite takes back that deletion too';
+      return { kind: 'conflict', reason };
+    }
     const hasLaterChanges = firstByOthers > 0 || lastByKubernetes > 0;
     if (!hasLaterChanges) return { kind: 'write' };
     if (!overwrites && (await this.#wasDeletedAgain(sides, touched)))
@@ -103,6 +107,15 @@ export class KeyJudge {
       isSameContent({ ...wanted, lease: 0n }, current, isObject, decoding) &&
       (await into.leaseSeconds(wanted.lease)) === undefined
     );
+  }
+
+  /**
+   * Whether the chosen changes have only edited an object that was waiting for its finalizers. An
+   * object is never written back with its mark of deletion, so that would also take back a deletion
+   * which the user has not chosen.
+   */
+  #wouldCancelDeletion({ wanted }: KeySides, { beforeDeletion }: TouchedKey): boolean {
+    return beforeDeletion === undefined && this.#objectOf(wanted)?.isTerminating === true;
   }
 
   /**

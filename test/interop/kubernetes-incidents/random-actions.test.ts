@@ -274,7 +274,7 @@ function conflictsIn(text: string, namespace: string): string[] {
   const objectAt = (directory = '', name = '') =>
     `${COLLECTIONS.find((each) => each[2].startsWith(directory))?.[1]}/${name}`;
   const ofKey = new RegExp(
-    `^! "/registry/(.+)/${namespace}/(.+?)" was (changed again|created, and)`,
+    `^! "/registry/(.+)/${namespace}/(.+?)" was (changed again|created, and|already being deleted)`,
   );
   return text.split('\n').flatMap((line) => {
     const [, directory, name] = ofKey.exec(line) ?? [];
@@ -342,7 +342,8 @@ async function play(plane: Plane, seed: number): Promise<Outcome> {
     expect([exitCode, conflicts.length > 0], message).toEqual([7, true]);
     const changedLater = stepsAfter(chosen).flatMap(({ changed }) => changed);
     const isRealConflict = (object: string) =>
-      chosen.changed.includes(object) && changedLater.map(unitOf).includes(unitOf(object));
+      chosen.changed.includes(object) &&
+      (changedLater.map(unitOf).includes(unitOf(object)) || chosen.before[object]?.isEnding);
     expect(conflicts.filter(isRealConflict), message).toEqual(conflicts);
     // A conflict stays as it is, and the rest of the action goes back. Only a twin could tell what
     // the merge of an object must yield, and a twin has no conflicts, so merges are taken as they are.
