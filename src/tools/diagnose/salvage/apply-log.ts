@@ -85,7 +85,7 @@ export async function applyLog(remains: Remains, attempt: Attempt): Promise<Fina
       const inexact = new InexactReplay(replay, losses);
       if (log && comparison && losses.all.length > 0)
         await inexact.reapplyLacking(log, comparison, start);
-      const named = new NamedRevisions(replay.store);
+      const named = new NamedRevisions(replay.store, start.lastServedRevision);
       const index = await applyEntries(remains, attempt, { replay, inexact, named, losses });
       if (log && cut) await applyCutEntries(cut, log, inexact, losses);
       return { ...before, replay, named, index };

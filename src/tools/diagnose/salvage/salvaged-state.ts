@@ -11,6 +11,7 @@ import { type Losses, rangeText } from './context/losses.js';
 import type { Remains } from './context/remains.js';
 import { backupCopies, type GivenBackup, isBackup } from './copies/backup-copies.js';
 import { type Copy, indexOf } from './copies/copy.js';
+import { withoutFalseIndexes } from './copies/false-indexes.js';
 import { memberCopies } from './copies/member-copies.js';
 import { gradeKeys } from './grade-keys.js';
 import { noteLaterWrites } from './log-evidence/log-end.js';
@@ -62,7 +63,8 @@ export async function salvageState(
 ): Promise<SalvagedState> {
   const { fs, members, log, faults, cleanups } = remains;
   const { copies: own, fragments } = await memberCopies(remains);
-  const copies = [...own, ...(backup ? await backupCopies(remains, backup, own) : [])];
+  const backups = backup ? await backupCopies(remains, backup, own) : [];
+  const copies = withoutFalseIndexes([...own, ...backups]);
   await requireSpace(remains, copies, target);
   const cut = await findCutEntries(fs, members, log, faults, cleanups);
 

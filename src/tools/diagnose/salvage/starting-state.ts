@@ -38,6 +38,11 @@ export interface StartingState {
   readonly smallBucketsIndex: number;
   /** The first entry whose effects come from the log, and not from a database or a backup. */
   readonly firstLogged: number;
+  /**
+   * The last revision that is known to mean the same change as it did to clients. A replay numbers
+   * the changes by itself, so that is known only as far as a database or a backup agrees with it.
+   */
+  readonly lastServedRevision: number;
   readonly used: readonly string[];
   readonly losses: Losses;
   readonly findings: RowFindings;
@@ -77,6 +82,7 @@ export function emptyState({ log, members, faults }: Remains): StartingState {
     term: 0,
     smallBucketsIndex: index,
     firstLogged: index + 1,
+    lastServedRevision: Number.POSITIVE_INFINITY,
     used: [],
     losses,
     findings: new RowFindings(),
@@ -114,6 +120,9 @@ export async function startingState(
     term: newest.position?.term ?? 0,
     smallBucketsIndex: newest.position?.index ?? index,
     firstLogged: (isReplayed(newest) ? (stored?.position?.index ?? 0) : index) + 1,
+    lastServedRevision: isReplayed(newest)
+      ? Math.max(stored?.revision ?? 1, merged.disagreements.lastSharedPut(newest))
+      : Number.POSITIVE_INFINITY,
     used: usedTexts(reconciled),
     losses,
     findings,

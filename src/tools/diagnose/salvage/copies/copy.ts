@@ -30,6 +30,11 @@ export interface RowSource {
   readonly covered: RevisionRanges;
   /** Rows up to this revision may have been removed by a compaction. */
   readonly compacted: number;
+  /**
+   * Whether the source may still have rows that its compaction was to remove. The compaction may be
+   * unfinished or unknown, or some pages may have been copied before it ran.
+   */
+  readonly mayHaveObsoleteRows?: boolean;
   /** The log or checksums prove the rows after this revision. Infinite if they prove none. */
   readonly provedAfter: number;
   readonly provedBy: 'the log' | 'checksums';

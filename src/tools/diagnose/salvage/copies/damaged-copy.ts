@@ -79,6 +79,7 @@ export async function damagedCopy(
     rows: () => soundRows(view),
     covered: complementOf([...tree.gaps, ...unseen], revision),
     compacted: compacted ?? revision,
+    mayHaveObsoleteRows: mayBeForeign || (marks?.finished ?? 0) !== compacted,
     provedAfter: isLmdb ? 0 : NO_END,
     provedBy: 'checksums',
     hasHash: false,

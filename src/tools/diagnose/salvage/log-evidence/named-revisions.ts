@@ -30,12 +30,19 @@ export class NamedRevisions {
    */
   readonly #impossible = new Set<number>();
   readonly #store: MvccStore;
-  /** The state before the replay has the revisions up to this one, so they are not checked. */
+  /** The revisions up to this one are the member's own, so they are not checked. */
   readonly #confirmed: number;
+  /** The state before the replay may lack replaced rows up to this revision. */
+  readonly #compacted: number;
 
-  constructor(store: MvccStore) {
+  /**
+   * @param lastServed the last revision of the store that is known to be the member's own. It is
+   *   lower than the store's revision if an earlier replay has made the last rows
+   */
+  constructor(store: MvccStore, lastServed = store.currentRevision) {
     this.#store = store;
-    this.#confirmed = store.currentRevision;
+    this.#confirmed = Math.min(lastServed, store.currentRevision);
+    this.#compacted = store.compactRevision;
   }
 
   /** Whether the member has skipped or repeated entries, as far as the conditions so far show. */
@@ -52,6 +59,7 @@ export class NamedRevisions {
       if (this.keys.has(key)) this.#addKeysOf(logged);
       if (named <= this.#confirmed) continue;
       const found = reader.lookUp(key, Math.min(named, currentRevision));
+      if (found === undefined && named <= this.#compacted) continue;
       if (found?.main !== named) {
         this.firstMismatch ??= { index, revision: currentRevision };
         this.#addKeysOf(logged);

@@ -82,6 +82,12 @@ export class Disagreements {
     );
   }
 
+  /** Returns the last revision with a put that a copy shares with any other; 0 if there is none. */
+  lastSharedPut(copy: Copy): number {
+    const pairs = this.#pairs.filter(({ sides }) => sides.includes(copy));
+    return Math.max(0, ...pairs.map(({ agreedUpTo }) => agreedUpTo));
+  }
+
   /**
    * Returns the fork to resolve first, or undefined if there is none. Of its two copies, `dropped`
    * is the one that more witnesses contradict, or else the less trusted one (see `TRUST`).

@@ -154,7 +154,7 @@ class RowJudge {
     if (isRefuted && !best.evidence.isProved) return undefined;
     const isRemoved = lacking.some(({ compacted }) => revision <= compacted);
     const isAccounted = versions.some(({ holders }) =>
-      holders.some((each) => this.#tellsFate(each, revision)),
+      holders.some((each) => this.#tellsFate(each, revision, versions)),
     );
     if (isRemoved && !isAccounted) return this.#remove(key, best.row, revision);
     this.findings.hasCompactedRows ||= isRemoved;
@@ -175,9 +175,20 @@ class RowJudge {
    * only from a source that has kept it through that compaction, or that has all revisions up to
    * it.
    */
-  #tellsFate({ compacted, covered }: RowSource, revision: number): boolean {
+  #tellsFate(source: RowSource, revision: number, versions: readonly Version[]): boolean {
     const last = this.#compacted;
-    return revision > last || compacted >= last || includes(covered, revision, last);
+    if (revision > last || includes(source.covered, revision, last)) return true;
+    if (source.compacted < last) return false;
+    if (!source.mayHaveObsoleteRows) return true;
+    // The row may be one that the compaction had not removed yet, with its deletion on a lost page.
+    // That lost page is reported as a gap, unless another source covers its revisions. If the other
+    // source has compacted both the row and the deletion away, nothing would show the deletion.
+    return !this.#options.sources.some(
+      (other) =>
+        other.compacted >= revision &&
+        other.covered.length > 0 &&
+        !versions.some(({ holders }) => holders.includes(other)),
+    );
   }
 
   /**
