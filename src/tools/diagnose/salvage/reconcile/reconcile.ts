@@ -60,10 +60,10 @@ export async function reconcile(
 ): Promise<Reconciled | undefined> {
   const history = await mergeOneHistory(remains, gathered);
   if (history === undefined) return undefined;
-  const { merged: first, copies, fragments, disputes } = history;
+  const { merged: first, copies, fragments, disputes, hasLeftLog } = history;
   // A comparison keeps every key of the log in memory. So `placed` is cleared before a second
   // merge, and the garbage collector can free the first comparison.
-  let placed: Placed | undefined = await compareWithLog(remains, first, copies);
+  let placed: Placed | undefined = await compareWithLog(remains, first, copies, hasLeftLog);
   const further = await furtherSources(remains, first, copies, placed.comparison);
   let merged = first;
   if (further.sources.length > 0) {
@@ -71,7 +71,7 @@ export async function reconcile(
     merged = await mergeCopies(remains, copies, [...fragments, ...further.sources]);
     await discard(remains, first);
   }
-  placed ??= await compareWithLog(remains, merged, copies);
+  placed ??= await compareWithLog(remains, merged, copies, hasLeftLog);
   return { merged, copies, disputes, estimatedKeys: further.estimatedKeys, ...placed };
 }
 
@@ -83,11 +83,12 @@ async function mergeOneHistory(remains: Remains, gathered: Gathered) {
   let [stored, fragments] = [gathered.copies, gathered.fragments];
   let replayed = await replayedCopy(remains, stored);
   const disputes: Dispute[] = [];
+  let hasLeftLog = false;
   while (stored.length > 0) {
     const copies = replayed === undefined ? stored : [...stored, replayed];
     const merged = await mergeCopies(remains, copies, fragments);
     const fork = merged.disagreements.worstFork(remains.cluster.length < 2);
-    if (fork === undefined) return { merged, copies, fragments, disputes };
+    if (fork === undefined) return { merged, copies, fragments, disputes, hasLeftLog };
     await discard(remains, merged);
     const { dropped, agreedUpTo, differsFrom, isDecided } = fork;
     const { doubtfulKeys } = merged.findings;
@@ -96,6 +97,7 @@ async function mergeOneHistory(remains: Remains, gathered: Gathered) {
     if (!isDecided) disputes.push({ text, revision: differsFrom, doubtfulKeys });
     if (dropped === replayed) {
       replayed = undefined;
+      hasLeftLog = true;
       continue;
     }
     stored = stored.filter((copy) => copy !== dropped);
@@ -125,11 +127,13 @@ async function discard({ fs }: Remains, { view, newest }: Merged): Promise<void>
 /**
  * Finds the last entry of the log that the merged database has. Unless the newest copy is sound,
  * this also compares the merged rows with the log's requests.
+ * @param hasLeftLog whether the copies have forked from a replay of the log
  */
 async function compareWithLog(
   { log }: Remains,
   { view, newest, gaps, losses }: Merged,
   copies: readonly Copy[],
+  hasLeftLog: boolean,
 ): Promise<Placed> {
   const { position, condition } = newest;
   if (condition === 'sound' && position !== undefined)
@@ -140,9 +144,12 @@ async function compareWithLog(
     const index = Math.max(place?.index ?? newest.unproven?.assumed.index ?? 0, ...earlier);
     return { index, comparison: place?.comparison };
   }
+  // Lost rows can hide skipped entries: the revisions still add up if some conditions in the gap are
+  // taken to have failed. After a fork from the replay, such a fit would be false.
+  const hasDiverged = condition === 'diverged' || (hasLeftLog && gaps.length > 0);
   const damage = {
     lost: gaps,
-    hasDiverged: position === undefined || condition === 'end-lost' || condition === 'diverged',
+    hasDiverged: hasDiverged || position === undefined || condition === 'end-lost',
     lacksUsersOrLeases: losses.all.length > 0,
   };
   const lastLogged = log?.outline.lastIndex ?? 0;
