@@ -24,6 +24,7 @@ import { type Copy, indexOf, positionOf, type RowSource, wholeCopy } from './cop
 import { damagedCopy } from './damaged-copy.js';
 import { commitViews } from './file-views.js';
 import { freePagesOf } from './free-pages.js';
+import { hasMixedPages } from './mixed-pages.js';
 
 /*
  * The first step of a salvage (see `salvaged-state.ts`): finds every state of the cluster that the
@@ -121,7 +122,11 @@ async function copiesIn(
   const { views: searched, lastPut } = await views.search(lastIndex);
   const found = await newestFirst(searched);
   const file = { remains, path, source, lastPut, namedViews: views.named };
-  if (named !== undefined && !mayHaveForeignTree(named, examined, lastPut)) {
+  const isWhole =
+    named !== undefined &&
+    !mayHaveForeignTree(named, examined, lastPut) &&
+    !(named.revision < lastPut && (await isMixed(named)));
+  if (isWhole) {
     return only((await laterWholeCommit(file, found, named)) ?? named);
   }
   const commits = [...(await newestFirst(views.named)), ...found].sort(byIndexDescending);
@@ -150,13 +155,19 @@ interface Commit {
   readonly index: number;
 }
 
-/** Examines a commit. `copy` is undefined if some page or row cannot be read. */
+/** Examines a commit. `copy` is undefined if a page or row is unreadable, or of another time. */
 async function readCommit({ remains, path, source }: SearchedFile, view: DatabaseView) {
   const examined = await examine(remains, view, receivedIndexOf(basename(path)));
   const copy = examined.verdict?.isSound
     ? await wholeCopy(view, examined, { ...source, name: `a sound commit in ${path}` })
     : undefined;
-  return { examined, copy };
+  const hasForeignLeaf = copy !== undefined && (await isMixed(copy));
+  return { examined, copy: hasForeignLeaf ? undefined : copy, hasForeignLeaf };
+}
+
+/** Looks for pages of another time in a commit, unless the log or checksums prove all its rows. */
+async function isMixed({ view, compacted, provedAfter }: Copy): Promise<boolean> {
+  return provedAfter > 0 && hasMixedPages(view, compacted);
 }
 
 /**
@@ -204,7 +215,8 @@ async function damagedCommits(
   let newest: Copy | undefined;
   const older: Copy[] = [];
   for (const { view } of commits) {
-    const { examined, copy } = await readCommit(file, view);
+    const { examined, copy, hasForeignLeaf } = await readCommit(file, view);
+    isLiveCopy ||= hasForeignLeaf;
     if (copy !== undefined) {
       // In the file of a stopped member, the commit before a damaged one is intact.
       const isIntact = newest !== undefined && !isLiveCopy && copy.condition !== 'diverged';
