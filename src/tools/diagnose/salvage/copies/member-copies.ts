@@ -126,9 +126,7 @@ async function copiesIn(
     named !== undefined &&
     !mayHaveForeignTree(named, examined, lastPut) &&
     !(named.revision < lastPut && (await isMixed(named)));
-  if (isWhole) {
-    return only((await laterWholeCommit(file, found, named)) ?? named);
-  }
+  if (isWhole) return only((await laterWholeCommit(file, found, named)) ?? named);
   const commits = [...(await newestFirst(views.named)), ...found].sort(byIndexDescending);
   const hasLaterCommit = (found[0]?.index ?? 0) > (positionOf(examined)?.index ?? NO_END);
   return damagedCommits(file, commits, hasLaterCommit);
