@@ -278,7 +278,8 @@ describe('every command', () => {
         { ...PROGRAMS.etcdkit.globalFlags, ...flags },
         argv,
       );
-      const hasKey = given.has('from') || switches.has('prefix');
+      const namesObject = given.has('namespace') && /^[a-z]+\/[\w-]+$/.test(positionals[0] ?? '');
+      const hasKey = given.has('from') || switches.has('prefix') || namesObject;
       // Like the other commands for backups, a restore may have them as its argument.
       const most = /^(ls|holders|grep|history|backup)/.test(line) ? 1 : 0;
       return (
