@@ -105,12 +105,14 @@ export class TermPoll implements PeerReceiver {
     }
   }
 
-  receive({ type, from, term }: Message): boolean {
+  receive({ type, from, term, reject }: Message): boolean {
     if (type === MessageType.PreVote && term === POLL_TERM) this.#recovering.add(from);
     if (type === MessageType.Heartbeat && term >= this.#leader.term) {
       this.#leader = { id: from, term };
     }
-    if (type === MessageType.PreVoteResp || type === MessageType.Heartbeat) {
+    // Only a member with an empty log grants the pre-vote. It may have been emptied too, without
+    // knowing it yet, so its answer says nothing about earlier terms.
+    if ((type === MessageType.PreVoteResp && reject) || type === MessageType.Heartbeat) {
       this.#terms.set(from, Math.max(term, this.#terms.get(from) ?? 0));
     }
     return !this.#isOver;
