@@ -17,7 +17,7 @@ import {
   writeMember,
   zeroPage,
 } from '../../replay/written-member.js';
-import { keysIn, type SalvageJson } from './support.js';
+import { hashOfFiles, keysIn, type SalvageJson } from './support.js';
 
 /** Two such values fill a page. */
 const put = (key: string, value: string, lease = 0) =>
@@ -297,6 +297,17 @@ describe('a backup', () => {
     ]);
   });
 
+  it('confirms what a single member served, if no file shows an entry that it skipped', async () => {
+    const requests = (second: string) => ['put /a old', second, 'put /z z'];
+    const skipped = await writeMember(requests('put /a new'), { logFrom: 13, skipped: [12] });
+    const sound = await writeMember(requests('del /absent'), { logFrom: 13 });
+    expect(await hashOfFiles(skipped.path)).toBe(await hashOfFiles(sound.path));
+    expect(await salvage([skipped], await snapshot(['put /a old']))).toMatchObject({
+      values: 'old z',
+      key_counts: { confirmed: 2 },
+    });
+  });
+
   it('corrects a user, unless the log may have changed it since', async () => {
     const requests = [`user alice ${'salt'.padEnd(29, '.')}digest`, ...PUTS];
     const backup = await snapshot(requests, { applied: 14 });
@@ -324,4 +335,51 @@ it('a copy of a running member has a commit that its first pages do not name', a
   const report = await salvage([member]);
   expect(report).toMatchObject({ values: ALL, used: [expect.stringContaining('a sound commit')] });
   expect(`${await rowsIn(report.to, 'authUsers')}`).toContain('alice');
+});
+
+describe('a copy of a running member whose log leads from the named commit to its end', () => {
+  const requests = [...PUTS, put('7', 'v7')];
+
+  /** The file also has a leaf of the next commit. */
+  async function copied() {
+    const member = await writeMember(requests, { logFrom: 16, applied: 16 });
+    const later = await readFile((await writeMember(requests)).database);
+    const start = later.indexOf('v7.') - (later.indexOf('v7.') % 4096);
+    const page = later.subarray(start, start + 4096);
+    page.writeBigUInt64LE(BigInt((await readFile(member.database)).length / 4096));
+    await appendFile(member.database, page);
+    return member;
+  }
+
+  it('has a loss if a leaf has only some of its rows', async () => {
+    const member = await copied();
+    const other = await readFile((await writeMember(requests, { applied: 13 })).database);
+    await edit(member.database, 'v3.', (bytes, at) => {
+      const page = at - (at % 4096);
+      return bytes.fill(other.subarray(page, page + 4096), page, page + 4096);
+    });
+    expect(await salvage([member])).toMatchObject({ exitCode: 7, values: 'v1 v2 v3 v5 v6 v7' });
+    expect(await salvage([member], await snapshot(PUTS))).toMatchObject({
+      exitCode: 0,
+      values: `${ALL} v7`,
+    });
+  });
+
+  it('has none if all leaves are its own', async () => {
+    expect(await salvage([await copied()])).toMatchObject({ exitCode: 0, values: `${ALL} v7` });
+  });
+});
+
+describe('a database whose index lies before the first entry of the log', () => {
+  const requests = ['put /z z', 'put /a old', 'if 3 /a new'];
+
+  it('does not get the entries again whose rows it has', async () => {
+    const member = await writeMember(requests, { logFrom: 12, storedIndex: 11 });
+    expect(await salvage([member])).toMatchObject({ exitCode: 7, values: 'new z', revision: 4 });
+  });
+
+  it('gets them if it lacks their rows, also if one repeats its last write', async () => {
+    const member = await writeMember([...requests, 'put /z z'], { logFrom: 12, applied: 11 });
+    expect(await salvage([member])).toMatchObject({ exitCode: 0, values: 'new z', revision: 5 });
+  });
 });

@@ -1,9 +1,13 @@
+import type { EntryLog } from '../../../logs/merged-log.js';
+import type { DatabaseView } from '../../../replay/state/replayed-file.js';
+import { placeInLog } from './backup-place.js';
 import { type Copy, indexOf } from './copy.js';
 
 /*
  * A database whose stored index is too low has the effects of more entries than it says, so a
  * salvage would apply these entries twice. The log shows that only if it has entries up to that
- * index which wrote keys. Otherwise another copy may show it, which is what this file looks for.
+ * index which wrote keys. Otherwise another copy or the later entries may show it, which is what
+ * this file looks for.
  */
 
 /**
@@ -30,6 +34,22 @@ function refutesIndex(placed: Copy, copy: Copy): boolean {
   return copy.condition === 'damaged' && placed.revision < copy.revision;
 }
 
-function hasProvedRows({ provedAfter, revision }: Copy): boolean {
+/**
+ * Whether the entries that follow a database's index lead to its last rows, in their order. Either
+ * the index is too low, or clients have sent the same writes again. Nothing tells which, and entries
+ * that are applied twice can leave old values, because their conditions fail the second time.
+ * @param view a database of which the log up to `index` confirms no row
+ */
+export async function hasRowsOfLaterEntries(
+  view: DatabaseView,
+  index: number,
+  log: EntryLog,
+): Promise<boolean> {
+  if (index >= log.outline.lastIndex) return false;
+  const place = await placeInLog(view, log);
+  return place !== undefined && place.comparison.lastIndex > index;
+}
+
+export function hasProvedRows({ provedAfter, revision }: Copy): boolean {
   return provedAfter < revision;
 }

@@ -112,7 +112,8 @@ async function copiesIn(
   const named = examined.verdict?.isSound
     ? await wholeCopy({ fs, path }, examined, { ...source, name: path })
     : undefined;
-  if (named !== undefined && named.condition !== 'diverged' && log !== undefined) {
+  const seemsMixed = named !== undefined && (await isMixed(named));
+  if (named !== undefined && named.condition !== 'diverged' && !seemsMixed && log !== undefined) {
     // If the log leads without a gap from this commit to its own end, a later commit in the file
     // can add nothing, and the file need not be searched.
     if (lastSoundIndex(log.outline, indexOf(named)) >= lastIndex) return only(named);
@@ -125,7 +126,7 @@ async function copiesIn(
   const isWhole =
     named !== undefined &&
     !mayHaveForeignTree(named, examined, lastPut) &&
-    !(named.revision < lastPut && (await isMixed(named)));
+    !(named.revision < lastPut && seemsMixed);
   if (isWhole) return only((await laterWholeCommit(file, found, named)) ?? named);
   const commits = [...(await newestFirst(views.named)), ...found].sort(byIndexDescending);
   const hasLaterCommit = (found[0]?.index ?? 0) > (positionOf(examined)?.index ?? NO_END);

@@ -9,6 +9,7 @@ import { unionOf } from '../context/revision-ranges.js';
 import { isUnplacedBackup } from '../copies/backup-copies.js';
 import { placeInLog } from '../copies/backup-place.js';
 import { type Copy, indexOf, type RowSource, rowsOnly } from '../copies/copy.js';
+import { hasProvedRows, hasRowsOfLaterEntries } from '../copies/false-indexes.js';
 import { freePagesOf } from '../copies/free-pages.js';
 import { loggedRows } from '../copies/logged-rows.js';
 import type { Gathered } from '../copies/member-copies.js';
@@ -64,6 +65,13 @@ export async function reconcile(
   // A comparison keeps every key of the log in memory. So `placed` is cleared before a second
   // merge, and the garbage collector can free the first comparison.
   let placed: Placed | undefined = await compareWithLog(remains, first, copies, hasLeftLog);
+  if (await mayHaveFalseIndex(remains, first, placed)) {
+    await discard(remains, first);
+    const unplaced = gathered.copies.map((copy) =>
+      copy === first.newest ? { ...copy, position: undefined } : copy,
+    );
+    return reconcile(remains, { ...gathered, copies: unplaced });
+  }
   const further = await furtherSources(remains, first, copies, placed.comparison);
   let merged = first;
   if (further.sources.length > 0) {
@@ -165,6 +173,18 @@ async function compareWithLog(
   const comparison = await compareWithOutcomes(view, log, lastLogged, damage);
   const found = Math.max(comparison.lastIndex, (log?.outline.firstIndex ?? 0) - 1, ...earlier);
   return { index: found, comparison };
+}
+
+/** Whether a member's database may have more entries than it says (see `false-indexes.ts`). */
+async function mayHaveFalseIndex(
+  { log }: Remains,
+  { view, newest }: Merged,
+  { index, comparison }: Placed,
+): Promise<boolean> {
+  if (log === undefined || newest.origin !== 'member' || newest.position === undefined)
+    return false;
+  const isConfirmed = hasProvedRows(newest) || (comparison?.lastIndex ?? 0) > 0;
+  return !isConfirmed && hasRowsOfLaterEntries(view, index, log);
 }
 
 /**
