@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
+import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import {
   decodeLogEntry,
   type HardState,
@@ -78,6 +79,8 @@ export interface LogCheckOptions {
   /** The directory of the `.snap` files. Default: the one beside the log, if there is one. */
   readonly snapDirectory?: string | undefined;
   readonly onProgress?: Progress | undefined;
+  /** Gets each entry up to the first damage, also those that a later leader has replaced. */
+  readonly onEntry?: ((entry: EntryFields) => void) | undefined;
 }
 
 /**
@@ -96,14 +99,18 @@ export async function inspectLog(fs: Fs, path: string, onProgress?: Progress): P
 export async function openCheckedLog(
   fs: Fs,
   path: string,
-  { snapDirectory, onProgress }: LogCheckOptions,
+  { snapDirectory, onProgress, onEntry }: LogCheckOptions,
 ): Promise<CheckedLog> {
   if ((await fs.stat(path)) === undefined) throw new NoLogError(`"${path}" does not exist`);
   const files = await findLog(fs, path);
   const records = new RecordCheck();
   const reader = await LogReader.open(fs, files, {
     onProgress,
-    onRecord: (record) => records.take(record),
+    onRecord: (record) => {
+      records.take(record);
+      if (record.type === RecordType.Entry && records.damage === undefined)
+        onEntry?.(decodeLogEntry(record.data));
+    },
     onDamage: (part) => records.takeDamage(part),
   });
   try {

@@ -38,7 +38,11 @@ describe.each([
     [['put /b b', 'put /d/2 x', 'if 0 /d/2 y', 'del /d/', 'if 0 /d/2 z', 'compact 8']],
   ])('a sound database agrees: %j', async (requests) => {
     const sound = { fault: undefined, hasDiverged: false, uncheckedRevision, isUnrelated: false };
-    expect(await judge([...OLD, ...requests], { logFrom })).toEqual(sound);
+    expect(await judge([...OLD, ...requests], { logFrom })).toEqual({
+      ...sound,
+      brokenKeys: 0,
+      isByReplay: logFrom === 1,
+    });
   });
 
   it.each([

@@ -27,6 +27,10 @@ export interface Agreement {
    * That suggests a database of another history.
    */
   readonly isUnrelated: boolean;
+  /** The number of keys that were found to have a put which does not follow from their earlier row. */
+  readonly brokenKeys: number;
+  /** Whether the leases, users and roles were compared too, which only a replay does. */
+  readonly isByReplay: boolean;
 }
 
 /**
@@ -54,7 +58,18 @@ export async function agreementOf(
         replayUpTo(base, log, appliedIndex, term > 0),
       )
     : undefined;
-  return replayed ?? compareWithOutcomes(view, log, appliedIndex);
+  if (replayed !== undefined) return replayed;
+  // Keep only the conclusions, because the comparison has every key of the log in memory.
+  const { fault, hasDiverged, uncheckedRevision, isUnrelated, brokenKeys } =
+    await compareWithOutcomes(view, log, appliedIndex);
+  return {
+    fault,
+    hasDiverged,
+    uncheckedRevision,
+    isUnrelated,
+    brokenKeys: brokenKeys.size,
+    isByReplay: false,
+  };
 }
 
 /**
@@ -105,5 +120,7 @@ async function replayUpTo(
     hasDiverged,
     uncheckedRevision: 0,
     isUnrelated: false,
+    brokenKeys: 0,
+    isByReplay: true,
   };
 }

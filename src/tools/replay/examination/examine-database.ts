@@ -71,7 +71,7 @@ export async function examineDatabase(
   path: string,
   onProgress?: Progress,
 ): Promise<ExaminedDatabase> {
-  const verdict = await attempt(() => checkFile(fs, path, onProgress));
+  const verdict = await attempt(() => checkFile(fs, path, { onProgress, hashes: false }));
   const glanced = await glanceAtDatabase(fs, path);
   if (verdict instanceof Error) return { ...glanced, fault: `cannot be read: ${verdict.message}` };
   if (!verdict.isSound) return { ...glanced, verdict, fault: damageText(verdict) };
@@ -112,11 +112,8 @@ export async function withAgreement(
 ): Promise<ExaminedDatabase> {
   const { path, fault, position } = examined;
   if (fault !== undefined || position?.kind !== 'bbolt' || position.versionFault) return examined;
-  const found = await agreementOf({ fs, path }, position, log);
-  // Copy only the conclusions, because the comparison object keeps every key of the log in memory.
-  const { fault: reason, hasDiverged, uncheckedRevision, isUnrelated } = found;
-  const agreement = { fault: reason, hasDiverged, uncheckedRevision, isUnrelated };
-  return { ...examined, agreement, fault: reason && `is damaged: ${reason}` };
+  const agreement = await agreementOf({ fs, path }, position, log);
+  return { ...examined, agreement, fault: agreement.fault && `is damaged: ${agreement.fault}` };
 }
 
 /**

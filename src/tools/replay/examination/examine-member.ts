@@ -78,7 +78,7 @@ export async function withMembers<T>(
   try {
     for (const { isOfLog = false, ...place } of places) {
       const files = await memberFiles(fs, place);
-      const opened = await attempt(() => openLog(fs, files, onProgress));
+      const opened = await attempt(() => openLog(fs, files, isOfLog, onProgress));
       const reader = resultOf(opened)?.reader;
       cleanups.add(() => reader?.close());
       const examine = (path: string) =>
@@ -112,10 +112,17 @@ async function startOfFlawedLog(fs: Fs, { program }: MemberFiles, log: CheckedLo
   return log && startOfLog(fs, log.reader.files.directory, program);
 }
 
-function openLog(fs: Fs, files: MemberFiles, onProgress?: Progress): Promise<CheckedLog> {
+function openLog(
+  fs: Fs,
+  files: MemberFiles,
+  isOfLog: boolean,
+  onProgress?: Progress,
+): Promise<CheckedLog> {
   const { dataDirectory, walDirectory, hasOwnWalDirectory, snapDirectory, snapNames } = files;
   const path = hasOwnWalDirectory ? walDirectory : dataDirectory;
-  return openCheckedLog(fs, path, { snapDirectory: snapNames && snapDirectory, onProgress });
+  const options = { snapDirectory: snapNames && snapDirectory, onProgress };
+  if (isOfLog) return openCheckedLog(fs, path, options);
+  return LogContents.whileOpening((onEntry) => openCheckedLog(fs, path, { ...options, onEntry }));
 }
 
 /**

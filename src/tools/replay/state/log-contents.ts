@@ -6,6 +6,7 @@ import {
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import { EntryType } from '../../../raft/types.js';
 import type { EntryLog } from '../../logs/merged-log.js';
+import type { CheckedLog } from '../../logs/verify-log.js';
 import { MAX_KEYS } from '../outcomes/known-keys.js';
 import { forEachOperation, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
 import { putOf } from '../outcomes/writes.js';
@@ -50,6 +51,23 @@ export class LogContents {
     await log?.entries((entry) => (entry.isVerified ? contents.#take(entry) : undefined));
     if (log !== undefined) LogContents.#known.set(log, contents);
     return contents;
+  }
+
+  /**
+   * Collects the contents while a log is opened, which saves {@link of} its pass. They are dropped if
+   * the log turns out to have damaged or replaced entries, which must not count.
+   */
+  static async whileOpening(
+    open: (onEntry: (entry: EntryFields) => void) => Promise<CheckedLog>,
+  ): Promise<CheckedLog> {
+    const contents = new LogContents();
+    const log = await open((entry) => contents.#take(entry));
+    const areAllValid = log.reader.outline.writtenRuns.every(
+      ({ isVerified, lastIndex, writtenIndex }) => isVerified && lastIndex === writtenIndex,
+    );
+    const isUndamaged = log.verdict.damage === undefined && log.reader.outline.damage.length === 0;
+    if (isUndamaged && areAllValid) LogContents.#known.set(log.reader, contents);
+    return log;
   }
 
   #take(entry: EntryFields): void {
