@@ -66,7 +66,8 @@ function keyCountOf({ grades }: SalvageReport): number {
 
 function verdictOf(report: SalvageReport): 'proved' | 'unchecked' | 'incomplete' {
   if (report.losses.length > 0) return 'incomplete';
-  return uncheckedOf(report).length > 0 ? 'unchecked' : 'proved';
+  const hasUnchecked = uncheckedOf(report).length > 0 || report.grades.unchecked.length > 0;
+  return hasUnchecked ? 'unchecked' : 'proved';
 }
 
 function conclusionOf(report: SalvageReport): string {

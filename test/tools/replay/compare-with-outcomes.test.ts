@@ -48,7 +48,9 @@ async function judge(log: string, rows: string, { fits = true, lost = [], ...mor
     ...more,
   };
   const bounds = lost.map(([low, high]) => ({ low, high }));
-  const comparison = new OutcomeComparison(facts as StoredFacts, outcomes as never, fits, bounds);
+  const comparison = new OutcomeComparison(facts as StoredFacts, outcomes as never, fits, {
+    lost: bounds,
+  });
   const read = async (take: () => void, { to }: { to: number }) =>
     entries.slice(0, to).forEach(take);
   await comparison.readLog({ entries: read } as never);

@@ -17,13 +17,21 @@ import type { StartingState } from './starting-state.js';
 
 const KEYS_PER_CHUNK = 10_000;
 const MAY_BE_STALE = 'a write that is lost may have changed them';
+const ESTIMATED = 'the log has their values, but not their versions and creation revisions';
 const IMPOSSIBLE_CONDITION =
   'they depend on a condition that names a revision that its key never had';
 /** What can confirm a key, in the order in which the report names them. */
 const CONFIRMERS = ['checksums', 'the log', 'the backup', 'another member'];
 
-/** Grades each key of the result by its last row, and by the losses that may have followed it. */
-export function gradeKeys(start: StartingState, final: FinalState): KeyGrades {
+/**
+ * Grades each key of the result by its last row, and by the losses that may have followed it.
+ * @param estimatedKeys keys that were rebuilt from the log without their earlier rows
+ */
+export function gradeKeys(
+  start: StartingState,
+  final: FinalState,
+  estimatedKeys: ReadonlySet<KeyText>,
+): KeyGrades {
   const { findings, uncheckedRevision } = start;
   const { replay, losses, mismatchKeys } = final;
   const doubtfulKeys = new Map(losses.doubtfulKeys);
@@ -38,7 +46,8 @@ export function gradeKeys(start: StartingState, final: FinalState): KeyGrades {
   const reasonOf = ({ key, main }: IndexEntry): string | undefined => {
     if (mismatchKeys.has(key)) return IMPOSSIBLE_CONDITION;
     if (main <= uncheckedRevision && findings.unchecked.has(key)) return NO_SECOND_COPY;
-    return main <= losses.staleRevision ? MAY_BE_STALE : undefined;
+    if (main <= losses.staleRevision) return MAY_BE_STALE;
+    return estimatedKeys.has(key) ? ESTIMATED : undefined;
   };
   const unchecked = new Map<string, KeyText[]>();
   let confirmed = 0;

@@ -139,7 +139,10 @@ export class InexactReplay {
     const holds = (each: Compare): boolean => {
       const [key, wanted] = [keyText(each.key), demandedRevision(each) ?? 0];
       if (!isBefore(key)) return !this.#claimed.isClaimed(key, wanted);
-      return wanted === 0 ? this.#replay.modRevisionOf(key) === 0 : this.#holds(key, wanted);
+      if (wanted === 0) return this.#replay.modRevisionOf(key) === 0;
+      // A compaction has removed the row that a successful update named, also from before the loss.
+      const isCompacted = wanted < this.#replay.store.compactRevision;
+      return this.#holds(key, wanted, isCompacted ? 0 : this.#losses.exactRevision);
     };
     const canGuess = compare.every((each) => demandedRevision(each) !== undefined);
     const succeeded = known.succeeded ?? (canGuess ? compare.every(holds) : undefined);
@@ -254,12 +257,13 @@ export class InexactReplay {
    * still has its original row with that revision. It is also taken to have had it if `wanted` is
    * higher than every revision known for the key, and lies after the first loss: the client has
    * then seen a write that is lost, or that has another revision here.
+   * @param completeUpTo the last revision up to which the replay has all rows of the key
    */
-  #holds(key: KeyText, wanted: number): boolean {
+  #holds(key: KeyText, wanted: number, completeUpTo = this.#losses.exactRevision): boolean {
     if (this.#claimed.isClaimed(key, wanted)) return false;
     const [own, superseded] = [this.#replay.modRevisionOf(key), this.#superseded.get(key)];
     if (superseded === undefined && wanted === own) return true;
-    return wanted > Math.max(superseded ?? own, this.#losses.exactRevision);
+    return wanted > Math.max(superseded ?? own, completeUpTo);
   }
 }
 

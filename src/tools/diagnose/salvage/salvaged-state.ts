@@ -85,7 +85,8 @@ export async function salvageState(
     const text = `entry ${final.mismatchEntry} leaves it open which revisions the loss affects`;
     losses.addChanges('revisions', text, 0);
   }
-  const grades = gradeKeys(start, final);
+  const estimatedKeys = reconciled?.estimatedKeys ?? [];
+  const grades = gradeKeys(start, final, new Set(estimatedKeys));
   const named = grades.doubtful.length + grades.lost.length;
   if (named > 0 && losses.all.length === 0)
     losses.add('keys', `${named} ${named === 1 ? 'key' : 'keys'} may be wrong`);
@@ -101,7 +102,7 @@ export async function salvageState(
     mismatchEntry: final.mismatchEntry,
     mismatchKeys: [...final.mismatchKeys],
     notes,
-    estimatedKeys: reconciled?.estimatedKeys ?? [],
+    estimatedKeys,
     isRevisionKnown: newest !== undefined && !(isBackup(newest) && newest.unproven),
   };
 }

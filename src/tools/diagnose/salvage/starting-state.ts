@@ -215,8 +215,8 @@ function noteStoredChanges(
  * Notes the revisions that no source has completely, and the keys that may have been lost with
  * them.
  */
-async function noteGaps({ merged }: Reconciled, losses: Losses): Promise<void> {
-  const { gaps, newest, findings } = merged;
+async function noteGaps({ merged, comparison }: Reconciled, losses: Losses): Promise<void> {
+  const { gaps, newest, findings, sources } = merged;
   if (gaps.length === 0) return;
   const { finished = 0 } = (await compactionMarksOf(newest.view)) ?? {};
   for (const { low, high } of gaps) {
@@ -228,14 +228,18 @@ async function noteGaps({ merged }: Reconciled, losses: Losses): Promise<void> {
     // compacted revisions can make keys missing, but cannot make them stale.
     const isCompacted = high <= finished;
     const effect = isCompacted
-      ? 'changed then are missing'
+      ? 'changed then may be missing'
       : 'changed or deleted then may be stale, missing or back';
     const text = `no source has all of ${range}: keys that were last ${effect}`;
     losses.addChanges('revisions', text, low - 1, isCompacted ? 0 : high);
   }
-  const lastLost = gaps.at(-1)?.high ?? 0;
+  // A key that only an older copy has was deleted or replaced before the compaction. So it can be
+  // lost only with a revision up to there, and is not if the log has its deletion.
+  const compacted = Math.max(...sources.map((source) => source.compacted));
+  const lastLost = gaps.findLast(({ low }) => low <= compacted)?.high ?? 0;
   for (const [key, revision] of findings.vanished) {
-    if (revision <= lastLost) losses.markDoubtful(key, 'was deleted, or has lost its last value');
+    if (revision <= lastLost && !comparison?.isDeletedByLog(key))
+      losses.markDoubtful(key, 'was deleted, or has lost its last value');
   }
 }
 

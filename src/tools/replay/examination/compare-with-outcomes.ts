@@ -25,6 +25,8 @@ const MAX_FAULTS = 10_000;
 export interface KnownDamage {
   /** Revisions of which rows may be missing. */
   readonly lost?: readonly Bounds[];
+  /** Keys whose rows are from an older copy. If one lacks a write, the member has not skipped it. */
+  readonly outdatedKeys?: ReadonlySet<KeyText>;
   /**
    * Whether the database may lack effects of the entries that it claims to have, or have them
    * twice.
@@ -78,7 +80,7 @@ export function compareWithOutcomes(
       fitting ??
       (await solve('users-and-leases')) ??
       (log && (await LogOutcomes.find(fs, log, undefined)));
-    const comparison = new OutcomeComparison(facts, outcomes, outcomes === fitting, damage.lost);
+    const comparison = new OutcomeComparison(facts, outcomes, outcomes === fitting, damage);
     await comparison.readLog(log);
     const { bucket } = await openKeyspace(database);
     for await (const rows of bucket?.rows({ reverse: true, reuses: true, blocks: true }) ?? []) {
@@ -117,6 +119,7 @@ export class OutcomeComparison {
   lastIndex = 0;
   readonly #facts: StoredFacts;
   readonly #lost: Bounds[];
+  readonly #outdatedKeys: ReadonlySet<KeyText>;
   readonly #history: HistoryCheck;
   /**
    * For each run of entries without a gap: its first index, and the revisions `low` to `high` that
@@ -136,11 +139,12 @@ export class OutcomeComparison {
     facts: StoredFacts,
     outcomes: LogOutcomes | undefined,
     fits: boolean,
-    lost: readonly Bounds[] = [],
+    { lost = [], outdatedKeys = new Set() }: KnownDamage,
   ) {
     this.#facts = facts;
     this.fits = fits;
     this.#lost = [...lost];
+    this.#outdatedKeys = outdatedKeys;
     this.#history = new HistoryCheck(facts.compacted);
     this.outcomes = outcomes;
     this.hasDiverged = !fits;
@@ -150,6 +154,13 @@ export class OutcomeComparison {
   /** The keys with a put that does not follow from their earlier changes, and its revision. */
   get brokenKeys(): ReadonlyMap<KeyText, number> {
     return this.#history.brokenKeys;
+  }
+
+  /** Whether the last write of a key is in the log, and has deleted it for certain. */
+  isDeletedByLog(key: KeyText): boolean {
+    const last = this.writes.of(key).findLast(({ isMade }) => isMade !== false);
+    if (last?.isMade !== true || last.index < this.#unbrokenFrom) return false;
+    return this.writes.explains(last, undefined);
   }
 
   async readLog(log: EntryLog | undefined): Promise<void> {
@@ -255,7 +266,7 @@ export class OutcomeComparison {
       each.isMade ? isFinal(each) : this.fits && isUnchanged(each),
     );
     if (omitted !== undefined) {
-      this.hasDiverged ||= !later.some(isInLoss);
+      this.hasDiverged ||= !later.some(isInLoss) && !this.#outdatedKeys.has(key);
       this.#omission ??= `it lacks what entry ${omitted.index} did to the key ${shownKey(keyBytes(key))}`;
     }
     // If the outcomes do not fit, a row that no write explains may come from entries that the log

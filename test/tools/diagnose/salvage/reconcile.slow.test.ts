@@ -210,6 +210,7 @@ describe('a lost page', () => {
     ];
     const report = await salvage([await damaged(requests, 12, 'v3.')]);
     expect(report).toMatchObject({ exitCode: 0, values: 'v1 v2 v3 w4 v5 v6 z' });
+    expect(report.unchecked_keys).toContain(btoa('/3'));
     expect(report.notes).toEqual([
       expect.stringContaining('value of /3 and 1 more, but the version'),
     ]);
@@ -227,6 +228,35 @@ describe('a lost page', () => {
       exitCode: 0,
       values: 'v1 v3 v4 v5 v6 v7 z',
     });
+  });
+
+  it('gets no key from a backup that the log deletes, or whose lease has ended', async () => {
+    const old = ['grant 5', put('leased', 'l', 5), ...PUTS];
+    const requests = [
+      ...old,
+      'revoke 5',
+      'put /2 again',
+      'del /2',
+      put('7', 'v7'),
+      'compact 12',
+      'put /z z',
+    ];
+    const report = await salvage([await damaged(requests, 20, 'v1.')], await snapshot(old));
+    expect(report).toMatchObject({
+      values: 'v1 v3 v4 v5 v6 v7 z',
+      doubtful: ['/1', '/3'],
+      lost: [],
+      losses: [{ id: 'keys' }],
+    });
+  });
+
+  it('does not make a key lost whose deletion is in the log', async () => {
+    const requests = [...PUTS, 'put /1 again', 'del /1', put('7', 'v7'), 'compact 10', 'put /z z'];
+    const report = await salvage(
+      [await damaged(requests, 17, 'v4.')],
+      await snapshot(PUTS.slice(0, 1)),
+    );
+    expect(report).toMatchObject({ exitCode: 7, lost: [] });
   });
 
   it('has its keys named as lost if a backup has only their older values', async () => {

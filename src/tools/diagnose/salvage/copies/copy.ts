@@ -35,7 +35,10 @@ export interface RowSource {
    * unfinished or unknown, or some pages may have been copied before it ran.
    */
   readonly mayHaveObsoleteRows?: boolean;
-  /** The log or checksums prove the rows after this revision. Infinite if they prove none. */
+  /**
+   * The log or checksums prove the rows after this revision. Infinite if they prove none, 1 if they
+   * prove all keys, and 0 if they also prove the leases, users and roles.
+   */
   readonly provedAfter: number;
   readonly provedBy: 'the log' | 'checksums';
   /** Whether a hash shows that it has not changed since it was saved. */
@@ -95,7 +98,6 @@ export async function wholeCopy(
   const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
   // etcdkit's own databases (LMDB) have checksums in their rows. etcd's (bbolt) have none.
   const hasChecksums = examined.position?.kind === 'lmdb';
-  const unchecked = fault === undefined ? agreement?.uncheckedRevision : undefined;
   const flaw = agreement?.hasDiverged === true ? 'diverged' : 'damaged';
   return {
     ...source,
@@ -103,7 +105,7 @@ export async function wholeCopy(
     rows: () => wholeRows(view),
     covered: complementOf([], currentRevision),
     compacted: Math.max(compactRevision, 0),
-    provedAfter: hasChecksums ? 0 : (unchecked ?? Number.POSITIVE_INFINITY),
+    provedAfter: hasChecksums ? 0 : provedByLogAfter(examined),
     provedBy: hasChecksums ? 'checksums' : 'the log',
     hasHash: false,
     condition: fault === undefined ? 'sound' : flaw,
@@ -111,6 +113,11 @@ export async function wholeCopy(
     position: positionOf(examined),
     bytes: buckets.reduce((sum, { bytes }) => sum + bytes, 0),
   };
+}
+
+function provedByLogAfter({ fault, agreement }: ExaminedDatabase): number {
+  if (fault !== undefined || agreement === undefined) return Number.POSITIVE_INFINITY;
+  return Math.max(agreement.uncheckedRevision, agreement.isByReplay ? 0 : 1);
 }
 
 export function positionOf({ position }: ExaminedDatabase): LogPosition | undefined {

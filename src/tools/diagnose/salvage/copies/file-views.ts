@@ -40,6 +40,8 @@ export interface CommitViews {
    * write of the last.
    */
   readonly named: readonly DatabaseView[];
+  /** Whether a meta page of bbolt can be read. */
+  readonly hasMetaPage: boolean;
   /**
    * Searches a bbolt file for its newest commits. The meta pages may be lost, or, in a copy of a
    * running member, older than the other pages.
@@ -87,6 +89,7 @@ export async function commitViews(fs: Fs, path: string): Promise<CommitViews> {
     const shape = { pageBytes, highWaterMark: Math.floor(bytes / pageBytes) };
     return {
       named: [view(pages), ...(isLmdb ? pages : older).map(commit)],
+      hasMetaPage: metas.length > 0,
       async search(lastIndex) {
         if (isLmdb) return { views: [], lastPut: 0 };
         const { roots, lastPut } = await newestRoots(fs, path, lastIndex);

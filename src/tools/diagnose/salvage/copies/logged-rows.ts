@@ -194,15 +194,17 @@ class RowMaker {
   readonly #keys = new Set<KeyText>();
   readonly #leases = new Set<bigint>();
   readonly #ranges: RangeBounds[] = [];
-  readonly #existing = new Map<KeyText, KeyValueSummary>();
+  readonly #existing = new Map<KeyText, KeyValueSummary & { readonly revision: number }>();
   /**
-   * The rebuilt puts of each key of which no earlier row is known, so that their versions are
+   * The rebuilt puts of each key whose previous row is not known, so that their versions are
    * guesses. A later row of the key may correct them.
    */
   readonly #estimated = new Map<KeyText, KeyValue[]>();
   /** The rebuilt rows, each with its put, or with the key that it deletes. */
   readonly #made: [Buffer, KeyValue | KeyText][] = [];
   readonly #revisions: number[] = [];
+  /** The last wanted revision so far that could not be rebuilt; 0 if there is none. */
+  #lastLost = 0;
 
   constructor(changes: ReadonlyMap<number, Change[]>, options: LoggedRowsOptions) {
     this.#options = options;
@@ -227,7 +229,7 @@ class RowMaker {
       this.#keys.has(key) ||
       this.#leases.has(lease) ||
       this.#ranges.some((range) => isWithin(key, range));
-    if (isTracked && !isTombstoneKey(rowKey)) this.#existing.set(key, stored);
+    if (isTracked && !isTombstoneKey(rowKey)) this.#existing.set(key, { ...stored, revision });
     else this.#existing.delete(key);
     this.#estimated.delete(key);
   }
@@ -244,6 +246,7 @@ class RowMaker {
     for (let next = this.#pending.at(-1); next && next[0] <= last; next = this.#pending.at(-1)) {
       this.#pending.pop();
       const [revision, changes] = next;
+      this.#noteLossBefore(revision);
       let sub = 0;
       for (const change of changes) {
         if (change.kind === 'put') this.#put(change, revision, sub++);
@@ -255,20 +258,25 @@ class RowMaker {
     }
   }
 
+  #noteLossBefore(revision: number): void {
+    const rebuilt = this.#revisions.at(-1) ?? 0;
+    if (rebuilt === revision - 1) return;
+    const range = this.#options.wanted.findLast(({ low }) => low < revision);
+    const previous = Math.min(range?.high ?? 0, revision - 1);
+    if (previous > rebuilt) this.#lastLost = previous;
+  }
+
   #put({ key, value, lease }: Change & { kind: 'put' }, revision: number, sub: number): void {
-    const { compacted, wanted } = this.#options;
     const before = this.#existing.get(key);
     const [createRevision, version] = [
       before?.createRevision ?? revision,
       (before?.version ?? 0) + 1,
     ];
-    this.#existing.set(key, { key, createRevision, version, lease });
-    const isCompacted = revision <= compacted;
-    // Whether some earlier revision, from the first wanted one on, was not rebuilt. A lost row
-    // there may have been of this key, so that the put did not create it.
-    const hasEarlierLoss = revision - (wanted[0]?.low ?? revision) > this.#revisions.length;
-    const isUnknown = before === undefined && (isCompacted || hasEarlierLoss);
-    if (isUnknown) this.#estimated.set(key, []);
+    this.#existing.set(key, { key, createRevision, version, lease, revision });
+    // A compacted or a lost row of this key may lie between the known one and this put.
+    const isUnknown =
+      revision <= this.#options.compacted || this.#lastLost > (before?.revision ?? 0);
+    if (isUnknown && !this.#estimated.has(key)) this.#estimated.set(key, []);
     if (value === undefined) return;
     const made = {
       key: keyBytes(key),
@@ -308,7 +316,7 @@ class RowMaker {
     if (last === undefined || createRevision > last.modRevision) return;
     const missed = stored.version - (revision > last.modRevision ? 1 : 0) - last.version;
     for (const put of puts) Object.assign(put, { createRevision, version: put.version + missed });
-    this.#existing.set(key, { ...stored, version: last.version, lease: last.lease });
+    this.#existing.set(key, { ...stored, version: last.version, lease: last.lease, revision });
     this.#estimated.delete(key);
   }
 }

@@ -34,6 +34,11 @@ import { hasMixedPages } from './mixed-pages.js';
 
 const DATABASE_NAMES = [OWN_DATABASE, FOREIGN_DATABASE, IMPORTED_DATABASE, DAMAGED_DATABASE];
 const NO_END = Number.POSITIVE_INFINITY;
+/**
+ * A changed byte in a key's name breaks the histories of two keys. If more are broken, the tree lacks
+ * their earlier rows.
+ */
+const MAX_BROKEN_KEYS = 2;
 
 export interface Gathered {
   readonly copies: readonly Copy[];
@@ -112,8 +117,8 @@ async function copiesIn(
   const named = examined.verdict?.isSound
     ? await wholeCopy({ fs, path }, examined, { ...source, name: path })
     : undefined;
-  const seemsMixed = named !== undefined && (await isMixed(named));
-  if (named !== undefined && named.condition !== 'diverged' && !seemsMixed && log !== undefined) {
+  const seemsMixed = named !== undefined && (await isMixed(named, examined));
+  if (named !== undefined && !seemsMixed && !endsTooEarly(named, examined) && log !== undefined) {
     // If the log leads without a gap from this commit to its own end, a later commit in the file
     // can add nothing, and the file need not be searched.
     if (lastSoundIndex(log.outline, indexOf(named)) >= lastIndex) return only(named);
@@ -124,13 +129,16 @@ async function copiesIn(
   const found = await newestFirst(searched);
   const file = { remains, path, source, lastPut, namedViews: views.named };
   const isWhole =
-    named !== undefined &&
-    !mayHaveForeignTree(named, examined, lastPut) &&
-    !(named.revision < lastPut && seemsMixed);
+    named !== undefined && !seemsMixed && !mayHaveForeignTree(named, examined, lastPut);
   if (isWhole) return only((await laterWholeCommit(file, found, named)) ?? named);
-  const commits = [...(await newestFirst(views.named)), ...found].sort(byIndexDescending);
-  const hasLaterCommit = (found[0]?.index ?? 0) > (positionOf(examined)?.index ?? NO_END);
-  return damagedCommits(file, commits, hasLaterCommit);
+  const namedCommits = await newestFirst(views.named);
+  const namedIndex = namedCommits[0]?.index ?? 0;
+  // If the log was copied before the database, all commits that are left may lie beyond its end.
+  if (views.hasMetaPage && namedIndex === 0 && found.length === 0)
+    found.push(...(await newestFirst((await views.search(NO_END)).views)));
+  const hasLaterCommit = (found[0]?.index ?? 0) > namedIndex;
+  const commits = [...namedCommits, ...found].sort(byIndexDescending);
+  return damagedCommits(file, commits, views.hasMetaPage && hasLaterCommit);
 }
 
 function only(copy: Copy): Gathered {
@@ -160,12 +168,16 @@ async function readCommit({ remains, path, source }: SearchedFile, view: Databas
   const copy = examined.verdict?.isSound
     ? await wholeCopy(view, examined, { ...source, name: `a sound commit in ${path}` })
     : undefined;
-  const hasForeignLeaf = copy !== undefined && (await isMixed(copy));
+  const hasForeignLeaf = copy !== undefined && (await isMixed(copy, examined));
   return { examined, copy: hasForeignLeaf ? undefined : copy, hasForeignLeaf };
 }
 
 /** Looks for pages of another time in a commit, unless the log or checksums prove all its rows. */
-async function isMixed({ view, compacted, provedAfter }: Copy): Promise<boolean> {
+async function isMixed(
+  { view, compacted, provedAfter }: Copy,
+  { agreement }: ExaminedDatabase,
+): Promise<boolean> {
+  if ((agreement?.brokenKeys ?? 0) > MAX_BROKEN_KEYS) return true;
   return provedAfter > 0 && hasMixedPages(view, compacted);
 }
 
@@ -180,7 +192,21 @@ async function isMixed({ view, compacted, provedAfter }: Copy): Promise<boolean>
 function mayHaveForeignTree(copy: Copy, examined: ExaminedDatabase, lastPut: number): boolean {
   const { agreement } = examined;
   if (revisionOf(examined) >= lastPut) return false;
-  return copy.condition === 'diverged' || (agreement?.uncheckedRevision ?? 0) >= copy.revision;
+  return endsTooEarly(copy, examined) || (agreement?.uncheckedRevision ?? 0) >= copy.revision;
+}
+
+/**
+ * Whether a tree may lack its commit's last rows. The log alone need not show that, because the
+ * conditions of all later writes may have failed. So a tree is also suspect if it has none of the
+ * log's puts, or no row after its compaction.
+ */
+function endsTooEarly(copy: Copy, { agreement }: ExaminedDatabase): boolean {
+  if (copy.provedAfter === 0) return false;
+  return (
+    copy.condition === 'diverged' ||
+    agreement?.isUnrelated === true ||
+    copy.revision <= copy.compacted
+  );
 }
 
 /** Returns the newest commit that is whole, if it is later than the one that the meta pages name. */
@@ -218,7 +244,7 @@ async function damagedCommits(
     isLiveCopy ||= hasForeignLeaf;
     if (copy !== undefined) {
       // In the file of a stopped member, the commit before a damaged one is intact.
-      const isIntact = newest !== undefined && !isLiveCopy && copy.condition !== 'diverged';
+      const isIntact = newest !== undefined && !isLiveCopy && !endsTooEarly(copy, examined);
       if (isIntact || !mayHaveForeignTree(copy, examined, file.lastPut)) {
         older.push(copy);
         break;
@@ -244,6 +270,10 @@ async function damagedCommits(
       };
   }
   if (newest === undefined) return { copies: older, fragments: [] };
+  if (isLiveCopy) {
+    const cause = 'as after a copy of a running member or lost writes of the disk';
+    file.remains.faults.push(`the database ${file.path} has pages of different times, ${cause}`);
+  }
   const isEndLost = newest.condition === 'end-lost';
   const gaps = complementOf(newest.covered, isEndLost ? NO_END : newest.revision);
   const fragments = gaps.length === 0 ? [] : [await freePagesOf(file.remains, newest, gaps)];

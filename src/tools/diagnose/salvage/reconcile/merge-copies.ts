@@ -1,3 +1,4 @@
+import type { KeyText } from '../../../../base/bytes.js';
 import { writeBuckets } from '../../../../storage/bbolt/stream-file.js';
 import { lastSoundIndex } from '../../../logs/log-coverage.js';
 import { MAX_FINAL_DELETIONS } from '../../../replay/examination/sound-pages.js';
@@ -37,11 +38,13 @@ export interface Merged {
  * Merges copies into a new database: the rows of keys with `merge-rows.ts`, and the other buckets
  * with `merge-buckets.ts`. If the only source is one sound copy, its file is used as it is.
  * @param fragments further rows that belong to no whole state, such as those on free pages
+ * @param obsolete see `obsolete-rows.ts`
  */
 export async function mergeCopies(
   remains: Remains,
   given: readonly Copy[],
   fragments: readonly RowSource[],
+  obsolete: ReadonlyMap<KeyText, number> = new Map(),
 ): Promise<Merged> {
   const { fs, signal } = remains;
   const sorted = newestFirst(given);
@@ -64,7 +67,7 @@ export async function mergeCopies(
   const buckets = await mergeBuckets({ ...remains, faults }, copies, losses);
   const disagreements = new Disagreements(copies);
   const merge = (onRows: Parameters<typeof mergeRows>[0]['onRows']) =>
-    mergeRows({ sources, lastRevision, disagreements, onRows });
+    mergeRows({ sources, lastRevision, obsolete, disagreements, onRows });
 
   let [view, findings] = [newest.view, new RowFindings()];
   if (sources.length > 1 || newest.condition !== 'sound') {

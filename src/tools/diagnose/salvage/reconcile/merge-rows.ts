@@ -1,5 +1,5 @@
 import { type KeyText, keyText } from '../../../../base/bytes.js';
-import { encodeTombstone, keyOf } from '../../../../protocol/proto/hot/key-value.js';
+import { encodeTombstone, keyOf, summaryOf } from '../../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../../storage/backend/backend.js';
 import {
   encodeRevisionKey,
@@ -34,6 +34,11 @@ export class RowFindings {
   readonly doubtfulKeys = new Map<KeyText, DoubtfulRow>();
   /** Keys that an older copy has, and a later one has compacted away. */
   readonly vanished = new Map<KeyText, number>();
+  /**
+   * Keys whose last row was taken from an older source to fill a gap, although the key may have been
+   * deleted, and that deletion compacted, since.
+   */
+  readonly borrowed = new Map<KeyText, { readonly revision: number; readonly lease: bigint }>();
   readonly confirmers = new Set<string>();
   /** The sources from which at least one row was taken. */
   readonly used = new Set<RowSource>();
@@ -50,6 +55,8 @@ export interface MergeOptions {
   readonly sources: readonly RowSource[];
   /** Later rows are left out. */
   readonly lastRevision: number;
+  /** For some keys, the revision up to which a compaction is known to have removed their rows. */
+  readonly obsolete: ReadonlyMap<KeyText, number>;
   readonly disagreements: Disagreements;
   /** Gets the chosen rows in their order. It must not keep them. */
   readonly onRows: (rows: readonly Row[]) => Promise<void>;
@@ -123,11 +130,6 @@ class RowJudge {
   readonly #options: MergeOptions;
   /** The highest compaction of any source. */
   readonly #compacted: number;
-  /**
-   * Keys whose last row so far was taken from an older source to fill a gap, although the key may
-   * have been deleted, and that deletion compacted, since.
-   */
-  readonly #borrowed = new Set<KeyText>();
 
   constructor(options: MergeOptions) {
     this.#options = options;
@@ -136,7 +138,7 @@ class RowJudge {
 
   /** Returns the row for the result, if there is one. */
   decide(versions: readonly Version[], revision: number): Row | undefined {
-    const { sources, disagreements } = this.#options;
+    const { sources, disagreements, obsolete } = this.#options;
     const best = versions[0] as Version;
     const lacking = sources.filter(
       (source) =>
@@ -152,7 +154,9 @@ class RowJudge {
     // which it is stored is damaged. The row is left out, unless it is proved itself.
     const isRefuted = lacking.some((each) => revision > Math.max(each.compacted, each.provedAfter));
     if (isRefuted && !best.evidence.isProved) return undefined;
-    const isRemoved = lacking.some(({ compacted }) => revision <= compacted);
+    const isRemoved =
+      revision <= (obsolete.get(key) ?? 0) ||
+      lacking.some(({ compacted }) => revision <= compacted);
     const isAccounted = versions.some(({ holders }) =>
       holders.some((each) => this.#tellsFate(each, revision, versions)),
     );
@@ -160,7 +164,7 @@ class RowJudge {
     this.findings.hasCompactedRows ||= isRemoved;
     this.#note(key, versions, revision);
     if (isAccounted || isTombstoneKey(best.row[0])) return best.row;
-    this.#borrowed.add(key);
+    this.findings.borrowed.set(key, { revision, lease: summaryOf(best.row[1]).lease });
     const reason = `comes from ${best.holders[0]?.name}, and may have been deleted since`;
     this.findings.doubtfulKeys.set(key, { revision, reason });
     return best.row;
@@ -196,10 +200,10 @@ class RowJudge {
    * its key too. If one of these is already in the result, this returns a deletion that cancels it.
    */
   #remove(key: KeyText, [rowKey]: Row, revision: number): Row | undefined {
-    const { vanished, unchecked, doubtfulKeys } = this.findings;
+    const { vanished, unchecked, doubtfulKeys, borrowed } = this.findings;
     if (isTombstoneKey(rowKey)) vanished.delete(key);
     else vanished.set(key, revision);
-    if (!this.#borrowed.delete(key)) return undefined;
+    if (!borrowed.delete(key)) return undefined;
     unchecked.delete(key);
     doubtfulKeys.delete(key);
     this.findings.hasCompactedRows = true;
@@ -211,9 +215,9 @@ class RowJudge {
    */
   #note(key: KeyText, versions: readonly Version[], revision: number): void {
     const { findings } = this;
-    const { unchecked, doubtfulKeys, vanished, outvoted } = findings;
+    const { unchecked, doubtfulKeys, vanished, borrowed, outvoted } = findings;
     const [{ row, holders, evidence }, ...others] = versions as [Version, ...Version[]];
-    for (const earlier of [unchecked, doubtfulKeys, vanished, this.#borrowed]) earlier.delete(key);
+    for (const earlier of [unchecked, doubtfulKeys, vanished, borrowed]) earlier.delete(key);
     findings.used.add(holders[0] as RowSource);
     const rivals = others.filter((other) => compareEvidence(evidence, other.evidence) === 0);
     if (isConfirmed(evidence) && rivals.length === 0) {

@@ -18,6 +18,7 @@ import { zeroedValuesIn } from '../copies/zeroed-values.js';
 import type { Fork } from './forks.js';
 import { type Merged, mergeCopies } from './merge-copies.js';
 import type { DoubtfulRow } from './merge-rows.js';
+import { obsoleteRows } from './obsolete-rows.js';
 
 /*
  * The second step of a salvage (see `salvaged-state.ts`): makes one database from all copies. It
@@ -73,10 +74,11 @@ export async function reconcile(
     return reconcile(remains, { ...gathered, copies: unplaced });
   }
   const further = await furtherSources(remains, first, copies, placed.comparison);
+  const obsolete = await obsoleteRows(first, placed.comparison);
   let merged = first;
-  if (further.sources.length > 0) {
+  if (further.sources.length > 0 || obsolete.size > 0) {
     placed = undefined;
-    merged = await mergeCopies(remains, copies, [...fragments, ...further.sources]);
+    merged = await mergeCopies(remains, copies, [...fragments, ...further.sources], obsolete);
     await discard(remains, first);
   }
   placed ??= await compareWithLog(remains, merged, copies, hasLeftLog);
@@ -139,7 +141,7 @@ async function discard({ fs }: Remains, { view, newest }: Merged): Promise<void>
  */
 async function compareWithLog(
   { log }: Remains,
-  { view, newest, gaps, losses }: Merged,
+  { view, newest, gaps, losses, findings }: Merged,
   copies: readonly Copy[],
   hasLeftLog: boolean,
 ): Promise<Placed> {
@@ -157,16 +159,18 @@ async function compareWithLog(
   const hasDiverged = condition === 'diverged' || (hasLeftLog && gaps.length > 0);
   const damage = {
     lost: gaps,
+    outdatedKeys: new Set(findings.borrowed.keys()),
     hasDiverged: hasDiverged || position === undefined || condition === 'end-lost',
     lacksUsersOrLeases: losses.all.length > 0,
   };
   const lastLogged = log?.outline.lastIndex ?? 0;
   if (position !== undefined) {
     let { index } = position;
-    // Free pages may have supplied rows of later commits, whose entries must not be applied twice.
+    // Free pages and other copies may have supplied rows of later entries, which must not be applied
+    // twice.
     if (condition === 'end-lost' && index < lastLogged) {
       const { lastIndex } = await compareWithOutcomes(view, log, lastLogged, damage);
-      index = Math.max(index, lastIndex);
+      index = Math.max(index, lastIndex, ...earlier);
     }
     return { index, comparison: await compareWithOutcomes(view, log, index, damage) };
   }
