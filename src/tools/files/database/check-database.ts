@@ -22,7 +22,7 @@ export interface CheckedDatabase {
   readonly buckets: readonly BucketSummary[];
   /** Number of pages in use. */
   readonly usedPages: number;
-  /** CRC-32C over all bucket names and all rows; 0 if it was not asked for. */
+  /** CRC-32C over all bucket names and all rows. */
   readonly hash: number;
   /** Main revision of the last row in the bucket `key`; 0 if the bucket is empty. */
   readonly revision: number;
@@ -31,8 +31,6 @@ export interface CheckedDatabase {
 export interface CheckOptions {
   /** Whether to decode every row too. Default: true. */
   readonly decodesRows?: boolean;
-  /** Whether to compute the hash. Default: true. */
-  readonly hashes?: boolean;
   readonly onProgress?: ((read: number, total: number) => void) | undefined;
 }
 
@@ -43,7 +41,7 @@ export interface CheckOptions {
  */
 export async function checkDatabase(
   database: Database,
-  { decodesRows = true, hashes = true, onProgress }: CheckOptions = {},
+  { decodesRows = true, onProgress }: CheckOptions = {},
 ): Promise<CheckedDatabase> {
   const use = new PageUse(database.pageCount);
   const progress = pageProgress(database, onProgress);
@@ -59,11 +57,11 @@ export async function checkDatabase(
   let hash = 0;
   let revision = 0;
   for await (const bucket of database.buckets({ visit })) {
-    if (hashes) hash = crc32c(Buffer.from(bucket.name, 'latin1'), hash);
+    hash = crc32c(Buffer.from(bucket.name, 'latin1'), hash);
     const summary = { name: bucket.name, rows: 0, bytes: 0 };
     for await (const rows of bucket.rows({ visit, reuses: true, blocks: true })) {
       for (const row of rows) {
-        if (hashes) hash = crc32c(row[1], crc32c(row[0], hash));
+        hash = crc32c(row[1], crc32c(row[0], hash));
         summary.rows++;
         summary.bytes += row[0].length + row[1].length;
         if (decodesRows) checkRow(database, bucket.name, row, page);

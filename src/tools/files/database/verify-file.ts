@@ -2,7 +2,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { LMDB_PAGE_BYTES } from '../../../storage/backend/lmdb-page.js';
 import { isRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { SnapshotChecksumError } from '../../../storage/snap/snapshot-checksum.js';
-import { type CheckedDatabase, type CheckOptions, checkDatabase } from './check-database.js';
+import { type CheckedDatabase, checkDatabase } from './check-database.js';
 import {
   type Database,
   type DatabaseBucket,
@@ -72,7 +72,7 @@ export async function verifyFile(
   path: string,
   onProgress?: VerifyProgress,
 ): Promise<Verdict> {
-  return withReadableParts(fs, path, await checkFile(fs, path, { onProgress }));
+  return withReadableParts(fs, path, await checkFile(fs, path, onProgress));
 }
 
 /**
@@ -82,13 +82,13 @@ export async function verifyFile(
 export async function checkFile(
   fs: Fs,
   path: string,
-  options: Pick<CheckOptions, 'hashes' | 'onProgress'> = {},
+  onProgress?: VerifyProgress,
 ): Promise<FileCheck> {
   let pageBytes = LMDB_PAGE_BYTES;
   try {
     return await readDatabase(fs, path, async (database) => {
       pageBytes = database.pageBytes;
-      const checked = await checkDatabase(database, options);
+      const checked = await checkDatabase(database, { onProgress });
       return { isSound: true, kind: database.kind, checked };
     });
   } catch (error) {
@@ -107,7 +107,7 @@ export async function damagePhrase(
   path: string,
   onProgress?: VerifyProgress,
 ): Promise<string | undefined> {
-  return damageText(await checkFile(fs, path, { onProgress, hashes: false }));
+  return damageText(await checkFile(fs, path, onProgress));
 }
 
 /** Like {@link damagePhrase}, for a file that has already been checked. */

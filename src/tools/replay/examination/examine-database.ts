@@ -71,7 +71,7 @@ export async function examineDatabase(
   path: string,
   onProgress?: Progress,
 ): Promise<ExaminedDatabase> {
-  const verdict = await attempt(() => checkFile(fs, path, { onProgress, hashes: false }));
+  const verdict = await attempt(() => checkFile(fs, path, onProgress));
   const glanced = await glanceAtDatabase(fs, path);
   if (verdict instanceof Error) return { ...glanced, fault: `cannot be read: ${verdict.message}` };
   if (!verdict.isSound) return { ...glanced, verdict, fault: damageText(verdict) };
