@@ -7,9 +7,10 @@ import { ManualClock } from '../support/manual-clock.js';
 
 /** Member 1 has lost its log. Member 2 is sound, and member 3 gives the answer under test. */
 it.each([
-  ['rejects the pre-vote, as any member with a log does', true, 3],
-  ['grants the pre-vote, because its own log is empty', false, undefined],
-])('a poll for the term, with a second voter that %s', async (_, reject, term) => {
+  ['has followed a leader', { term: 2, reject: true }, 3],
+  ['grants the pre-vote, because its own log is empty', { term: 1, reject: false }, undefined],
+  ['has only the first entries of a new cluster', { term: 1, reject: true }, undefined],
+])('a poll for the term, with a second voter that %s', async (_, given, term) => {
   const clock = new ManualClock();
   const identity = { memberId: 1n, clusterId: 9n };
   const members = [1n, 2n, 3n].map((id) => {
@@ -42,7 +43,7 @@ it.each([
   });
   const answer = newMessage(MessageType.PreVoteResp, 1n);
   poll.receive({ ...answer, from: 2n, term: 2, reject: true });
-  poll.receive({ ...answer, from: 3n, term: 1, reject });
+  poll.receive({ ...answer, from: 3n, ...given });
   for (let tick = 0; tick < 600; tick++) {
     await setImmediate();
     clock.advance(100);

@@ -1,6 +1,7 @@
 import type { Logger } from '../../base/logger.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { shellWord } from '../../base/shell-word.js';
+import { BOOTSTRAP_TERM } from '../../raft/bootstrap.js';
 import { type Message, MessageType, NONE, newMessage } from '../../raft/types.js';
 import type { WalIdentity } from '../../storage/wal/record-types.js';
 import { formatId, type Member } from '../membership/member.js';
@@ -105,14 +106,15 @@ export class TermPoll implements PeerReceiver {
     }
   }
 
-  receive({ type, from, term, reject }: Message): boolean {
+  receive({ type, from, term }: Message): boolean {
     if (type === MessageType.PreVote && term === POLL_TERM) this.#recovering.add(from);
     if (type === MessageType.Heartbeat && term >= this.#leader.term) {
       this.#leader = { id: from, term };
     }
-    // Only a member with an empty log grants the pre-vote. It may have been emptied too, without
-    // knowing it yet, so its answer says nothing about earlier terms.
-    if ((type === MessageType.PreVoteResp && reject) || type === MessageType.Heartbeat) {
+    // A member that knows of no election may have been emptied too, without knowing it yet, so its
+    // answer says nothing about earlier terms.
+    const isAnswer = type === MessageType.PreVoteResp || type === MessageType.Heartbeat;
+    if (isAnswer && term > BOOTSTRAP_TERM) {
       this.#terms.set(from, Math.max(term, this.#terms.get(from) ?? 0));
     }
     return !this.#isOver;
