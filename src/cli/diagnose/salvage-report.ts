@@ -110,7 +110,7 @@ function stepLines({ home }: SalvageReport, { format, command, install }: Salvag
 }
 
 function mismatchLines({ mismatchEntry }: SalvageReport): string[] {
-  const text = `Entry ${mismatchEntry} names a revision that its key never had. Unless its client made that up, the member had skipped or repeated entries, and later conditions had other results.`;
+  const text = `Entry ${mismatchEntry} names a revision that its key never had. Unless its client made that up, the member had skipped or repeated entries, or was restored after the backup was made. Later conditions then had other results.`;
   return mismatchEntry === undefined ? [] : [text];
 }
 

@@ -82,7 +82,7 @@ export async function applyLog(remains: Remains, attempt: Attempt): Promise<Fina
     async (replay) => {
       const { compactRevision: compacted, currentRevision: startRevision } = replay.store;
       const before = { baseBytes: bytes, compacted, startRevision };
-      const inexact = new InexactReplay(replay, losses);
+      const inexact = new InexactReplay(replay, losses, start.isIndexGuessed);
       if (log && comparison && losses.all.length > 0)
         await inexact.reapplyLacking(log, comparison, start);
       const named = new NamedRevisions(replay.store, start.lastServedRevision);

@@ -45,6 +45,7 @@ type Guessed = Outcome & { readonly isGuess?: boolean };
 export class InexactReplay {
   readonly #replay: Replay;
   readonly #losses: Losses;
+  readonly #mayBeAhead: boolean;
   /**
    * For each key that this class has written: the highest mod revision, as clients saw it, that
    * such a write has replaced. A later condition must name a higher one to succeed.
@@ -58,7 +59,9 @@ export class InexactReplay {
   /** Entries before this one needed no permission, because authentication was still off. */
   #authEnabledAt = 0;
 
-  constructor(replay: Replay, losses: Losses) {
+  /** @param mayBeAhead whether the state may have rows of later entries than those that it gets */
+  constructor(replay: Replay, losses: Losses, mayBeAhead: boolean) {
+    this.#mayBeAhead = mayBeAhead;
     this.#replay = replay;
     this.#losses = losses;
     replay.store.setChangeListener(({ events }) => {
@@ -219,10 +222,9 @@ export class InexactReplay {
     for (const [key, revision] of before) {
       this.#losses.markDoubtful(key, AFTER_LOSS);
       if (this.#replay.modRevisionOf(key) === revision) continue;
-      this.#superseded.set(
-        key,
-        Math.max(this.#superseded.get(key) ?? revision, named.get(key) ?? 0),
-      );
+      // The revision of a row from a later entry would make all conditions before that entry fail.
+      const replaced = this.#superseded.get(key) ?? (this.#mayBeAhead ? 0 : revision);
+      this.#superseded.set(key, Math.max(replaced, named.get(key) ?? 0));
     }
   }
 

@@ -31,6 +31,8 @@ export interface StartingState {
    */
   readonly index: number;
   readonly term: number;
+  /** Whether a member's database does not tell its index, so that it may have later entries. */
+  readonly isIndexGuessed: boolean;
   /**
    * The last entry whose effects the users and leases of `base` have. It is lower than `index` if
    * free pages have supplied rows of keys from later entries.
@@ -80,6 +82,7 @@ export function emptyState({ log, members, faults }: Remains): StartingState {
     base: undefined,
     index,
     term: 0,
+    isIndexGuessed: false,
     smallBucketsIndex: index,
     firstLogged: index + 1,
     lastServedRevision: Number.POSITIVE_INFINITY,
@@ -118,6 +121,7 @@ export async function startingState(
     base: view,
     index,
     term: newest.position?.term ?? 0,
+    isIndexGuessed: newest.origin === 'member' && newest.position === undefined,
     smallBucketsIndex: newest.position?.index ?? index,
     firstLogged: (isReplayed(newest) ? (stored?.position?.index ?? 0) : index) + 1,
     lastServedRevision: isReplayed(newest)
