@@ -66,8 +66,7 @@ function keyCountOf({ grades }: SalvageReport): number {
 
 function verdictOf(report: SalvageReport): 'proved' | 'unchecked' | 'incomplete' {
   if (report.losses.length > 0) return 'incomplete';
-  const hasUnchecked = uncheckedOf(report).length > 0 || report.grades.unchecked.length > 0;
-  return hasUnchecked ? 'unchecked' : 'proved';
+  return uncheckedOf(report).length > 0 ? 'unchecked' : 'proved';
 }
 
 function conclusionOf(report: SalvageReport): string {
@@ -123,6 +122,7 @@ function uncheckedOf(report: SalvageReport): string[] {
     ...(confirmers.authentication ? [] : ['Nothing confirms the users and roles.']),
     ...(confirmers.leases ? [] : ['Nothing confirms the leases.']),
     ...mismatchLines(report),
+    ...report.grades.unchecked.map(({ reason }) => `Some keys are unchecked: ${reason}.`),
   ];
 }
 

@@ -143,7 +143,8 @@ export class InexactReplay {
       const [key, wanted] = [keyText(each.key), demandedRevision(each) ?? 0];
       if (!isBefore(key)) return !this.#claimed.isClaimed(key, wanted);
       if (wanted === 0) return this.#replay.modRevisionOf(key) === 0;
-      // A compaction has removed the row that a successful update named, also from before the loss.
+      // The row that the condition names may be absent although it is older than the first loss: if
+      // this update replaced it, a compaction has removed it.
       const isCompacted = wanted < this.#replay.store.compactRevision;
       return this.#holds(key, wanted, isCompacted ? 0 : this.#losses.exactRevision);
     };

@@ -211,6 +211,9 @@ describe('a lost page', () => {
     const report = await salvage([await damaged(requests, 12, 'v3.')]);
     expect(report).toMatchObject({ exitCode: 0, values: 'v1 v2 v3 w4 v5 v6 z' });
     expect(report.unchecked_keys).toContain(btoa('/3'));
+    expect(report).toMatchObject({
+      unchecked: expect.arrayContaining([expect.stringContaining('but not their versions')]),
+    });
     expect(report.notes).toEqual([
       expect.stringContaining('value of /3 and 1 more, but the version'),
     ]);

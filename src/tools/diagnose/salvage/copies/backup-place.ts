@@ -18,6 +18,7 @@ const MAX_CANDIDATES = 8;
  * Finds the entry of the log that made the last revision of a backup with stored changes, so that
  * the log can be applied from the next entry on. Stored changes have revisions, but no log indexes.
  * If several entries fit, this returns the first, so that no later write is skipped.
+ * `false-indexes.ts` also uses it for a member's database whose stored index is in doubt.
  */
 export async function placeInLog(
   backup: DatabaseView,
