@@ -38,8 +38,6 @@ interface BackendRequest {
   readonly directory: string;
   /** Maximum time between commits, ms. */
   readonly batchIntervalMillis: number;
-  /** The same under lasting, moderate load. */
-  readonly busyBatchIntervalMillis?: number;
   /** Number of operations after which the backend commits at the end of the event loop's turn. */
   readonly batchLimit: number;
   readonly unsafeNoFsync: boolean;

@@ -493,7 +493,6 @@ async function openServerBackend(options: OpenBackendOptions): Promise<Backend> 
     ...config,
     directory,
     batchIntervalMillis: config.backendBatchMillis,
-    busyBatchIntervalMillis: config.backendBusyBatchMillis,
     batchLimit: config.backendBatchLimit,
     locksMemory: config.memoryMlock,
     metrics: metrics.backend,

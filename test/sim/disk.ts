@@ -3,6 +3,7 @@ import type { Random } from '../../src/base/platform/random/random.js';
 import type { Clock } from '../../src/base/platform/time/clock.js';
 import { storedIndexOf } from '../../src/member/apply/consistent-index.js';
 import { BackendDamageError, type RowSource } from '../../src/storage/backend/backend.js';
+import type { BatchLimits } from '../../src/storage/backend/batch-timer.js';
 import { MemoryBackend, MemoryDisk } from '../../src/storage/backend/memory.js';
 import { damageLog, LOG_DAMAGES } from '../support/log-damage.js';
 import type { CrashMode } from '../support/simulated-file.js';
@@ -119,13 +120,8 @@ class SlowMemoryBackend extends MemoryBackend {
   readonly #isFull: () => boolean;
 
   /** @param isFull whether the buffer of uncommitted writes is full */
-  constructor(
-    disk: SlowMemoryDisk,
-    clock: Clock,
-    batchIntervalMillis: number,
-    isFull: () => boolean,
-  ) {
-    super({ disk, clock, batchIntervalMillis });
+  constructor(disk: SlowMemoryDisk, clock: Clock, limits: BatchLimits, isFull: () => boolean) {
+    super({ disk, clock, ...limits });
     this.#disk = disk;
     this.#isFull = isFull;
   }
@@ -152,6 +148,8 @@ class SlowMemoryBackend extends MemoryBackend {
 
 /** The disks of a member: one for the log and the snapshots, and one for the backend. */
 export class SimulatedDisk {
+  /** When the backend commits. By default, each start draws an interval. */
+  batchLimits: BatchLimits | undefined;
   conditions: DiskConditions = { ...GOOD_DISK };
   hang: Hang | undefined;
   readonly #random: Random;
@@ -200,7 +198,8 @@ export class SimulatedDisk {
     await file.close();
     await this.#fs.syncDirectory(directory);
     const disk = new SlowMemoryDisk(this.#backend, () => this.#pace('sync', 'database'));
-    return new SlowMemoryBackend(disk, process, 1 + this.#random.integer(100), () => this.isHung);
+    const limits = this.batchLimits ?? { batchIntervalMillis: 1 + this.#random.integer(100) };
+    return new SlowMemoryBackend(disk, process, limits, () => this.isHung);
   }
 
   get isHung(): boolean {

@@ -95,6 +95,8 @@ export class SimulatedMember {
   readonly disk: SimulatedDisk;
   /** Whether the machine is off, so that nothing starts the member. */
   isOff = false;
+  /** Whether the member starts with `--force-new-cluster`. */
+  forcesNewCluster = false;
   readonly #context: SimulationContext;
   readonly #initialCluster: () => InitialCluster;
   #life: Life | undefined;
@@ -247,6 +249,7 @@ export class SimulatedMember {
       logger: loggerOf(process.name),
       directories: DIRECTORIES,
       initialCluster: this.#initialCluster(),
+      forceNewCluster: this.forcesNewCluster,
       settings,
       auth: {
         tokens: noTokens,
@@ -369,6 +372,12 @@ export class SimulatedMember {
       }
     });
     this.#context.trace(`${name} is restored`);
+  }
+
+  /** Ends the process, and never starts it again. */
+  abandon(): void {
+    this.#isRemoved = true;
+    this.crash('keep');
   }
 
   /** Allows a restored member to give up its data, and to catch up with its old cluster. */

@@ -7,7 +7,7 @@ import { type Entry, EntryType } from '../../raft/types.js';
 import type { WalWriter } from '../../storage/wal/writer.js';
 import { additionContext, promotionContext } from '../membership/change-context.js';
 import type { Cluster } from '../membership/cluster.js';
-import { formatId } from '../membership/member.js';
+import { formatId, isSoleVoter } from '../membership/member.js';
 
 /**
  * The peer URL that this member gets if it is missing from the member list. etcd uses the same URL.
@@ -25,8 +25,8 @@ export interface ForceNewClusterOptions {
 }
 
 /**
- * Makes this member the only member of its cluster: drops uncommitted entries, and commits the
- * removal of all other members, in memory and on disk (etcd: server/storage/util.go).
+ * Makes this member the only member of its cluster: drops the entries that may be uncommitted, and
+ * commits the removal of all other members, in memory and on disk (etcd: server/storage/util.go).
  * @throws Error if this member was removed from the cluster, since a removed id can't be reused; if
  *   a part of the log is missing; or if the log contains a ConfChangeV2
  */
@@ -39,24 +39,31 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
       `member ${formatId(cluster.localMemberId)} was removed from its cluster; --force-new-cluster can't bring it back`,
     );
   }
-  const commit = Math.max(hardState.commit, consistentIndex);
-  if (commit > storage.lastIndex()) {
+  const storedCommit = Math.max(hardState.commit, consistentIndex);
+  const lastIndex = storage.lastIndex();
+  if (storedCommit > lastIndex) {
     throw new Error(
-      `the log ends at index ${storage.lastIndex()}, but index ${commit} was committed: a part of the log is missing`,
+      `the log ends at index ${lastIndex}, but index ${storedCommit} was committed: a part of the log is missing`,
     );
   }
-  const changes = changesToBeAlone(options, commit);
-  const hasTail = storage.lastIndex() > commit;
+  // A sole voter commits and acknowledges all that it writes, but stores that index only later.
+  const keepsTail = [storedCommit, lastIndex].some((index) => isSoleVoterAt(options, index));
+  const commit = keepsTail ? lastIndex : storedCommit;
   logger.info('forcing restart member', {
     'cluster-id': formatId(cluster.id),
     'local-member-id': formatId(cluster.localMemberId),
     'wal-commit-index': hardState.commit,
     'commit-index': commit,
   });
-  // Write at least one entry to overwrite the uncommitted entries. Otherwise the next start would
-  // read them again.
-  const contents = changes.length === 0 && hasTail ? [NOTHING] : changes;
-  const entries = contents.map((content, position): Entry => {
+  if (commit < lastIndex) {
+    logger.warn('discarding WAL entries that are not known to be committed', {
+      'first-index': commit + 1,
+      'last-index': lastIndex,
+      consequence: 'if the old cluster has acknowledged them, these writes are lost',
+    });
+  }
+  // A member that drops entries is not the sole voter, so at least one change overwrites them.
+  const entries = changesToBeAlone(options, commit).map((content, position): Entry => {
     return { term: hardState.term, index: commit + 1 + position, ...content };
   });
   const state = { ...hardState, commit: commit + entries.length };
@@ -67,7 +74,13 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
 
 type EntryContent = Pick<Entry, 'type' | 'data'>;
 
-const NOTHING: EntryContent = { type: EntryType.Normal, data: EMPTY_BYTES };
+function isSoleVoterAt(options: ForceNewClusterOptions, index: number): boolean {
+  const members = [...rolesAt(options, index)].map(([id, role]) => ({
+    id,
+    isLearner: role === 'learner',
+  }));
+  return isSoleVoter(members, options.cluster.localMemberId);
+}
 
 /**
  * Returns the configuration changes that leave only this member in the cluster. The member becomes
@@ -98,7 +111,7 @@ function change(type: ConfChangeType, nodeId: bigint, context: Buffer): EntryCon
 
 type MemberRole = 'voter' | 'learner';
 
-/** The role of each member after all committed entries are applied. */
+/** The role of each member after the entries up to `commit` are applied. */
 function rolesAt(
   { storage, cluster, consistentIndex }: ForceNewClusterOptions,
   commit: number,

@@ -82,3 +82,12 @@ function memberOf(value: unknown, text: string): Member & { readonly isPromote: 
 function stringList(value: unknown): string[] {
   return Array.isArray(value) ? value.filter((item) => typeof item === 'string') : [];
 }
+
+/** Whether a member is the only voter of its cluster, and so commits every entry that it writes. */
+export function isSoleVoter(
+  members: readonly Pick<Member, 'id' | 'isLearner'>[],
+  id: bigint,
+): boolean {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  return voters.length === 1 && voters[0]?.id === id;
+}

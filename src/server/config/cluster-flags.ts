@@ -77,7 +77,7 @@ export const MEMBER = {
   'backend-batch-interval': valueFlag(
     'duration',
     '0s',
-    'Longest time between backend commits; 0: 100ms, and up to 1s while writes keep coming.',
+    'Longest time between backend commits; 0: 100ms.',
     { since: '3.4' },
   ),
   'backend-batch-limit': valueFlag(

@@ -86,7 +86,7 @@ export class CommitQueue {
   set(bucket: Bucket, key: KeyText, value: Buffer | null): void {
     this.#pending.set(bucket, key, value);
     if (this.#fatal === undefined) {
-      this.#timer.noteWrites(1, value?.length);
+      this.#timer.noteWrites(1);
     }
   }
 

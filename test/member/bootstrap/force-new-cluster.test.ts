@@ -1,6 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { EMPTY_BYTES } from '../../../src/base/bytes.js';
-import { silentLogger } from '../../../src/base/logger.js';
 import {
   type ForceNewClusterOptions,
   forceNewCluster,
@@ -13,6 +12,7 @@ import { ConfChangeType } from '../../../src/raft/confchange/conf-change.js';
 import { MemoryStorage } from '../../../src/raft/memory-storage.js';
 import { type Entry, EntryType, type HardState } from '../../../src/raft/types.js';
 import { type MemberDisks, newDisks, openInMemory } from '../../support/in-memory-member.js';
+import { LogLines } from './take-over.js';
 
 const running: LocalMember[] = [];
 afterEach(async () => {
@@ -53,8 +53,9 @@ async function force({
   storage.append(entries);
   storage.setHardState(hardState);
   const written: Parameters<ForceNewClusterOptions['wal']['save']>[] = [];
+  const log = new LogLines();
   await forceNewCluster({
-    logger: silentLogger,
+    logger: log.logger,
     storage,
     wal: {
       save: async (...saved) => {
@@ -69,7 +70,8 @@ async function force({
     },
     consistentIndex,
   });
-  return { storage, written };
+  const dropped = log.of('discarding WAL entries that are not known to be committed');
+  return { storage, written, dropped };
 }
 
 /** Formats membership changes as `index type id context`, and other entries as `index empty`. */
@@ -87,7 +89,7 @@ const REMOVE = ConfChangeType.RemoveNode;
 
 describe('forcing a new cluster', () => {
   it('drops uncommitted entries and commits the removal of the other members', async () => {
-    const { storage, written } = await force({
+    const { storage, written, dropped } = await force({
       members: [member(1n), member(2n), member(3n, true)],
       entries: [1, 2, 3, 4, 5, 6].map(normal),
     });
@@ -96,6 +98,7 @@ describe('forcing a new cluster', () => {
     expect(state).toEqual({ term: 4, vote: 2n, commit: 4 });
     expect(shown(entries as Entry[])).toEqual([`3 ${REMOVE} 2 `, `4 ${REMOVE} 3 `]);
     expect(storage.lastIndex()).toBe(4);
+    expect(dropped).toMatchObject([{ 'first-index': 3, 'last-index': 6 }]);
     expect(storage.term(4)).toBe(4);
     expect(storage.initialState().hardState).toEqual(state);
   });
@@ -114,7 +117,7 @@ describe('forcing a new cluster', () => {
       hardState: { term: 4, vote: 0n, commit: 5 },
       consistentIndex: 3,
     });
-    expect(shown(written[0]?.[1] as Entry[])).toEqual([`6 ${REMOVE} 7 `]);
+    expect(shown(written[0]?.[1] as Entry[])).toEqual([`7 ${REMOVE} 7 `]);
     const ahead = await force({
       members: [member(1n), member(2n)],
       entries: [1, 2, 3, 4].map(normal),
@@ -139,13 +142,24 @@ describe('forcing a new cluster', () => {
     ]);
   });
 
-  it('overwrites the entries that it drops', async () => {
-    const { storage, written } = await force({
-      members: [member(1n)],
-      entries: [normal(1), normal(2), change(3, ADD, 2n), normal(4)],
-    });
-    expect(shown(written[0]?.[1] as Entry[])).toEqual(['3 empty']);
-    expect(storage.lastIndex()).toBe(3);
+  it.each([
+    ['alone', [member(1n)], normal(3), []],
+    ['beside a learner', [member(1n), member(2n, true)], normal(3), [`5 ${REMOVE} 2 `]],
+    ['until it added a voter', [member(1n)], change(3, ADD, 2n), [`5 ${REMOVE} 2 `]],
+    ['since it removed a voter', [member(1n), member(2n)], change(3, REMOVE, 2n), []],
+  ])('keeps the whole log of a sole voter: %s', async (_, members, third, changes) => {
+    const entries = [normal(1), normal(2), third, normal(4)];
+    const { storage, written, dropped } = await force({ members, entries });
+    expect(storage.entries(1, 5, Number.POSITIVE_INFINITY)).toEqual(entries);
+    expect(shown(written[0]?.[1] as Entry[])).toEqual(changes);
+    expect(written[0]?.[0]?.commit).toBe(4 + changes.length);
+    expect(dropped).toEqual([]);
+  });
+
+  it('drops the tail of a learner beside a sole voter', async () => {
+    const members = [member(1n, true), member(2n)];
+    const { dropped } = await force({ members, entries: [1, 2, 3].map(normal) });
+    expect(dropped).toMatchObject([{ 'first-index': 3, 'last-index': 3 }]);
   });
 
   it('writes no entries if there is nothing to change', async () => {

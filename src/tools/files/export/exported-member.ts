@@ -1,5 +1,6 @@
 import type { Logger } from '../../../base/logger.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { isSoleVoter } from '../../../member/membership/member.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { FollowState, FollowState_Phase } from '../../../protocol/proto/gen/etcdkitpb/follow.js';
 import { EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
@@ -13,7 +14,7 @@ import type { ConfState } from '../../../storage/conf-state.js';
 import { FOLLOW_STATE_KEY } from '../../../storage/follow-rows.js';
 import type { V2Member, V2Membership } from '../../../storage/snap/v2-store-json.js';
 import { readWal, validSnapshots, WAL_BEGINNING } from '../../../storage/wal/reader.js';
-import type { HardState } from '../../../storage/wal/record-types.js';
+import { decodeWalIdentity, type HardState } from '../../../storage/wal/record-types.js';
 import { ExportError } from './export-error.js';
 
 /*
@@ -75,16 +76,24 @@ export async function readExportedMember(source: MemberSource): Promise<Exported
     (index === start.index ? start.term : readNumber(snapshot.get('meta', Buffer.from('term'))));
   const entries = log.entries.slice(Math.max(0, index - start.index));
   for (const entry of entries) requirePortable(entry);
-  const { commit } = log.hardState;
+  // The stored commit index lags, and `etcd --force-new-cluster` would drop the entries after it.
+  const isAlone = isSoleVoter(members, decodeWalIdentity(log.metadata).memberId);
+  const commit = Math.max(log.hardState.commit, index, isAlone ? lastCommittedAlone(entries) : 0);
   return {
     metadata: log.metadata,
     index,
     term,
     confState: confStateOf(members),
     membership: { members, removed: removedIds(snapshot), clusterVersion: source.storeVersion },
-    hardState: { ...log.hardState, commit: Math.max(commit, index) },
+    hardState: { ...log.hardState, commit },
     entries,
   };
+}
+
+/** A sole voter commits its entries by itself, up to the first that changes the membership. */
+function lastCommittedAlone(entries: readonly EntryFields[]): number {
+  const last = entries.find(({ type }) => type !== EntryType.EntryNormal) ?? entries.at(-1);
+  return last?.index ?? 0;
 }
 
 const CATCH_UP = 'start the server once, stop it, and export again';

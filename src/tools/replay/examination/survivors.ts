@@ -1,6 +1,6 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { ToolError } from '../../../base/tool-error.js';
-import { formatId } from '../../../member/membership/member.js';
+import { formatId, isSoleVoter } from '../../../member/membership/member.js';
 import { endOf } from '../../wal/log-coverage.js';
 import { compareMembers, mismatchOf, pairText, reachOf, revisionOf } from './compare-members.js';
 import { directoryPlace } from './directory-place.js';
@@ -103,11 +103,14 @@ export function examineSurvivors(
 }
 
 function survivorOf(examination: OpenMember): Survivor {
-  const { log, database, findings, self, files } = examination;
+  const { log, database, findings, self, members, files } = examination;
   const outline = log instanceof Error ? undefined : log.outline;
   const { memberId = 0n, clusterId = 0n } = outline?.identity ?? {};
   const commit = outline?.hardState.commit ?? 0;
   const applied = database?.position?.appliedIndex ?? 0;
+  const lastIndex = outline === undefined ? 0 : endOf(outline);
+  // etcd cuts even a sole voter's log at the stored commit index.
+  const keepsTail = files.program === 'etcdkit' && isSoleVoter(members, memberId);
   const faults = findings
     .filter(({ effect }) => effect === 'fatal')
     .map(({ text }) =>
@@ -123,8 +126,8 @@ function survivorOf(examination: OpenMember): Survivor {
     // A log without metadata does not identify its member or cluster.
     clusterId: clusterId === 0n ? '' : formatId(clusterId),
     name: self?.name ?? '',
-    committedIndex: Math.max(commit, applied),
-    lastIndex: outline === undefined ? 0 : endOf(outline),
+    committedIndex: Math.max(commit, applied, keepsTail ? lastIndex : 0),
+    lastIndex,
     lastTerm: outline?.lastTerm ?? 0,
     // With `--force-new-cluster`, etcd drops all entries after the commit index in the log, even if
     // its database has applied them. And etcd panics if the only member would be a learner. So in
