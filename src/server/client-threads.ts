@@ -6,7 +6,6 @@ import type { ServerConfig } from './config/server-config.js';
 import type { ConnectionRoom } from './http/connection-room.js';
 import type { ServerPlatform } from './platform.js';
 import type { ServerPorts } from './server-ports.js';
-import { OverflowTransport } from './threads/overflow-transport.js';
 import { threadTls } from './threads/thread-tls.js';
 import { ThreadedTransport } from './threads/threaded-transport.js';
 
@@ -22,25 +21,22 @@ export interface ThreadedServer {
 }
 
 /**
- * Returns a function that creates the transport with `threads` connection threads. If `--threads`
- * is set, the threads serve all connections. Otherwise they serve only the connections that exceed
- * the main thread's limit. Returns undefined if this machine cannot pass connections to threads.
+ * Returns a function that creates the transport with the connection threads of `--threads`, or
+ * undefined if this machine cannot pass connections to threads.
  */
 export async function openClientThreads(
   server: ThreadedServer,
-  threads: number,
 ): Promise<CreateTransport | undefined> {
   const { config, platform, logger, room, tls, ports } = server;
-  const isDefault = config.threads === undefined;
+  const { threads } = config;
   const program = platform.workerProgram('server/threads/connection-worker.js');
   const duplicate = await openSocketDuplication();
   if (program === undefined || duplicate === undefined) {
-    if (!isDefault)
-      logger.warn('--threads has no effect: it needs Node.js on Linux, and the npm package koffi');
+    logger.warn('--threads has no effect: it needs Node.js on Linux, and the npm package koffi');
     return undefined;
   }
   const createLocal = await transportFactory('builtin');
-  const startThreads: CreateTransport = (all) => {
+  return (all) => {
     const { http, ...options } = all;
     logger.info('serving client connections on threads', { threads });
     return new ThreadedTransport({
@@ -55,6 +51,4 @@ export async function openClientThreads(
       serveHttp: http && ((socket) => ports.acceptClientHttp(socket)),
     });
   };
-  if (!isDefault) return startThreads;
-  return (options) => new OverflowTransport(createLocal(options), () => startThreads(options));
 }

@@ -32,8 +32,6 @@ export interface ServeHost {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The implementation of the gRPC server if `--grpc-transport` is not set. */
   readonly transport?: TransportKind;
-  /** Number of cores that the process may use. */
-  readonly cores: number;
   readonly build: BuildInfo;
   /** Reads the configuration file; throws if it cannot be read. */
   readonly readFile: ReadConfigFile;
@@ -175,7 +173,6 @@ async function serveOnce(
       runtimeVersion: host.build.runtime,
       stdout: host.stdout,
       transport: host.transport,
-      cores: host.cores,
       connectDiscovery: host.connectDiscovery,
       readOnlyReason: host.readOnlyReason,
       signal: starting.signal,

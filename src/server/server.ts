@@ -37,7 +37,6 @@ import { backgroundJobs } from './background-jobs.js';
 import type { LeaderBackups } from './backup/leader-backups.js';
 import { createClientHandlers } from './client-handlers.js';
 import type { ThreadedServer } from './client-threads.js';
-import { defaultThreads } from './config/default-threads.js';
 import type { ServerConfig } from './config/server-config.js';
 import { ConnectionRoom } from './http/connection-room.js';
 import { versionSource } from './http-options.js';
@@ -84,10 +83,6 @@ export interface StartServerOptions {
   readonly stdout?: (text: string) => void;
   /** The implementation of the gRPC server if `--grpc-transport` is not set. */
   readonly transport?: TransportKind | undefined;
-  /**
-   * Number of cores that the server may use (default: 1). Determines the default of `--threads`.
-   */
-  readonly cores?: number | undefined;
   /**
    * Set if the server runs on a copy of data that must not change. All writes are then refused with
    * this text as the reason, and leases do not expire.
@@ -348,12 +343,11 @@ function transportKind({ config, transport }: Pick<Setup, 'config' | 'transport'
  * only if it is needed.
  */
 async function openConnectionThreads(
-  options: ThreadedServer & Pick<Setup, 'transport' | 'cores'>,
+  options: ThreadedServer & Pick<Setup, 'transport'>,
 ): Promise<CreateTransport | undefined> {
-  const threads = options.config.threads ?? defaultThreads(options.cores ?? 1);
-  if (threads === 0 || transportKind(options) !== 'builtin') return undefined;
+  if (options.config.threads === 0 || transportKind(options) !== 'builtin') return undefined;
   const { openClientThreads } = await import('./client-threads.js');
-  return openClientThreads(options, threads);
+  return openClientThreads(options);
 }
 
 /** Loads the code for backups only if it is needed. */

@@ -5,7 +5,6 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { isUnderNohup } from '../../base/platform/process/nohup.js';
 import type { NotifyServiceManager } from '../../base/platform/process/service-manager.js';
 import { raise } from '../../base/platform/process/signals.js';
@@ -32,7 +31,6 @@ export function processServeHost(program: ProgramName = 'etcdkit'): ServeHost {
     // ETCDKIT_TRANSPORT=grpc-js changes the default of `--grpc-transport` from etcdkit's own HTTP/2
     // to the library grpc-js.
     ...(process.env.ETCDKIT_TRANSPORT === 'grpc-js' ? { transport: 'grpc-js' } : {}),
-    cores: availableParallelism(),
     build: {
       gitSha: '',
       runtime: `node${process.versions.node}`,

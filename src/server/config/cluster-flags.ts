@@ -118,11 +118,7 @@ export const MEMBER = {
     'Time in which a client must answer a ping; 0: no pings.',
     { since: '3.3,3.2.10' },
   ),
-  threads: valueFlag(
-    'uint',
-    '0',
-    'Threads for the connections of clients; 0: none. If not set: 2 to 4 with 4 or more cores.',
-  ),
+  threads: valueFlag('uint', '0', 'Threads for the connections of clients; 0: none.'),
   'grpc-transport': valueFlag(
     oneOf('builtin', 'grpc-js'),
     'builtin',

@@ -77,11 +77,8 @@ export interface ServerConfig
   readonly advertiseClientUrls: readonly MemberUrl[];
   /** Whether other processes may listen on the same ports. */
   readonly socketReusePort: boolean;
-  /**
-   * Number of threads that serve the connections of clients. With 0 the main thread serves them.
-   * If it is undefined, the number of cores determines the number of threads.
-   */
-  readonly threads: number | undefined;
+  /** Number of threads that serve the connections of clients. With 0 the main thread does. */
+  readonly threads: number;
   /** Undefined if `--grpc-transport` is not set. */
   readonly grpcTransport?: string | undefined;
   /** Maximum size of the row cache, in bytes; undefined: it depends on the machine's memory. */
@@ -264,7 +261,7 @@ function addresses(settings: Settings) {
     listenMetricsUrls: settings.urls('listen-metrics-urls'),
     advertisePeerUrls: settings.urls('initial-advertise-peer-urls'),
     advertiseClientUrls: settings.urls('advertise-client-urls'),
-    threads: settings.isSet('threads') ? settings.number('threads') : undefined,
+    threads: settings.number('threads'),
     grpcTransport: settings.isSet('grpc-transport') ? settings.get('grpc-transport') : undefined,
   };
 }

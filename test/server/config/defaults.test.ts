@@ -48,7 +48,7 @@ describe('defaults', () => {
       advertisePeerUrls: [url('localhost:2380')],
       advertiseClientUrls: [url('localhost:2379')],
       socketReusePort: false,
-      threads: undefined,
+      threads: 0,
       raftReadTimeoutMillis: 5000,
       raftWriteTimeoutMillis: 5000,
       initialClusterText: 'default=http://localhost:2380',
