@@ -26,7 +26,7 @@ const TOOLS = {
   files: ['base/platform/files', 'base/platform/locks'],
   tls: ['client/transport/verify-server.ts', 'cli/frame/connection/tls-options.ts'],
   databases: ['tools/files/database', 'tools/files/keys/live-entries.ts'],
-  wal: ['tools/wal/log-reader.ts', 'tools/replay/outcomes/member-log.ts'],
+  wal: ['storage/offline/log-reader.ts', 'tools/replay/outcomes/member-log.ts'],
   decoding: ['tools/decoding/selection-scan.ts', 'cli/output/record-printer.ts'],
   stores: [
     'tools/backup/stores',

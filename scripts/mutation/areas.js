@@ -19,9 +19,9 @@ export const AREAS = {
     sources: [
       'src/tools/salvage/{log-evidence/log-end,log-evidence/named-revisions,starting-state,apply-log,grade-keys}.ts',
       'src/tools/salvage/reconcile/*.ts',
-      'src/tools/wal/merged-log.ts',
-      'src/tools/replay/examination/{agreement,compare-*,last-writes}.ts',
-      'src/tools/replay/state/row-comparison.ts',
+      'src/storage/offline/merged-log.ts',
+      'src/tools/replay/examination/compare-members.ts',
+      'src/member/replay/comparison/*.ts',
     ],
     tests: [
       'test/tools/wal/merged-log.test.ts',

@@ -18,11 +18,11 @@ import { LogDisplay } from '../cli/wal/log-reading.js';
 import { dumpRaw } from '../cli/wal/raw-dump.js';
 import type { SummaryOptions } from '../cli/wal/view/dump-summary.js';
 import { EVENTS_FLAG, lastOf, showsSummary, VIEW_FLAGS } from '../cli/wal/view-flags.js';
-import type { LogOutcomes } from '../tools/replay/outcomes/log-outcomes.js';
+import type { LogOutcomes } from '../member/replay/outcomes/log-outcomes.js';
+import type { EntryRange, LogEntry, LogReader } from '../storage/offline/log-reader.js';
 import { decodeEntryContent, ENTRY_TYPES, entryFilter } from '../tools/wal/decode-entry.js';
 import { FoundEntries } from '../tools/wal/found-entries.js';
 import { limitsOfDump } from '../tools/wal/log-limits.js';
-import type { EntryRange, LogEntry, LogReader } from '../tools/wal/log-reader.js';
 import { type LogChoice, logPathOf, type OpenedLog, openLog } from '../tools/wal/open-log.js';
 
 const DEFAULT_ENTRY_TYPES = 'Normal,ConfigChange';

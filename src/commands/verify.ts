@@ -10,6 +10,8 @@ import { verifyDatabase } from '../cli/salvage/verify-database.js';
 import { verifyWal } from '../cli/salvage/verify-wal.js';
 import { argumentsOf, MEMBER_FLAGS } from '../cli/sources/member-flags.js';
 import { UNPACK_FLAGS } from '../cli/sources/source-flags.js';
+import { isLogFile } from '../storage/offline/find-log.js';
+import { committedSnapshots, endOf } from '../storage/offline/log-coverage.js';
 import type { Examination } from '../tools/replay/examination/examine-member.js';
 import { problemsIn } from '../tools/replay/examination/finding.js';
 import {
@@ -18,8 +20,6 @@ import {
   storedKeyLines,
 } from '../tools/replay/examination/key-grades.js';
 import { needsUnpacking } from '../tools/sources/open/source-kind.js';
-import { isLogFile } from '../tools/wal/find-log.js';
-import { committedSnapshots, endOf } from '../tools/wal/log-coverage.js';
 
 const FLAGS = {
   ...MEMBER_FLAGS,

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { Client } from '../../src/client/client.js';
+import { LogReader } from '../../src/storage/offline/log-reader.js';
 import { ALL_KEYS } from '../../src/tools/sources/source.js';
-import { LogReader } from '../../src/tools/wal/log-reader.js';
 import {
   AGED_SERVERS,
   AGED_SHAPES,

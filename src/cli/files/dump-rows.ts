@@ -1,7 +1,7 @@
 import { quoteGo } from '../../base/go-format.js';
 import { type Permission, Permission_Type } from '../../protocol/proto/gen/authpb/auth.js';
 import { quoteOctal } from '../../protocol/proto/text/quote.js';
-import type { Row } from '../../tools/files/database/database.js';
+import type { Row } from '../../storage/offline/database.js';
 import type { DecodedRow } from '../../tools/files/database/decode-row.js';
 import { JsonObject } from '../output/go-json.js';
 import { enumName, leaseId } from '../output/go-text.js';

@@ -1,4 +1,5 @@
 import { quoteGo } from '../../base/go-format.js';
+import type { Outcome } from '../../member/replay/outcomes/outcome.js';
 import type { EntryFields } from '../../protocol/proto/hot/entry.js';
 import {
   bytesOf,
@@ -7,7 +8,6 @@ import {
   numberOf,
 } from '../../protocol/proto/text/message-schema.js';
 import { CONF_CHANGE } from '../../protocol/proto/text/request-schemas.js';
-import type { Outcome } from '../../tools/replay/outcomes/outcome.js';
 import type { EntryContent } from '../../tools/wal/decode-entry.js';
 import { JsonObject, jsonBytes } from '../output/go-json.js';
 import type { Line } from './line-batch.js';

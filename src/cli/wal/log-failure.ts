@@ -1,6 +1,6 @@
 import { isErrno, isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
-import { NoLogError } from '../../tools/wal/find-log.js';
+import { NoLogError } from '../../storage/offline/find-log.js';
 import { logFault } from '../../tools/wal/log-fault.js';
 import { SnapshotLoadError } from '../../tools/wal/open-log.js';
 import { CommandFailure, ExitCode } from '../exit.js';

@@ -1,4 +1,4 @@
-import type { LogOutline } from '../../tools/wal/log-outline.js';
+import type { LogOutline } from '../../storage/offline/log-outline.js';
 import type { LogSnapshot } from '../../tools/wal/open-log.js';
 import { JsonObject, jsonArray } from '../output/go-json.js';
 import { hexId } from '../output/go-text.js';

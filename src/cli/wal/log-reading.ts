@@ -1,10 +1,10 @@
 import type { FlagValues } from '../../base/flags/declaration.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
-import type { LogOutcomes } from '../../tools/replay/outcomes/log-outcomes.js';
+import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
+import type { LogReaderOptions } from '../../storage/offline/log-reader.js';
 import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
 import type { LogLimits } from '../../tools/wal/log-limits.js';
-import type { LogReaderOptions } from '../../tools/wal/log-reader.js';
 import { badArguments, incompleteLog } from '../exit.js';
 import { ProgressLine } from '../frame/terminal/progress-line.js';
 import type { Terminal } from '../frame/terminal/terminal.js';

@@ -12,8 +12,12 @@ import {
   METADATA,
   SNAPSHOT,
 } from '../../protocol/proto/text/request-schemas.js';
+import {
+  type RawKind,
+  RECORD_KINDS,
+  type ScannedRecord,
+} from '../../storage/offline/scan-records.js';
 import { decodeEntryContent } from '../../tools/wal/decode-entry.js';
-import { type RawKind, RECORD_KINDS, type ScannedRecord } from '../../tools/wal/scan-records.js';
 import { JsonObject, jsonBytes } from '../output/go-json.js';
 import { entryJson } from './entry-rows.js';
 import { messageJson } from './message-json.js';

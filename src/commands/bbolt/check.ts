@@ -2,10 +2,10 @@ import { valueFlag } from '../../base/flags/declaration.js';
 import { CommandFailure, ExitCode } from '../../cli/exit.js';
 import { BboltCommand } from '../../cli/files/bbolt/bbolt-command.js';
 import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
+import { DatabaseChangedError } from '../../storage/offline/database.js';
 import { hasSoundPages } from '../../tools/files/bbolt/check-pages.js';
 import { pageFaults } from '../../tools/files/bbolt/page-faults.js';
 import { BboltError } from '../../tools/files/bbolt/read-bbolt.js';
-import { DatabaseChangedError } from '../../tools/files/database/database.js';
 
 const FLAGS = {
   'from-page': valueFlag('uint', '0', 'check only the tree below this page'),

@@ -6,12 +6,8 @@ import type { ParsedArguments } from '../../cli/frame/args/flag-set.js';
 import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
-import {
-  type Database,
-  findBucket,
-  type Row,
-  readDatabase,
-} from '../../tools/files/database/database.js';
+import { type Database, findBucket, type Row } from '../../storage/offline/database.js';
+import { readDatabase } from '../../tools/files/database/database.js';
 import { decodeRow } from '../../tools/files/database/decode-row.js';
 
 const FLAGS = {

@@ -4,7 +4,8 @@ import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { JsonObject } from '../../cli/output/go-json.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
-import { type Database, readDatabase } from '../../tools/files/database/database.js';
+import type { Database } from '../../storage/offline/database.js';
+import { readDatabase } from '../../tools/files/database/database.js';
 
 /** `dump-db list-bucket` (etcd: tools/etcd-dump-db/main.go). */
 export default class ListBucket extends DumpCommand {

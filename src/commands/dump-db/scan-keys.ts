@@ -7,9 +7,9 @@ import { DumpCommand } from '../../cli/frame/bases/dump-command.js';
 import type { ProgramName, Section } from '../../cli/frame/catalog/programs.js';
 import { JsonObject } from '../../cli/output/go-json.js';
 import { MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
-import type { Row } from '../../tools/files/database/database.js';
+import type { Row } from '../../storage/offline/database.js';
+import { DatabaseRowError } from '../../storage/offline/row-error.js';
 import { decodeRow } from '../../tools/files/database/decode-row.js';
-import { DatabaseRowError } from '../../tools/files/database/row-error.js';
 import { isBucketName, isRevisionKey, scanLeaves } from '../../tools/files/database/scan-keys.js';
 
 /**

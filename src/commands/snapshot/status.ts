@@ -12,12 +12,9 @@ import { databaseOnlyPath } from '../../cli/sources/database-only.js';
 import { argumentsOf, MEMBER_FLAGS } from '../../cli/sources/member-flags.js';
 import { namedSource } from '../../cli/sources/named-source.js';
 import { chosenState, SOURCE_FLAGS } from '../../cli/sources/source-flags.js';
-import {
-  DatabaseChangedError,
-  DatabaseNotFoundError,
-  isDatabaseDamage,
-} from '../../tools/files/database/database.js';
-import { DatabaseRowError } from '../../tools/files/database/row-error.js';
+import { DatabaseChangedError, isDatabaseDamage } from '../../storage/offline/database.js';
+import { DatabaseRowError } from '../../storage/offline/row-error.js';
+import { DatabaseNotFoundError } from '../../tools/files/database/database.js';
 import {
   BboltError,
   SnapshotChecksumError,

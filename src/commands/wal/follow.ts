@@ -15,8 +15,8 @@ import { FROM_OR_INDEX_FLAG, sourceAndIndex } from '../../cli/wal/log-flags.js';
 import { SEARCH_FLAGS, searchOf } from '../../cli/wal/search-flags.js';
 import type { FollowedEntries } from '../../cli/wal/view/followed-entries.js';
 import { EVENTS_FLAG, showsSummary, VIEW_FLAGS } from '../../cli/wal/view-flags.js';
+import { findLog } from '../../storage/offline/find-log.js';
 import { type EntrySearch, searchFilter } from '../../tools/wal/entry-search.js';
-import { findLog } from '../../tools/wal/find-log.js';
 import { damageText } from '../../tools/wal/log-limits.js';
 import { tailLog } from '../../tools/wal/tail-log.js';
 

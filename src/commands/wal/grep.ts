@@ -26,6 +26,8 @@ import { chosenRevisions, REVISION_FLAGS } from '../../cli/wal/revision-range.js
 import { entryKindsOf, SEARCH_FLAGS, searchOf, unknownKind } from '../../cli/wal/search-flags.js';
 import type { TableOptions } from '../../cli/wal/view/entry-table.js';
 import { lastOf, showsSummary, VIEW_FLAGS } from '../../cli/wal/view-flags.js';
+import { OUTCOME_KINDS, type OutcomeKind } from '../../storage/offline/outcome-kinds.js';
+import type { ScannedRecord } from '../../storage/offline/scan-records.js';
 import type { DecodeOptions } from '../../tools/decoding/decode-value.js';
 import {
   type ObjectSelector,
@@ -37,10 +39,8 @@ import type { MemberSurvey } from '../../tools/read/wal-view/member-survey.js';
 import { type LogQuery, type LogSearchResult, searchLog } from '../../tools/replay/log-search.js';
 import { MatchSpan } from '../../tools/replay/outcomes/may-match.js';
 import type { MemberLog } from '../../tools/replay/outcomes/member-log.js';
-import { OUTCOME_KINDS, type OutcomeKind } from '../../tools/replay/outcomes/outcome.js';
 import { type EntrySearch, writeFilter } from '../../tools/wal/entry-search.js';
 import { FoundEntries } from '../../tools/wal/found-entries.js';
-import type { ScannedRecord } from '../../tools/wal/scan-records.js';
 import { withWrites } from '../../tools/wal/written-keys.js';
 
 const FLAGS = {

@@ -1,13 +1,10 @@
 import { isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import { ToolError, type ToolErrorKind } from '../../base/tool-error.js';
+import { DatabaseChangedError, isDatabaseDamage } from '../../storage/offline/database.js';
+import { DatabaseRowError } from '../../storage/offline/row-error.js';
 import { SnapshotChecksumError } from '../../storage/snap/snapshot-checksum.js';
-import {
-  DatabaseChangedError,
-  DatabaseNotFoundError,
-  isDatabaseDamage,
-} from '../files/database/database.js';
-import { DatabaseRowError } from '../files/database/row-error.js';
+import { DatabaseNotFoundError } from '../files/database/database.js';
 import { SnapshotSaveError } from '../files/snapshots/snapshot-save.js';
 import { BackupDamage } from './damage.js';
 import { BackupKeyError } from './encryption/encryption-keys.js';

@@ -9,8 +9,9 @@ import {
   mainRevisionOf,
   REVISION_KEY_BYTES,
 } from '../../storage/mvcc/revision-key.js';
-import { findBucket, isLmdbFile, openDatabase } from '../files/database/database.js';
-import { openKeyspace } from '../files/database/keyspace.js';
+import { findBucket, isLmdbFile } from '../../storage/offline/database.js';
+import { openKeyspace } from '../../storage/offline/keyspace.js';
+import { openDatabase } from '../files/database/database.js';
 import { fileHashKv } from '../files/keys/file-hash-kv.js';
 import { LiveKeyCount } from '../files/keys/live-key-count.js';
 import { scanSnapshot } from '../files/snapshots/scan-snapshot.js';

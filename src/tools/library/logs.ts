@@ -1,9 +1,9 @@
 import { type OperationOptions, runStep } from '../../base/operation.js';
 import { nodeFs } from '../../base/platform/files/node-fs.js';
 import { ToolError } from '../../base/tool-error.js';
+import { isComplete } from '../../storage/offline/log-outline.js';
+import { LogReader } from '../../storage/offline/log-reader.js';
 import { decodeEntryContent } from '../wal/decode-entry.js';
-import { isComplete } from '../wal/log-outline.js';
-import { LogReader } from '../wal/log-reader.js';
 import { writtenKeys } from '../wal/written-keys.js';
 import { exportedError } from './access.js';
 

@@ -1,10 +1,10 @@
+import type { LogReader } from '../../storage/offline/log-reader.js';
+import type { EntryLog } from '../../storage/offline/merged-log.js';
 import type { DecodeOptions } from '../decoding/decode-value.js';
 import { loggedTimes } from '../sources/logged-times.js';
 import { RevisionChooser } from '../sources/time/choose-revision.js';
 import type { Moment } from '../sources/time/moment.js';
 import { Timeline } from '../sources/time/timeline.js';
-import type { LogReader } from '../wal/log-reader.js';
-import type { EntryLog } from '../wal/merged-log.js';
 
 /** The indexes of log entries; both ends are included. */
 interface Indexes {

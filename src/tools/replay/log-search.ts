@@ -1,14 +1,15 @@
 import { counted } from '../../base/counted.js';
 import { ToolError } from '../../base/tool-error.js';
+import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
+import type { Outcome } from '../../member/replay/outcomes/outcome.js';
+import type { LogEntry } from '../../storage/offline/log-reader.js';
+import type { OutcomeKind } from '../../storage/offline/outcome-kinds.js';
 import { decodeEntryContent, type EntryContent, type EntryFilter } from '../wal/decode-entry.js';
 import { type EntrySearch, searchFilter } from '../wal/entry-search.js';
 import type { LogLimits } from '../wal/log-limits.js';
-import type { LogEntry } from '../wal/log-reader.js';
 import { LeaseTrail } from './outcomes/lease-trail.js';
-import type { LogOutcomes } from './outcomes/log-outcomes.js';
 import { type MatchSpan, mayMatch } from './outcomes/may-match.js';
 import type { MemberLog } from './outcomes/member-log.js';
-import type { Outcome, OutcomeKind } from './outcomes/outcome.js';
 
 /*
  * The search behind `wal grep`. A log has only requests, so matching their content is not enough:

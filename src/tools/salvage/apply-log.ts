@@ -1,11 +1,15 @@
 import { type KeyText, keyBytes } from '../../base/bytes.js';
 import { shownKey } from '../../base/shown-key.js';
+import {
+  type LoggedRequest,
+  loggedRequestOf,
+} from '../../member/replay/outcomes/logged-request.js';
+import { LogContents } from '../../member/replay/state/log-contents.js';
+import type { Replay } from '../../member/replay/state/replay.js';
 import type { Row } from '../../storage/backend/backend.js';
-import { type LoggedRequest, loggedRequestOf } from '../replay/outcomes/logged-request.js';
-import { LogContents } from '../replay/state/log-contents.js';
-import type { Replay } from '../replay/state/replay.js';
-import { compactionOf, type DatabaseView, writeReplayed } from '../replay/state/replayed-file.js';
-import type { LogEntry } from '../wal/log-reader.js';
+import type { DatabaseView } from '../../storage/offline/database.js';
+import type { LogEntry } from '../../storage/offline/log-reader.js';
+import { compactionOf, writeReplayed } from '../replay/state/replayed-file.js';
 import { applyCutEntries, type PlacedCutEntries } from './broken-copies.js';
 import { type Losses, rangeText } from './context/losses.js';
 import type { Remains } from './context/remains.js';

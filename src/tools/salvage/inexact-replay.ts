@@ -1,20 +1,20 @@
 import { EMPTY_BYTES, type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { isOneKey, isWithin } from '../../base/range-bounds.js';
 import type { Caller } from '../../member/auth/caller.js';
-import type { Compare, RequestOp, TxnRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
-import type { EntryFields } from '../../protocol/proto/hot/entry.js';
-import { demandedRevision } from '../replay/outcomes/known-keys.js';
-import { authChangeOf } from '../replay/outcomes/log-survey.js';
+import { demandedRevision } from '../../member/replay/outcomes/known-keys.js';
+import { authChangeOf } from '../../member/replay/outcomes/log-survey.js';
 import {
   type LoggedRequest,
   loggedRequestOf,
   operationOf,
-} from '../replay/outcomes/logged-request.js';
-import { type Outcome, UNKNOWN } from '../replay/outcomes/outcome.js';
-import { forEachWrite, keysOf, writeOf } from '../replay/outcomes/writes.js';
-import { LogContents } from '../replay/state/log-contents.js';
-import type { Replay } from '../replay/state/replay.js';
-import type { EntryLog } from '../wal/merged-log.js';
+} from '../../member/replay/outcomes/logged-request.js';
+import { type Outcome, UNKNOWN } from '../../member/replay/outcomes/outcome.js';
+import { forEachWrite, keysOf, writeOf } from '../../member/replay/outcomes/writes.js';
+import { LogContents } from '../../member/replay/state/log-contents.js';
+import type { Replay } from '../../member/replay/state/replay.js';
+import type { Compare, RequestOp, TxnRequest } from '../../protocol/proto/gen/etcdserverpb/rpc.js';
+import type { EntryFields } from '../../protocol/proto/hot/entry.js';
+import type { EntryLog } from '../../storage/offline/merged-log.js';
 import type { Losses } from './context/losses.js';
 import { ClaimedRevisions } from './log-evidence/claimed-revisions.js';
 import type { LostLeases } from './lost-leases.js';

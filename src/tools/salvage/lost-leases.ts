@@ -1,7 +1,8 @@
-import { type LoggedRequest, operationOf } from '../replay/outcomes/logged-request.js';
-import { readStoredFacts, type StoredFacts } from '../replay/outcomes/stored-facts.js';
-import { forEachWrite } from '../replay/outcomes/writes.js';
-import type { Replay } from '../replay/state/replay.js';
+import { type LoggedRequest, operationOf } from '../../member/replay/outcomes/logged-request.js';
+import type { StoredFacts } from '../../member/replay/outcomes/stored-facts.js';
+import { forEachWrite } from '../../member/replay/outcomes/writes.js';
+import type { Replay } from '../../member/replay/state/replay.js';
+import { readStoredFacts } from '../replay/outcomes/read-facts.js';
 import type { Losses } from './context/losses.js';
 import type { Remains } from './context/remains.js';
 

@@ -1,8 +1,8 @@
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
-import type { OutcomeComparison } from '../replay/examination/compare-with-outcomes.js';
-import type { DatabaseView } from '../replay/state/replayed-file.js';
+import type { OutcomeComparison } from '../../member/replay/comparison/compare-with-outcomes.js';
+import type { DatabaseView } from '../../storage/offline/database.js';
 import { Losses, rangeText } from './context/losses.js';
 import type { Remains } from './context/remains.js';
 import { includes } from './context/revision-ranges.js';

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { type KeyText, keyText } from '../../base/bytes.js';
+import { loggedRequestOf, operationOf } from '../../member/replay/outcomes/logged-request.js';
+import { forEachWrite } from '../../member/replay/outcomes/writes.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { isTombstoneKey } from '../../storage/mvcc/revision-key.js';
-import { loggedRequestOf, operationOf } from '../replay/outcomes/logged-request.js';
-import { forEachWrite } from '../replay/outcomes/writes.js';
-import type { DatabaseView } from '../replay/state/replayed-file.js';
-import type { EntryLog } from '../wal/merged-log.js';
+import type { DatabaseView } from '../../storage/offline/database.js';
+import type { EntryLog } from '../../storage/offline/merged-log.js';
 import { wholeRows } from './copies/copy.js';
 
 /*

@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/platform/time/clock.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import type { TimeEvidence } from '../../base/time-span.js';
+import { hashOf } from '../../base/value-hash.js';
 import type { CallOptions } from '../../client/caller.js';
 import type { Client } from '../../client/client.js';
 import { errorFromReason, errorText } from '../../client/errors.js';
@@ -11,7 +12,6 @@ import {
 } from '../../client/feed/past-events.js';
 import { etcdError, GrpcCode, isEtcdError, RpcError } from '../../protocol/proto/errors.js';
 import type { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
-import { hashOf } from '../files/keys/key-row.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';
 import type { CountingSource } from './abilities.js';
 import type { Shortfall } from './completeness.js';

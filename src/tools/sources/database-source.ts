@@ -12,10 +12,10 @@ import {
   isTombstoneKey,
   mainRevisionOf,
 } from '../../storage/mvcc/revision-key.js';
-import { type Database, findBucket } from '../files/database/database.js';
+import { type Database, findBucket } from '../../storage/offline/database.js';
+import { openKeyspace } from '../../storage/offline/keyspace.js';
+import { DatabaseRowError } from '../../storage/offline/row-error.js';
 import { pageProgress } from '../files/database/file-hash.js';
-import { openKeyspace } from '../files/database/keyspace.js';
-import { DatabaseRowError } from '../files/database/row-error.js';
 import { type KeyRow, keyRowOf } from '../files/keys/key-row.js';
 import { KeyRowIndex } from '../files/keys/key-row-index.js';
 import type { LiveEntry } from '../files/keys/live-entries.js';

@@ -3,15 +3,15 @@ import { EMPTY_BYTES, type KeyText, keyText } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
+import type { Write } from '../../member/replay/outcomes/executions.js';
+import type { LogOutcomes } from '../../member/replay/outcomes/log-outcomes.js';
+import type { Bounds } from '../../member/replay/outcomes/outcome.js';
+import { keysOf, type Put } from '../../member/replay/outcomes/writes.js';
 import { KeyValue } from '../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeTombstone, valueBytesOf } from '../../protocol/proto/hot/key-value.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../storage/backend/lmdb.js';
 import { SortedRows } from '../../storage/backend/sorted-rows.js';
 import { encodeRevisionKey } from '../../storage/mvcc/revision-key.js';
-import type { Write } from '../replay/outcomes/executions.js';
-import type { LogOutcomes } from '../replay/outcomes/log-outcomes.js';
-import type { Bounds } from '../replay/outcomes/outcome.js';
-import { keysOf, type Put } from '../replay/outcomes/writes.js';
 import { type KeySource, keyPages, type SourceRange } from './source.js';
 
 /*

@@ -1,10 +1,10 @@
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { boundsOf, isOneKey, overlap, type RangeBounds } from '../../base/range-bounds.js';
 import { requestTimeOf } from '../../member/proposals/pending-requests.js';
+import { loggedRequestOf, operationOf } from '../../member/replay/outcomes/logged-request.js';
+import { forEachWrite, keysOf } from '../../member/replay/outcomes/writes.js';
 import { decodeInternalRaftRequest } from '../../protocol/proto/hot/internal-request.js';
-import { loggedRequestOf, operationOf } from '../replay/outcomes/logged-request.js';
 import type { MemberLog } from '../replay/outcomes/member-log.js';
-import { forEachWrite, keysOf } from '../replay/outcomes/writes.js';
 import type { RequestOrigin, SourceRange } from './source.js';
 
 /*

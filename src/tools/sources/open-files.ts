@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { isErrno } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { findLog, type LogFiles, NoLogError } from '../../storage/offline/find-log.js';
 import {
   DatabaseNotFoundError,
   databasePath,
   UndecidedDatabaseError,
 } from '../files/database/database.js';
-import { findLog, type LogFiles, NoLogError } from '../wal/find-log.js';
 import { DatabaseSource, type DatabaseSourceOptions } from './database-source.js';
 import type { KeySource } from './source.js';
 

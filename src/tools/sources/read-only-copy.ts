@@ -6,8 +6,8 @@ import { FollowState } from '../../protocol/proto/gen/etcdkitpb/follow.js';
 import { LmdbBackend } from '../../storage/backend/lmdb.js';
 import { FOLLOW_STATE_KEY } from '../../storage/follow-rows.js';
 import { encodeMainRevision } from '../../storage/mvcc/revision-key.js';
+import { openKeyspace } from '../../storage/offline/keyspace.js';
 import { hasTrailingHash } from '../../storage/snap/snapshot-checksum.js';
-import { openKeyspace } from '../files/database/keyspace.js';
 import {
   type RestoredCluster,
   restoreSnapshot,

@@ -2,19 +2,18 @@ import { join } from 'node:path';
 import type { KeyText } from '../../base/bytes.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { fileChunks } from '../../storage/file-chunks.js';
-import { SnapshotChecksumError, verifyTrailingHash } from '../../storage/snap/snapshot-checksum.js';
 import {
   type Database,
   DatabaseChangedError,
-  databasePath,
   isDatabaseDamage,
   isStillReadableAndChanged,
-  openDatabase,
   type Row,
-} from '../files/database/database.js';
+} from '../../storage/offline/database.js';
+import { openKeyspace } from '../../storage/offline/keyspace.js';
+import { DatabaseRowError } from '../../storage/offline/row-error.js';
+import { SnapshotChecksumError, verifyTrailingHash } from '../../storage/snap/snapshot-checksum.js';
+import { databasePath, openDatabase } from '../files/database/database.js';
 import { pageProgress } from '../files/database/file-hash.js';
-import { openKeyspace } from '../files/database/keyspace.js';
-import { DatabaseRowError } from '../files/database/row-error.js';
 import { outdatedPhrase } from '../files/members/outdated-database.js';
 import { salvageDatabase } from '../replay/examination/sound-pages.js';
 import type { SourceDamage } from './completeness.js';

@@ -2,10 +2,10 @@ import { join } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import { isErrno } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import { readSnapshotFile, snapshotNames } from '../../storage/offline/log-directory.js';
+import type { LogOutline } from '../../storage/offline/log-outline.js';
 import { SnapError } from '../../storage/snap/snap-error.js';
 import { snapshotFileName } from '../../storage/snap/snapshot-file.js';
-import { readSnapshotFile, snapshotNames } from './log-directory.js';
-import type { LogOutline } from './log-outline.js';
 
 /** What `wal verify` reports about one `.snap` file. */
 export interface SnapshotFacts {

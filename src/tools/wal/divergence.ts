@@ -1,6 +1,6 @@
 import { crc32c } from '../../base/crc32c.js';
 import { ToolError } from '../../base/tool-error.js';
-import type { EntryLog } from './merged-log.js';
+import type { EntryLog } from '../../storage/offline/merged-log.js';
 
 /*
  * Compares the WALs of several members entry by entry. Raft promises that equal indexes and terms

@@ -1,6 +1,6 @@
-import type { EntryRun, LogGap } from './log-outline.js';
-import type { EntryRange, LogReader } from './log-reader.js';
-import type { LogDamage } from './scan-records.js';
+import type { EntryRun, LogGap } from '../../storage/offline/log-outline.js';
+import type { EntryRange, LogReader } from '../../storage/offline/log-reader.js';
+import type { LogDamage } from '../../storage/offline/scan-records.js';
 
 /*
  * The commands that read a log continue past damage, so their output can lack entries. This file

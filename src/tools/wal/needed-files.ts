@@ -1,10 +1,10 @@
 import { dirname, join } from 'node:path';
 import { isSystemError } from '../../base/platform/errno.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import type { LogFile, LogFiles } from '../../storage/offline/find-log.js';
+import { readSnapshotFile, snapshotNames } from '../../storage/offline/log-directory.js';
+import type { LogOutline } from '../../storage/offline/log-outline.js';
 import { SnapError } from '../../storage/snap/snap-error.js';
-import type { LogFile, LogFiles } from './find-log.js';
-import { readSnapshotFile, snapshotNames } from './log-directory.js';
-import type { LogOutline } from './log-outline.js';
 
 /**
  * Returns the files that a member reads at its start: from the one with its newest usable Raft

@@ -1,18 +1,18 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../base/errors.js';
 import type { Fs } from '../../base/platform/files/fs.js';
-import type { RaftSnapshot } from '../../storage/snap/snapshot-file.js';
-import { WalError } from '../../storage/wal/wal-error.js';
-import { findLog, type LogFiles } from './find-log.js';
+import { findLog, type LogFiles } from '../../storage/offline/find-log.js';
 import {
   newestSnapshot,
   readSettled,
   readSnapshotFile,
   snapDirectoryOf,
   walDirectoryOf,
-} from './log-directory.js';
-import { isComplete } from './log-outline.js';
-import { LogReader, type LogReaderOptions } from './log-reader.js';
+} from '../../storage/offline/log-directory.js';
+import { isComplete } from '../../storage/offline/log-outline.js';
+import { LogReader, type LogReaderOptions } from '../../storage/offline/log-reader.js';
+import type { RaftSnapshot } from '../../storage/snap/snapshot-file.js';
+import { WalError } from '../../storage/wal/wal-error.js';
 
 /*
  * Opens a log for `dump-logs`, which starts where etcd-dump-logs does: after the newest snapshot,

@@ -5,6 +5,9 @@ import type { Clock } from '../../base/platform/time/clock.js';
 import { pause } from '../../base/platform/time/pause.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import type { RecordFields } from '../../protocol/proto/hot/record.js';
+import { fileAt } from '../../storage/offline/find-log.js';
+import type { LogEntry } from '../../storage/offline/log-reader.js';
+import { type LogDamage, scanRecords } from '../../storage/offline/scan-records.js';
 import { isEndMark, LENGTH_FIELD_BYTES } from '../../storage/wal/frame.js';
 import { type RecordPosition, readRecords, type WalEnd } from '../../storage/wal/record-reader.js';
 import { decodeLogEntry, RecordType } from '../../storage/wal/record-types.js';
@@ -12,9 +15,6 @@ import type { SegmentName } from '../../storage/wal/segment-name.js';
 import { SegmentWindow } from '../../storage/wal/segment-window.js';
 import { listSegments } from '../../storage/wal/segments.js';
 import { WalError } from '../../storage/wal/wal-error.js';
-import { fileAt } from './find-log.js';
-import type { LogEntry } from './log-reader.js';
-import { type LogDamage, scanRecords } from './scan-records.js';
 
 /** Interval at which the log is polled for new records. */
 const POLL_MILLIS = 100;

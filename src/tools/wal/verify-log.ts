@@ -2,6 +2,12 @@ import { join } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
 import { DecodeError } from '../../protocol/proto/decode-error.js';
 import type { EntryFields } from '../../protocol/proto/hot/entry.js';
+import { findLog, type LogFiles, NoLogError } from '../../storage/offline/find-log.js';
+import { LogReader } from '../../storage/offline/log-reader.js';
+import type {
+  LogDamage as DamagedPart,
+  ScannedRecord,
+} from '../../storage/offline/scan-records.js';
 import {
   decodeLogEntry,
   type HardState,
@@ -9,10 +15,7 @@ import {
   type WalIdentity,
 } from '../../storage/wal/record-types.js';
 import { checkSnapshots, type SnapshotFacts } from './check-snapshots.js';
-import { findLog, type LogFiles, NoLogError } from './find-log.js';
 import { Contradiction, LogCheck, type LogExtent } from './log-check.js';
-import { LogReader } from './log-reader.js';
-import type { LogDamage as DamagedPart, ScannedRecord } from './scan-records.js';
 
 /** Readable records that follow a damaged region. */
 interface RecordsBehind {

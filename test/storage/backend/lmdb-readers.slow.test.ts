@@ -11,11 +11,8 @@ import {
 } from '../../../src/storage/backend/foreign-readers.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { MAX_PINS } from '../../../src/storage/backend/lmdb-open.js';
-import {
-  type Database,
-  findBucket,
-  openDatabase,
-} from '../../../src/tools/files/database/database.js';
+import { type Database, findBucket } from '../../../src/storage/offline/database.js';
+import { openDatabase } from '../../../src/tools/files/database/database.js';
 import { buildChildProgram, type ChildProgram } from '../../support/child-program.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { tempDir } from '../../support/temp-dir.js';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { differentPart } from '../../../src/member/replay/comparison/compare-buckets.js';
 import { Role, User } from '../../../src/protocol/proto/gen/authpb/auth.js';
 import { Lease } from '../../../src/protocol/proto/gen/leasepb/lease.js';
 import type { Row } from '../../../src/storage/backend/backend.js';
-import { differentPart } from '../../../src/tools/replay/examination/compare-buckets.js';
 import {
   compareMembers,
   disputesOf,

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
-import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import {
   compareWithOutcomes,
   type KnownDamage,
   OutcomeComparison,
-} from '../../../src/tools/replay/examination/compare-with-outcomes.js';
-import type { StoredFacts } from '../../../src/tools/replay/outcomes/stored-facts.js';
-import { LogReader } from '../../../src/tools/wal/log-reader.js';
+} from '../../../src/member/replay/comparison/compare-with-outcomes.js';
+import type { StoredFacts } from '../../../src/member/replay/outcomes/stored-facts.js';
+import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { LogReader } from '../../../src/storage/offline/log-reader.js';
 import { rowsOf } from './rows.js';
 import { dataOf, writeMember } from './written-member.js';
 

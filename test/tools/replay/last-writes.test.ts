@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { compare, operation } from '../../../src/client/transactions.js';
+import { LastWrites } from '../../../src/member/replay/comparison/last-writes.js';
+import type { Outcome } from '../../../src/member/replay/outcomes/outcome.js';
 import { RequestOp } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
-import { LastWrites } from '../../../src/tools/replay/examination/last-writes.js';
-import type { Outcome } from '../../../src/tools/replay/outcomes/outcome.js';
 
 type Step = readonly [logged: object, outcome?: Outcome['kind'], succeeded?: boolean | undefined];
 

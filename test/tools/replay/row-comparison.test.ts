@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
-import { differenceText, RowComparison } from '../../../src/tools/replay/state/row-comparison.js';
+import {
+  differenceText,
+  RowComparison,
+} from '../../../src/member/replay/comparison/row-comparison.js';
 import { rowsOf } from './rows.js';
 
 /** Each side is its rows, then `|` and its compacted revision. */

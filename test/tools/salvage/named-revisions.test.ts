@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { compare, operation } from '../../../src/client/transactions.js';
-import { loggedRequestOf } from '../../../src/tools/replay/outcomes/logged-request.js';
-import { Replay } from '../../../src/tools/replay/state/replay.js';
+import { loggedRequestOf } from '../../../src/member/replay/outcomes/logged-request.js';
+import { Replay } from '../../../src/member/replay/state/replay.js';
 import { NamedRevisions } from '../../../src/tools/salvage/log-evidence/named-revisions.js';
 import { dataOf } from '../replay/written-member.js';
 

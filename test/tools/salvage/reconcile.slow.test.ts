@@ -5,8 +5,9 @@ import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import Doctor from '../../../src/commands/doctor.js';
 import Salvage from '../../../src/commands/salvage.js';
 import Verify from '../../../src/commands/verify.js';
+import { rowsOf } from '../../../src/storage/offline/database.js';
 import { appendHash } from '../../../src/storage/snap/snapshot-checksum.js';
-import { readDatabase, rowsOf } from '../../../src/tools/files/database/database.js';
+import { readDatabase } from '../../../src/tools/files/database/database.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import {

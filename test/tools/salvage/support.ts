@@ -5,7 +5,8 @@ import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { Client } from '../../../src/client/client.js';
 import { KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { isTombstoneKey } from '../../../src/storage/mvcc/revision-key.js';
-import { findBucket, readDatabase } from '../../../src/tools/files/database/database.js';
+import { findBucket } from '../../../src/storage/offline/database.js';
+import { readDatabase } from '../../../src/tools/files/database/database.js';
 import type { Aged } from '../../support/aged/aged-directory.js';
 
 /** What `salvage -w json` checksums. */

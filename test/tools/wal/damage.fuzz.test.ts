@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { LogReader } from '../../../src/tools/wal/log-reader.js';
+import { LogReader } from '../../../src/storage/offline/log-reader.js';
 import { inspectLog } from '../../../src/tools/wal/verify-log.js';
 import { WAL } from '../../storage/wal/support.js';
 import { unpackRealEtcd } from '../../support/recorded-directory.js';

@@ -5,11 +5,15 @@ import type { Fs } from '../../../src/base/platform/files/fs.js';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
+import { isComplete } from '../../../src/storage/offline/log-outline.js';
+import {
+  type EntryRange,
+  type LogEntry,
+  LogReader,
+} from '../../../src/storage/offline/log-reader.js';
 import { readWal } from '../../../src/storage/wal/reader.js';
 import { encodeWalIdentity } from '../../../src/storage/wal/record-types.js';
 import { WalWriter } from '../../../src/storage/wal/writer.js';
-import { isComplete } from '../../../src/tools/wal/log-outline.js';
-import { type EntryRange, type LogEntry, LogReader } from '../../../src/tools/wal/log-reader.js';
 import {
   createWriter,
   entries,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { EntryRange } from '../../../src/tools/wal/log-reader.js';
-import { type EntryLog, mergeLogs } from '../../../src/tools/wal/merged-log.js';
+import type { EntryRange } from '../../../src/storage/offline/log-reader.js';
+import { type EntryLog, mergeLogs } from '../../../src/storage/offline/merged-log.js';
 import { seededRandom } from '../../support/seeded-random.js';
 
 const MARKS = { committed: '', pending: '+', uncertain: '?', replaced: '!' };

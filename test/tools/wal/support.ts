@@ -2,10 +2,10 @@ import { join } from 'node:path';
 import type { Fs } from '../../../src/base/platform/files/fs.js';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
+import type { LogOutline } from '../../../src/storage/offline/log-outline.js';
+import { LogReader } from '../../../src/storage/offline/log-reader.js';
 import { readRecords } from '../../../src/storage/wal/record-reader.js';
 import { parseSegmentName } from '../../../src/storage/wal/segment-name.js';
-import type { LogOutline } from '../../../src/tools/wal/log-outline.js';
-import { LogReader } from '../../../src/tools/wal/log-reader.js';
 import { fileBytes, putFile, texts, WAL } from '../../storage/wal/support.js';
 
 export const SEGMENT = '0000000000000000-0000000000000000.wal';

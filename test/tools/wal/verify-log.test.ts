@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { MemoryFs } from '../../../src/base/platform/files/memory-fs.js';
+import { NoLogError } from '../../../src/storage/offline/find-log.js';
 import { Snapshotter } from '../../../src/storage/snap/snapshotter.js';
 import type { WalWriter } from '../../../src/storage/wal/writer.js';
-import { NoLogError } from '../../../src/tools/wal/find-log.js';
 import { inspectLog } from '../../../src/tools/wal/verify-log.js';
 import {
   createWriter,

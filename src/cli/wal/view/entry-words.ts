@@ -4,6 +4,7 @@ import { humanizeBytes } from '../../../base/go-format.js';
 import { prefixEnd } from '../../../base/key-range.js';
 import { isOneKey, type RangeBounds } from '../../../base/range-bounds.js';
 import { plainText, shownKey, shownText } from '../../../base/shown-key.js';
+import type { AppliedRequest } from '../../../member/replay/outcomes/logged-request.js';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   type AlarmRequest,
@@ -14,7 +15,6 @@ import type { DescribedWrite } from '../../../tools/read/wal-view/describe-write
 import { describedMember, type MemberNames } from '../../../tools/read/wal-view/member-names.js';
 import type { Election } from '../../../tools/read/wal-view/terms.js';
 import type { DescribedEntry } from '../../../tools/read/wal-view/wal-view.js';
-import type { AppliedRequest } from '../../../tools/replay/outcomes/logged-request.js';
 import { timeOf } from '../../../tools/sources/logged-writes.js';
 import { timeText } from '../../../tools/sources/time/moment.js';
 import { decodeEntryContent } from '../../../tools/wal/decode-entry.js';

@@ -1,10 +1,10 @@
 import { counted } from '../../../base/counted.js';
+import type { LogGap, LogOutline } from '../../../storage/offline/log-outline.js';
 import type {
   DescribedEntry,
   EntryChoice,
   WalView,
 } from '../../../tools/read/wal-view/wal-view.js';
-import type { LogGap, LogOutline } from '../../../tools/wal/log-outline.js';
 import { LineBatch } from '../line-batch.js';
 import { EntryTable, paragraphs, type TableOptions } from './entry-table.js';
 import { walHeader } from './wal-header.js';

@@ -1,11 +1,11 @@
 import { counted } from '../../../base/counted.js';
 import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { shownText } from '../../../base/shown-key.js';
+import type { Bounds } from '../../../member/replay/outcomes/outcome.js';
+import { endOf } from '../../../storage/offline/log-coverage.js';
 import { datedPeriod } from '../../../tools/read/log-period.js';
 import type { WalView } from '../../../tools/read/wal-view/wal-view.js';
-import type { Bounds } from '../../../tools/replay/outcomes/outcome.js';
 import { timeText } from '../../../tools/sources/time/moment.js';
-import { endOf } from '../../../tools/wal/log-coverage.js';
 import { neededFiles } from '../../../tools/wal/needed-files.js';
 import { memberWords } from './entry-words.js';
 

@@ -7,7 +7,8 @@ import {
   mainRevisionOf,
   subRevisionOf,
 } from '../../../storage/mvcc/revision-key.js';
-import { type DatabaseBucket, findBucket, openDatabase } from '../../files/database/database.js';
+import { type DatabaseBucket, findBucket } from '../../../storage/offline/database.js';
+import { openDatabase } from '../../files/database/database.js';
 import type { Manifest } from '../manifest.js';
 import type { Segment } from '../segments/segment.js';
 import { hashRow } from '../segments/segment-content.js';

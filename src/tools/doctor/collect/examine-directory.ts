@@ -10,7 +10,8 @@ import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../member/bootstrap/take-o
 import { formatId, type Member } from '../../../member/membership/member.js';
 import { MAX_REPAIRS, recentRepairs } from '../../../member/repair/damaged-file.js';
 import { isKeptDirectoryName } from '../../../member/repair/kept-files.js';
-import { DatabaseChangedError, readDatabase, rowsOf } from '../../files/database/database.js';
+import { DatabaseChangedError, rowsOf } from '../../../storage/offline/database.js';
+import { readDatabase } from '../../files/database/database.js';
 import {
   compareMembers,
   mismatchOf,

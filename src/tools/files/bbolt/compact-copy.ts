@@ -2,7 +2,7 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { withWholeFile } from '../../../base/platform/files/whole-file.js';
 import type { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
-import { DatabaseChangedError } from '../database/database.js';
+import { DatabaseChangedError } from '../../../storage/offline/database.js';
 
 /**
  * Writes a copy of a file without its free pages, for `bbolt compact`. Returns the size of the

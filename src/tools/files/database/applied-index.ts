@@ -1,5 +1,6 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { findBucket, openDatabase } from './database.js';
+import { findBucket } from '../../../storage/offline/database.js';
+import { openDatabase } from './database.js';
 
 const CONSISTENT_INDEX = Buffer.from('consistent_index');
 

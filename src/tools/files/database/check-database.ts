@@ -1,10 +1,15 @@
 import { crc32c } from '../../../base/crc32c.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { type Database, type PageVisit, pageGroup, type Row } from './database.js';
+import {
+  type Database,
+  type PageVisit,
+  pageGroup,
+  type Row,
+} from '../../../storage/offline/database.js';
+import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 import { type DecodedRow, decodeRow } from './decode-row.js';
 import { pageProgress } from './file-hash.js';
-import { DatabaseRowError } from './row-error.js';
 
 /** Pages 0 and 1 hold metadata and belong to no tree. */
 const META_PAGES = 2;

@@ -10,7 +10,7 @@ import {
   mainRevisionOf,
   subRevisionOf,
 } from '../../../storage/mvcc/revision-key.js';
-import { DatabaseRowError } from './row-error.js';
+import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 
 /**
  * A row of one of etcd's buckets, decoded by what that bucket stores. `dump-db` prints these, and

@@ -1,7 +1,8 @@
 import { crc32c } from '../../../base/crc32c.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { isHashedRow } from '../../../storage/mvcc/hashing.js';
-import { type Database, readDatabase } from './database.js';
+import type { Database } from '../../../storage/offline/database.js';
+import { readDatabase } from './database.js';
 
 /**
  * Computes the hash that `dump-db hash` prints. It covers the names and rows of all buckets, except

@@ -21,7 +21,8 @@ import { decodeMetaPage } from '../../../storage/bbolt/meta.js';
 import { decodePageHeader, PAGE_BYTES, PageKind } from '../../../storage/bbolt/page.js';
 import { FileWindows } from '../../../storage/file-windows.js';
 import { isRevisionKey } from '../../../storage/mvcc/revision-key.js';
-import { type Database, databasePath } from './database.js';
+import type { Database } from '../../../storage/offline/database.js';
+import { databasePath } from './database.js';
 
 export { isRevisionKey };
 

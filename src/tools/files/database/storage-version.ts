@@ -1,4 +1,4 @@
-import { type Database, findBucket } from './database.js';
+import { type Database, findBucket } from '../../../storage/offline/database.js';
 
 /**
  * Thrown if no etcd release up to 3.7 knows the stored version. The message is the same as in etcd.

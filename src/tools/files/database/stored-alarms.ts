@@ -1,6 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { findBucket, openDatabase } from './database.js';
+import { findBucket } from '../../../storage/offline/database.js';
+import { openDatabase } from './database.js';
 
 export type AlarmName = Exclude<keyof typeof AlarmType, 'NONE'>;
 

@@ -1,11 +1,6 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
-import {
-  type Database,
-  DatabaseNotFoundError,
-  isDatabaseDamage,
-  isLmdbFile,
-  openDatabase,
-} from './database.js';
+import { type Database, isDatabaseDamage, isLmdbFile } from '../../../storage/offline/database.js';
+import { DatabaseNotFoundError, openDatabase } from './database.js';
 
 /**
  * Refuses an etcdkit database that has no rows at all. If a member's database is lost, its next

@@ -1,17 +1,16 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { LMDB_PAGE_BYTES } from '../../../storage/backend/lmdb-page.js';
 import { isRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { SnapshotChecksumError } from '../../../storage/snap/snapshot-checksum.js';
-import { type CheckedDatabase, checkDatabase } from './check-database.js';
 import {
   type Database,
   type DatabaseBucket,
   isDatabaseDamage,
-  openDatabase,
-  readDatabase,
-} from './database.js';
+} from '../../../storage/offline/database.js';
+import { DatabaseRowError } from '../../../storage/offline/row-error.js';
+import { SnapshotChecksumError } from '../../../storage/snap/snapshot-checksum.js';
+import { type CheckedDatabase, checkDatabase } from './check-database.js';
+import { openDatabase, readDatabase } from './database.js';
 import { decodeRow } from './decode-row.js';
-import { DatabaseRowError } from './row-error.js';
 import { scanLeaves } from './scan-keys.js';
 
 /*

@@ -1,11 +1,12 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import type { Database, Row } from '../../../storage/offline/database.js';
+import { type Keyspace, openKeyspace } from '../../../storage/offline/keyspace.js';
 import { RegistryKeys } from '../../decoding/registry-keys.js';
 import type { SelectionScan } from '../../decoding/selection-scan.js';
-import { type Database, type Row, readDatabase } from '../database/database.js';
+import { readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
-import { type Keyspace, openKeyspace } from '../database/keyspace.js';
 import { LargestKeys } from './largest-keys.js';
 import { classifyRows, RowClass } from './row-classes.js';
 

@@ -1,9 +1,9 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { type KeyValueHash, KeyValueHasher } from '../../../storage/mvcc/kv-hasher.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
 import { readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
-import { openKeyspace } from '../database/keyspace.js';
 import { classifyRows, RowClass } from './row-classes.js';
 
 /** The hash of the requested revision cannot be computed. The message is the same as in etcd. */

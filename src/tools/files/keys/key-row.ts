@@ -1,5 +1,5 @@
-import crypto from 'node:crypto';
 import { type KeyText, writeKeyText } from '../../../base/bytes.js';
+import { hashOf } from '../../../base/value-hash.js';
 import {
   createRevisionOf,
   leaseOf,
@@ -61,15 +61,6 @@ export function keyRowOf(key: KeyText, [rowKey, value]: Row): KeyRow {
     valueBytes: bytes.length,
     isDeleted: isTombstoneKey(rowKey),
   };
-}
-
-/**
- * Returns the SHA-256 of a value as a Latin-1 string. On Node.js 20.12 and later it uses a function
- * that is three times as fast as `createHash`.
- */
-export function hashOf(value: Buffer): string {
-  if (crypto.hash !== undefined) return crypto.hash('sha256', value, 'binary');
-  return crypto.createHash('sha256').update(value).digest('binary');
 }
 
 /** Returns the length of a row's record in a temporary file. */

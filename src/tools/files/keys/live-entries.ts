@@ -1,8 +1,8 @@
 import type { KeyText } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
 import { readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
-import { openKeyspace } from '../database/keyspace.js';
 import { type KeyRow, keyRowOf } from './key-row.js';
 import { KeyRowSorter } from './key-runs.js';
 import { PackedRows } from './packed-rows.js';

@@ -1,6 +1,6 @@
 import type { Row } from '../../../storage/backend/backend.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import type { UserKeyOf } from '../database/keyspace.js';
+import type { UserKeyOf } from '../../../storage/offline/keyspace.js';
 
 /*
  * A row of the bucket `key` does not say whether it still is the current value of its key: that

@@ -11,8 +11,9 @@ import { LMDB_FILE_NAME } from '../../../storage/backend/lmdb.js';
 import { compactLmdbFile } from '../../../storage/backend/lmdb-builder.js';
 import { LmdbEnvironment } from '../../../storage/backend/lmdb-environment.js';
 import { streamBboltFile } from '../../../storage/bbolt/stream-file.js';
+import type { Database } from '../../../storage/offline/database.js';
 import { type CheckedDatabase, checkDatabase } from '../database/check-database.js';
-import { type Database, databasePath, readDatabase } from '../database/database.js';
+import { databasePath, readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
 
 /**

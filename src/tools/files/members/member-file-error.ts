@@ -1,10 +1,11 @@
 import { isSystemError } from '../../../base/platform/errno.js';
+import { isDatabaseDamage } from '../../../storage/offline/database.js';
+import { NoLogError } from '../../../storage/offline/find-log.js';
+import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 import { SnapError } from '../../../storage/snap/snap-error.js';
 import { SnapshotChecksumError } from '../../../storage/snap/snapshot-checksum.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
-import { NoLogError } from '../../wal/find-log.js';
-import { DatabaseNotFoundError, isDatabaseDamage } from '../database/database.js';
-import { DatabaseRowError } from '../database/row-error.js';
+import { DatabaseNotFoundError } from '../database/database.js';
 
 /**
  * Whether an error says that the files of a member are missing, damaged or cannot be read. Tools

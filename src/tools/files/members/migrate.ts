@@ -8,14 +8,10 @@ import { lockFile } from '../../../base/platform/locks/file-lock.js';
 import type { Clock } from '../../../base/platform/time/clock.js';
 import { LmdbBackend } from '../../../storage/backend/lmdb.js';
 import { streamBboltFile } from '../../../storage/bbolt/stream-file.js';
+import type { Database, DatabaseBucket, Row } from '../../../storage/offline/database.js';
 import { WalError } from '../../../storage/wal/wal-error.js';
 import { checkDatabase } from '../database/check-database.js';
-import {
-  type Database,
-  type DatabaseBucket,
-  type Row,
-  readDatabase,
-} from '../database/database.js';
+import { readDatabase } from '../database/database.js';
 import {
   isKnownStorageVersion,
   STORAGE_VERSION_KEY,

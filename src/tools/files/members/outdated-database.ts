@@ -1,8 +1,8 @@
 import { basename, dirname, join } from 'node:path';
 import { isErrno } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { NoLogError } from '../../../storage/offline/find-log.js';
 import { snapshotDatabaseName } from '../../../storage/snap/snapshot-file.js';
-import { NoLogError } from '../../wal/find-log.js';
 import { inspectLog } from '../../wal/verify-log.js';
 import { appliedIndexOf } from '../database/applied-index.js';
 

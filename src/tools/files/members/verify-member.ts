@@ -5,6 +5,7 @@ import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { InternalRaftRequest } from '../../../protocol/proto/gen/etcdserverpb/raft_internal.js';
 import { fieldOf } from '../../../protocol/proto/message-table.js';
 import { BinaryWriter } from '../../../protocol/proto/wire/writer.js';
+import { findBucket } from '../../../storage/offline/database.js';
 import { readRecords } from '../../../storage/wal/record-reader.js';
 import {
   decodeHardState,
@@ -16,7 +17,7 @@ import {
 } from '../../../storage/wal/record-types.js';
 import { listSegments } from '../../../storage/wal/segments.js';
 import type { WalError } from '../../../storage/wal/wal-error.js';
-import { databasePath, findBucket, readDatabase } from '../database/database.js';
+import { databasePath, readDatabase } from '../database/database.js';
 import { decodeRow } from '../database/decode-row.js';
 import { storageVersionOf, UnknownStorageVersionError } from '../database/storage-version.js';
 

@@ -7,11 +7,11 @@ import {
   DatabaseChangedError,
   findBucket,
   isDatabaseDamage,
-  readDatabase,
-} from '../database/database.js';
+} from '../../../storage/offline/database.js';
+import { openKeyspace, type UserKeyOf } from '../../../storage/offline/keyspace.js';
+import { DatabaseRowError } from '../../../storage/offline/row-error.js';
+import { readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
-import { openKeyspace, type UserKeyOf } from '../database/keyspace.js';
-import { DatabaseRowError } from '../database/row-error.js';
 import { bucketRows } from './restore-source.js';
 import { RestoreError } from './restore-target.js';
 import type { RowChanges, SettingRows } from './restored-rows.js';

@@ -2,8 +2,9 @@ import { basename, dirname, join } from 'node:path';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { chooseDatabase, OWN_DATABASE } from '../../../member/database-choice/choose-database.js';
 import type { Bucket, Row } from '../../../storage/backend/backend.js';
+import { type Database, findBucket, isLmdbFile } from '../../../storage/offline/database.js';
 import { appliedIndexOf } from '../database/applied-index.js';
-import { type Database, databasePath, findBucket, isLmdbFile } from '../database/database.js';
+import { databasePath } from '../database/database.js';
 import { refuseUnusedDatabase } from '../database/unused-database.js';
 import { RestoreError } from './restore-target.js';
 

@@ -1,9 +1,10 @@
 import { crc32c } from '../../../base/crc32c.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { type DatabaseBucket, readDatabase } from '../database/database.js';
+import type { DatabaseBucket } from '../../../storage/offline/database.js';
+import { openKeyspace, type UserKeyOf } from '../../../storage/offline/keyspace.js';
+import { readDatabase } from '../database/database.js';
 import { pageProgress } from '../database/file-hash.js';
-import { openKeyspace, type UserKeyOf } from '../database/keyspace.js';
 import { LiveKeyCount } from '../keys/live-key-count.js';
 import type { SnapshotStatus, SnapshotStatusOptions } from './snapshot-summary.js';
 

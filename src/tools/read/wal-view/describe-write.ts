@@ -1,9 +1,9 @@
 import { keyBytes } from '../../../base/bytes.js';
 import { isOneKey } from '../../../base/range-bounds.js';
+import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type DecodeOptions, decodeValue } from '../../decoding/decode-value.js';
 import { type ObjectName, objectNameOf, objectNameOfKey } from '../../decoding/object-name.js';
-import type { Outcome } from '../../replay/outcomes/outcome.js';
 import { type ChangeSummary, describeChange } from '../describe-change.js';
 import type { EarlierValues } from './earlier-values.js';
 import type { RequestedWrite } from './requested-writes.js';

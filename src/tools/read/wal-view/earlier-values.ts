@@ -1,14 +1,15 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { isOneKey, isWithin } from '../../../base/range-bounds.js';
+import type { LoggedRequest } from '../../../member/replay/outcomes/logged-request.js';
+import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
+import { isOpaque } from '../../../member/replay/outcomes/outcome-pass.js';
+import { isUnusable } from '../../../member/replay/outcomes/stored-facts.js';
+import { type KeyWrite, keysOf } from '../../../member/replay/outcomes/writes.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeRevisionKey } from '../../../storage/mvcc/revision-key.js';
-import { type Database, findBucket, openDatabase } from '../../files/database/database.js';
-import type { LoggedRequest } from '../../replay/outcomes/logged-request.js';
-import type { Outcome } from '../../replay/outcomes/outcome.js';
-import { isOpaque } from '../../replay/outcomes/outcome-pass.js';
-import { isUnusable } from '../../replay/outcomes/stored-facts.js';
-import { type KeyWrite, keysOf } from '../../replay/outcomes/writes.js';
+import { type Database, findBucket } from '../../../storage/offline/database.js';
+import { openDatabase } from '../../files/database/database.js';
 import { requestedWrites } from './requested-writes.js';
 
 /** The values that were written longest ago are forgotten beyond these limits. */

@@ -1,10 +1,11 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { decodeMember, formatId } from '../../../member/membership/member.js';
+import type { LoggedRequest } from '../../../member/replay/outcomes/logged-request.js';
+import { isUnusable } from '../../../member/replay/outcomes/stored-facts.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { ConfChangeType } from '../../../protocol/proto/gen/raftpb/raft.js';
-import { openDatabase, rowsOf } from '../../files/database/database.js';
-import type { LoggedRequest } from '../../replay/outcomes/logged-request.js';
-import { isUnusable } from '../../replay/outcomes/stored-facts.js';
+import { rowsOf } from '../../../storage/offline/database.js';
+import { openDatabase } from '../../files/database/database.js';
 
 /** Further members are shown by their ids. */
 const MAX_MEMBERS = 10_000;

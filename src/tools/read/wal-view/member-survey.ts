@@ -1,10 +1,10 @@
+import { changesAlarms } from '../../../member/replay/outcomes/log-survey.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import { EntryType } from '../../../raft/types.js';
+import type { ScannedRecord } from '../../../storage/offline/scan-records.js';
 import { decodeHardState, decodeLogEntry, RecordType } from '../../../storage/wal/record-types.js';
-import { changesAlarms } from '../../replay/outcomes/log-survey.js';
-import { loggedRequestOf } from '../../replay/outcomes/logged-request.js';
-import type { ScannedRecord } from '../../wal/scan-records.js';
 import { MemberNames } from './member-names.js';
 import { Terms } from './terms.js';
 

@@ -1,9 +1,14 @@
 import { keyText } from '../../../base/bytes.js';
+import { demandedRevision } from '../../../member/replay/outcomes/known-keys.js';
+import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
+import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
+import {
+  forEachWrite,
+  type KeyWrite,
+  keysOf,
+  writeOf,
+} from '../../../member/replay/outcomes/writes.js';
 import type { Compare, RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { demandedRevision } from '../../replay/outcomes/known-keys.js';
-import { type LoggedRequest, operationOf } from '../../replay/outcomes/logged-request.js';
-import type { Outcome } from '../../replay/outcomes/outcome.js';
-import { forEachWrite, type KeyWrite, keysOf, writeOf } from '../../replay/outcomes/writes.js';
 
 export interface RequestedWrite {
   readonly write: KeyWrite;

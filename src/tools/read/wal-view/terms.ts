@@ -1,7 +1,7 @@
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import { EntryType } from '../../../raft/types.js';
+import type { LogOutline } from '../../../storage/offline/log-outline.js';
 import type { HardState } from '../../../storage/wal/record-types.js';
-import type { LogOutline } from '../../wal/log-outline.js';
 
 /** A member that is cut off may begin a term every second. Only the latest ones are kept. */
 const MAX_TERMS = 100_000;

@@ -1,7 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
-import type { LogFiles } from '../../wal/find-log.js';
-import type { LogReader } from '../../wal/log-reader.js';
-import type { EntryLog } from '../../wal/merged-log.js';
+import type { LogFiles } from '../../../storage/offline/find-log.js';
+import type { LogReader } from '../../../storage/offline/log-reader.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 
 /*
  * The last entries of a large WAL are shown without reading all of it. Some entries before them are

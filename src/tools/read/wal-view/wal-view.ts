@@ -1,15 +1,18 @@
 import { EMPTY_BYTES, keyBytes } from '../../../base/bytes.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { LogOutcomes } from '../../../member/replay/outcomes/log-outcomes.js';
+import {
+  type LoggedRequest,
+  loggedRequestOf,
+} from '../../../member/replay/outcomes/logged-request.js';
+import { type Outcome, UNKNOWN } from '../../../member/replay/outcomes/outcome.js';
+import { type KeyWrite, keysOf } from '../../../member/replay/outcomes/writes.js';
+import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
+import type { EntryRange, LogEntry } from '../../../storage/offline/log-reader.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import type { DecodeOptions } from '../../decoding/decode-value.js';
-import { LogOutcomes } from '../../replay/outcomes/log-outcomes.js';
-import { type LoggedRequest, loggedRequestOf } from '../../replay/outcomes/logged-request.js';
 import { MemberLog, type MemberLogOptions } from '../../replay/outcomes/member-log.js';
-import { type Outcome, UNKNOWN } from '../../replay/outcomes/outcome.js';
-import { type KeyWrite, keysOf } from '../../replay/outcomes/writes.js';
 import type { TimeBounds, Timeline } from '../../sources/time/timeline.js';
-import { findLog, type LogFiles } from '../../wal/find-log.js';
-import type { EntryRange, LogEntry } from '../../wal/log-reader.js';
-import type { EntryLog } from '../../wal/merged-log.js';
 import type { WrittenKeys } from '../../wal/written-keys.js';
 import { timelineOfEntries } from '../log-period.js';
 import { type DescribedWrite, describeWrite } from './describe-write.js';

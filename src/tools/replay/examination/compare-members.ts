@@ -1,14 +1,19 @@
 import { crc32c } from '../../../base/crc32c.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { formatId } from '../../../member/membership/member.js';
-import { readDatabase, rowsOf } from '../../files/database/database.js';
-import { lastSoundIndex, restoreOf } from '../../wal/log-coverage.js';
-import { type EntryLog, mergeLogs } from '../../wal/merged-log.js';
-import { authChangeOf } from '../outcomes/log-survey.js';
-import { loggedRequestOf } from '../outcomes/logged-request.js';
-import { isOpaque } from '../outcomes/outcome-pass.js';
-import { compareDatabases, type Difference, differenceText } from '../state/row-comparison.js';
-import { differentPart } from './compare-buckets.js';
+import { differentPart } from '../../../member/replay/comparison/compare-buckets.js';
+import {
+  compareDatabases,
+  type Difference,
+  differenceText,
+} from '../../../member/replay/comparison/row-comparison.js';
+import { authChangeOf } from '../../../member/replay/outcomes/log-survey.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
+import { isOpaque } from '../../../member/replay/outcomes/outcome-pass.js';
+import { rowsOf } from '../../../storage/offline/database.js';
+import { lastSoundIndex, restoreOf } from '../../../storage/offline/log-coverage.js';
+import { type EntryLog, mergeLogs } from '../../../storage/offline/merged-log.js';
+import { readDatabase } from '../../files/database/database.js';
 import type { ExaminedDatabase } from './examine-database.js';
 import type { OpenMember } from './examine-member.js';
 

@@ -1,6 +1,6 @@
 import type { Member } from '../../../member/membership/member.js';
 import type { RecoveryRecord } from '../../../member/repair/recovery-record.js';
-import type { LogOutline } from '../../wal/log-outline.js';
+import type { LogOutline } from '../../../storage/offline/log-outline.js';
 import type { LogVerdict } from '../../wal/verify-log.js';
 import type { ExaminedDatabase } from './examine-database.js';
 import type { MemberFiles } from './member-files.js';

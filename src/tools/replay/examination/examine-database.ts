@@ -2,12 +2,16 @@ import { errorMessage } from '../../../base/errors.js';
 import { isErrno } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { decodeMember, formatId, type Member } from '../../../member/membership/member.js';
+import { type Agreement, agreementOf } from '../../../member/replay/comparison/agreement.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { BUCKETS } from '../../../storage/backend/backend.js';
-import { type Database, type Row, readDatabase, rowsOf } from '../../files/database/database.js';
+import { type Database, type Row, rowsOf } from '../../../storage/offline/database.js';
+import { termAt } from '../../../storage/offline/log-coverage.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
+import { DatabaseRowError } from '../../../storage/offline/row-error.js';
+import { readDatabase } from '../../files/database/database.js';
 import { decodeRow } from '../../files/database/decode-row.js';
-import { DatabaseRowError } from '../../files/database/row-error.js';
 import { isBucketName } from '../../files/database/scan-keys.js';
 import {
   storageVersionOf,
@@ -16,9 +20,6 @@ import {
 import type { AlarmName } from '../../files/database/stored-alarms.js';
 import { checkFile, damageText, type FileCheck } from '../../files/database/verify-file.js';
 import { isMemberFileError } from '../../files/members/member-file-error.js';
-import { termAt } from '../../wal/log-coverage.js';
-import type { EntryLog } from '../../wal/merged-log.js';
-import { type Agreement, agreementOf } from './agreement.js';
 
 /*
  * Examines one database file of a member, for `doctor`, `verify` and `salvage`: whether its pages

@@ -4,15 +4,15 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../member/database-choice/choose-database.js';
 import { ownDatabaseConflict } from '../../../member/database-choice/own-database.js';
 import { readRecoveryRecord } from '../../../member/repair/recovery-record.js';
+import { LogContents } from '../../../member/replay/state/log-contents.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import { committedSnapshots } from '../../../storage/offline/log-coverage.js';
+import { readSnapshotFile } from '../../../storage/offline/log-directory.js';
+import type { LogOutline } from '../../../storage/offline/log-outline.js';
+import type { LogReader } from '../../../storage/offline/log-reader.js';
 import { decodeV2Store, hasV2UserData } from '../../../storage/snap/v2-store-json.js';
 import { snapshotIndexOf } from '../../files/members/outdated-database.js';
-import { committedSnapshots } from '../../wal/log-coverage.js';
-import { readSnapshotFile } from '../../wal/log-directory.js';
-import type { LogOutline } from '../../wal/log-outline.js';
-import type { LogReader } from '../../wal/log-reader.js';
 import { type CheckedLog, openCheckedLog } from '../../wal/verify-log.js';
-import { LogContents } from '../state/log-contents.js';
 import type { MemberEvidence } from './evidence.js';
 import {
   attempt,

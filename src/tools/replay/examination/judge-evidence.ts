@@ -2,9 +2,14 @@ import { join } from 'node:path';
 import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../member/bootstrap/take-over.js';
 import { formatId } from '../../../member/membership/member.js';
 import { REPAIRS } from '../../../member/repair/damaged-file.js';
+import {
+  committedSnapshots,
+  endOf,
+  lastSoundIndex,
+  termAt,
+} from '../../../storage/offline/log-coverage.js';
+import type { LogOutline } from '../../../storage/offline/log-outline.js';
 import { snapshotIndexOf } from '../../files/members/outdated-database.js';
-import { committedSnapshots, endOf, lastSoundIndex, termAt } from '../../wal/log-coverage.js';
-import type { LogOutline } from '../../wal/log-outline.js';
 import type { LogVerdict } from '../../wal/verify-log.js';
 import type { MemberEvidence } from './evidence.js';
 import type { Finding } from './finding.js';

@@ -1,12 +1,12 @@
 import { decodeMember, type Member } from '../../../member/membership/member.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import { decodeConfChange } from '../../../raft/confchange/codec.js';
 import { ConfChangeType, isConfChangeV2 } from '../../../raft/confchange/conf-change.js';
 import { EntryType } from '../../../raft/types.js';
-import { lastSoundIndex } from '../../wal/log-coverage.js';
-import type { LogReader } from '../../wal/log-reader.js';
-import { loggedRequestOf } from '../outcomes/logged-request.js';
+import { lastSoundIndex } from '../../../storage/offline/log-coverage.js';
+import type { LogReader } from '../../../storage/offline/log-reader.js';
 
 /*
  * Works out which members a cluster had when one of them stopped. It starts from the list in a

@@ -4,19 +4,19 @@ import { counted } from '../../../base/counted.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { shellWord } from '../../../base/shell-word.js';
 import { shownKey } from '../../../base/shown-key.js';
+import { loggedRequestOf, operationOf } from '../../../member/replay/outcomes/logged-request.js';
+import { isUnusable } from '../../../member/replay/outcomes/stored-facts.js';
+import { forEachWrite, keysOf } from '../../../member/replay/outcomes/writes.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+import { findLog } from '../../../storage/offline/find-log.js';
+import { endOf, lastSoundIndex } from '../../../storage/offline/log-coverage.js';
+import { snapDirectoryOf } from '../../../storage/offline/log-directory.js';
+import { LogReader } from '../../../storage/offline/log-reader.js';
 import { appliedIndexOf } from '../../files/database/applied-index.js';
 import { databasePath } from '../../files/database/database.js';
 import { isMemberFileError } from '../../files/members/member-file-error.js';
 import { outdatedPhrase, snapshotIndexOf } from '../../files/members/outdated-database.js';
-import { findLog } from '../../wal/find-log.js';
-import { endOf, lastSoundIndex } from '../../wal/log-coverage.js';
-import { snapDirectoryOf } from '../../wal/log-directory.js';
-import { LogReader } from '../../wal/log-reader.js';
-import { loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
 import { MemberLog } from '../outcomes/member-log.js';
-import { isUnusable } from '../outcomes/stored-facts.js';
-import { forEachWrite, keysOf } from '../outcomes/writes.js';
 import { attempt, resultOf } from './examine-database.js';
 import { memberFiles } from './member-files.js';
 
@@ -127,7 +127,7 @@ async function applyCommitted(
 ): Promise<CaughtUp | undefined> {
   if (!facts || lastSoundIndex(reader.outline, facts.appliedIndex) < endOf(reader.outline))
     return undefined;
-  const { committedIndex } = await import('../outcomes/log-outcomes.js');
+  const { committedIndex } = await import('../../../member/replay/outcomes/log-outcomes.js');
   const { writeHistory } = await import('../state/replayed-file.js');
   const committed = await committedIndex(reader, facts);
   const warning = await uncommittedWarning(reader, committed);

@@ -10,7 +10,7 @@ import {
 } from '../../../member/database-choice/choose-database.js';
 import { REPAIRS } from '../../../member/repair/damaged-file.js';
 import { RECOVERY_RECORD } from '../../../member/repair/recovery-record.js';
-import { snapDirectoryOf, walDirectoryOf } from '../../wal/log-directory.js';
+import { snapDirectoryOf, walDirectoryOf } from '../../../storage/offline/log-directory.js';
 
 /*
  * Finds the directories and files of a member: where its log is, which program last used it, and

@@ -1,7 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { snapDirectoryOf } from '../../../storage/offline/log-directory.js';
 import { databasePath } from '../../files/database/database.js';
 import { type Verdict, verifyFile, withReadableParts } from '../../files/database/verify-file.js';
-import { snapDirectoryOf } from '../../wal/log-directory.js';
 import { inspectLog, type LogVerdict } from '../../wal/verify-log.js';
 import type { Progress } from './examine-database.js';
 import { examineMember } from './examine-member.js';

@@ -18,14 +18,15 @@ import {
 import {
   type Database,
   type DatabaseDamage,
+  type DatabaseView,
   findBucket,
   isDatabaseDamage,
   isLmdbFile,
-  openDatabase,
   rowsOf,
-} from '../../files/database/database.js';
+} from '../../../storage/offline/database.js';
+import { openDatabase } from '../../files/database/database.js';
 import { scanLeaves } from '../../files/database/scan-keys.js';
-import { type DatabaseView, openScratchBackend } from '../state/replayed-file.js';
+import { openScratchBackend } from '../state/replayed-file.js';
 import { attempt, resultOf } from './examine-database.js';
 
 /*

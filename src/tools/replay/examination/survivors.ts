@@ -1,7 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { ToolError } from '../../../base/tool-error.js';
 import { formatId, isSoleVoter } from '../../../member/membership/member.js';
-import { endOf } from '../../wal/log-coverage.js';
+import { endOf } from '../../../storage/offline/log-coverage.js';
 import { compareMembers, mismatchOf, pairText, reachOf, revisionOf } from './compare-members.js';
 import { directoryPlace } from './directory-place.js';
 import type { Progress } from './examine-database.js';

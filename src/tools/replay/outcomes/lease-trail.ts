@@ -1,11 +1,20 @@
 import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
 import { isOneKey, isWithin } from '../../../base/range-bounds.js';
+import { MAX_KEYS } from '../../../member/replay/outcomes/known-keys.js';
+import {
+  type LoggedRequest,
+  loggedRequestOf,
+  operationOf,
+} from '../../../member/replay/outcomes/logged-request.js';
+import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
+import {
+  forEachWrite,
+  type KeyWrite,
+  type Put,
+  writeOf,
+} from '../../../member/replay/outcomes/writes.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import { type EntrySearch, writeFilter } from '../../wal/entry-search.js';
-import { MAX_KEYS } from './known-keys.js';
-import { type LoggedRequest, loggedRequestOf, operationOf } from './logged-request.js';
-import type { Outcome } from './outcome.js';
-import { forEachWrite, type KeyWrite, type Put, writeOf } from './writes.js';
 
 /**
  * Lets `wal grep KEY` show the end of the lease that deleted a key. The entry that revokes a lease

@@ -1,10 +1,10 @@
 import type { FileTimes, Fs } from '../../../base/platform/files/fs.js';
+import type { OutcomeKind } from '../../../storage/offline/outcome-kinds.js';
 import { prefixOf } from '../../files/keys/disk-usage.js';
 import { LargestKeys } from '../../files/keys/largest-keys.js';
 import { decodeEntryContent } from '../../wal/decode-entry.js';
 import { withBranch, writtenKeys } from '../../wal/written-keys.js';
 import type { MemberLog } from './member-log.js';
-import type { OutcomeKind } from './outcome.js';
 
 /*
  * The numbers behind `wal stat`: how many writes and bytes a log has for each key prefix, and how

@@ -1,9 +1,14 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
-import { findLog, type LogFiles } from '../../wal/find-log.js';
+import type { LogOutcomes } from '../../../member/replay/outcomes/log-outcomes.js';
+import type { StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
+import { findLog, type LogFiles } from '../../../storage/offline/find-log.js';
+import {
+  type EntryRange,
+  LogReader,
+  type LogReaderOptions,
+} from '../../../storage/offline/log-reader.js';
 import { type LogLimits, limitsOf } from '../../wal/log-limits.js';
-import { type EntryRange, LogReader, type LogReaderOptions } from '../../wal/log-reader.js';
-import type { LogOutcomes } from './log-outcomes.js';
-import { readStoredFacts, type StoredFacts } from './stored-facts.js';
+import { readStoredFacts } from './read-facts.js';
 
 export interface MemberLogOptions extends LogReaderOptions {
   /** The member's data directory, if the log is not in it. */
@@ -73,8 +78,8 @@ export class MemberLog {
 
   /** @throws WalError, ErrnoException */
   outcomes(): Promise<LogOutcomes> {
-    this.#outcomes ??= import('./log-outcomes.js').then(({ LogOutcomes }) =>
-      LogOutcomes.find(this.#fs, this.reader, this.facts),
+    this.#outcomes ??= import('../../../member/replay/outcomes/log-outcomes.js').then(
+      ({ LogOutcomes }) => LogOutcomes.find(this.#fs, this.reader, this.facts),
     );
     return this.#outcomes;
   }

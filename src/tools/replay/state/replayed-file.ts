@@ -2,33 +2,25 @@ import { type KeyText, keyText } from '../../../base/bytes.js';
 import { CleanupStack } from '../../../base/cleanup-stack.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
+import { committedIndex } from '../../../member/replay/outcomes/log-outcomes.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
+import type { StoredFacts } from '../../../member/replay/outcomes/stored-facts.js';
+import { LogContents } from '../../../member/replay/state/log-contents.js';
+import { Replay, type ReplayOptions, SMALL_BUCKETS } from '../../../member/replay/state/replay.js';
 import { keyOf } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { LmdbBackend } from '../../../storage/backend/lmdb.js';
 import { writeBuckets } from '../../../storage/bbolt/stream-file.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { openDatabase } from '../../files/database/database.js';
 import { pageProgress } from '../../files/database/file-hash.js';
-import type { EntryLog } from '../../wal/merged-log.js';
-import { committedIndex } from '../outcomes/log-outcomes.js';
-import { loggedRequestOf } from '../outcomes/logged-request.js';
-import type { StoredFacts } from '../outcomes/stored-facts.js';
-import { LogContents } from './log-contents.js';
-import { Replay, type ReplayOptions, SMALL_BUCKETS } from './replay.js';
 
 /*
  * Writes the result of a `Replay` to a new database file. `salvage` builds its result with this,
  * and commands that read a member's log get a temporary database with the log's changes.
  */
-
-/**
- * A database file, and the file system through which it is read. That may be a view which shows
- * another commit of a damaged file (`salvage/copies/file-views.ts`).
- */
-export interface DatabaseView {
-  readonly fs: Fs;
-  readonly path: string;
-}
 
 /**
  * The options of {@link writeReplayed}. `path` is that of the new file, in a temporary directory.

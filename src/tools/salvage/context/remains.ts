@@ -1,9 +1,9 @@
 import type { CleanupStack } from '../../../base/cleanup-stack.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
 import type { Member } from '../../../member/membership/member.js';
+import type { MergedLog } from '../../../storage/offline/merged-log.js';
 import type { Progress } from '../../replay/examination/examine-database.js';
 import type { OpenMember } from '../../replay/examination/examine-member.js';
-import type { MergedLog } from '../../wal/merged-log.js';
 
 /** The files that are left of a cluster, and what every step of a salvage needs. */
 export interface Remains {

@@ -1,4 +1,4 @@
-import type { Bounds } from '../../replay/outcomes/outcome.js';
+import type { Bounds } from '../../../member/replay/outcomes/outcome.js';
 
 /*
  * Sets of revisions, as lists of ranges. A salvage uses them for the revisions of which a database

@@ -1,4 +1,5 @@
 import { ToolError } from '../../../base/tool-error.js';
+import { restoreOf, termAt } from '../../../storage/offline/log-coverage.js';
 import { hasTrailingHash } from '../../../storage/snap/snapshot-checksum.js';
 import { databasePath } from '../../files/database/database.js';
 import { revisionOf } from '../../replay/examination/compare-members.js';
@@ -8,7 +9,6 @@ import {
   isOfOtherCluster,
   withAgreement,
 } from '../../replay/examination/examine-database.js';
-import { restoreOf, termAt } from '../../wal/log-coverage.js';
 import type { Remains } from '../context/remains.js';
 import { BACKUP, type Copy, indexOf, type LogPosition, wholeCopy } from './copy.js';
 

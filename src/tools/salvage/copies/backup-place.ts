@@ -1,13 +1,13 @@
-import { readDatabase } from '../../files/database/database.js';
 import {
   compareWithOutcomes,
   type OutcomeComparison,
-} from '../../replay/examination/compare-with-outcomes.js';
-import { loggedRequestOf } from '../../replay/outcomes/logged-request.js';
-import { RevisionTraces } from '../../replay/outcomes/revision-traces.js';
-import { factsOf } from '../../replay/outcomes/stored-facts.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
-import type { EntryLog } from '../../wal/merged-log.js';
+} from '../../../member/replay/comparison/compare-with-outcomes.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
+import { RevisionTraces } from '../../../member/replay/outcomes/revision-traces.js';
+import { factsOf } from '../../../member/replay/outcomes/stored-facts.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
+import { readDatabase } from '../../files/database/database.js';
 
 /** Number of the backup's last revisions that are searched in the log. */
 const SEARCHED_REVISIONS = 256;

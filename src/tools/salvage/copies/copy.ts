@@ -1,9 +1,10 @@
 import type { Row } from '../../../storage/backend/backend.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { findBucket, openDatabase } from '../../files/database/database.js';
-import { openKeyspace } from '../../files/database/keyspace.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import { findBucket } from '../../../storage/offline/database.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
+import { openDatabase } from '../../files/database/database.js';
 import type { ExaminedDatabase } from '../../replay/examination/examine-database.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
 import { complementOf, type RevisionRanges } from '../context/revision-ranges.js';
 
 /*

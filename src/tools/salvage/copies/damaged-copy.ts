@@ -1,3 +1,5 @@
+import type { Bounds } from '../../../member/replay/outcomes/outcome.js';
+import { SMALL_BUCKETS } from '../../../member/replay/state/replay.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { MemoryBackend } from '../../../storage/backend/memory.js';
 import {
@@ -5,6 +7,7 @@ import {
   readCompactionMarks,
 } from '../../../storage/mvcc/compaction-marks.js';
 import { mainRevisionOf, subRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
 import type { ExaminedDatabase } from '../../replay/examination/examine-database.js';
 import {
   lastPutIn,
@@ -12,9 +15,6 @@ import {
   soundBuckets,
   treeParts,
 } from '../../replay/examination/sound-pages.js';
-import type { Bounds } from '../../replay/outcomes/outcome.js';
-import { SMALL_BUCKETS } from '../../replay/state/replay.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
 import { complementOf, FIRST_CHANGE } from '../context/revision-ranges.js';
 import { type Copy, positionOf } from './copy.js';
 import { hasLmdbName } from './file-views.js';

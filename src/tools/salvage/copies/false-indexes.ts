@@ -1,5 +1,5 @@
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
-import type { EntryLog } from '../../wal/merged-log.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { placeInLog } from './backup-place.js';
 import { type Copy, indexOf } from './copy.js';
 

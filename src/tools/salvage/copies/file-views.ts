@@ -4,9 +4,9 @@ import { LMDB_PAGE_BYTES } from '../../../storage/backend/lmdb-page.js';
 import { decodeMetaPage, encodeMetaPage } from '../../../storage/bbolt/meta.js';
 import { decodePageHeader, PAGE_BYTES, PAGE_HEADER_BYTES } from '../../../storage/bbolt/page.js';
 import { isRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
 import { scanLeaves } from '../../files/database/scan-keys.js';
 import { isSoundKeyRow, lastPutIn } from '../../replay/examination/sound-pages.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
 
 /*
  * A bbolt or LMDB file never overwrites the pages of its last commit, so it often still holds

@@ -1,8 +1,8 @@
+import type { Bounds } from '../../../member/replay/outcomes/outcome.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { isRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import { lastPutIn, scanForRows } from '../../replay/examination/sound-pages.js';
 import { suspicionOf } from '../../replay/examination/suspect-values.js';
-import type { Bounds } from '../../replay/outcomes/outcome.js';
 import { openScratchBackend } from '../../replay/state/replayed-file.js';
 import type { Remains } from '../context/remains.js';
 import { includes, type RevisionRanges, unionOf } from '../context/revision-ranges.js';

@@ -1,5 +1,8 @@
 import { type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
 import { isOneKey, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
+import type { Write } from '../../../member/replay/outcomes/executions.js';
+import type { LogOutcomes, WriteVisitor } from '../../../member/replay/outcomes/log-outcomes.js';
+import type { Bounds, Outcome } from '../../../member/replay/outcomes/outcome.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import {
   encodeKeyValue,
@@ -13,10 +16,7 @@ import {
   isTombstoneKey,
   mainRevisionOf,
 } from '../../../storage/mvcc/revision-key.js';
-import type { Write } from '../../replay/outcomes/executions.js';
-import type { LogOutcomes, WriteVisitor } from '../../replay/outcomes/log-outcomes.js';
-import type { Bounds, Outcome } from '../../replay/outcomes/outcome.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
 import { includes, type RevisionRanges, unionOf } from '../context/revision-ranges.js';
 import { type RowSource, wholeRows } from './copy.js';
 

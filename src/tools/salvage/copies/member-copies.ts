@@ -5,6 +5,8 @@ import {
   OWN_DATABASE,
 } from '../../../member/bootstrap/take-over.js';
 import { DAMAGED_DATABASE } from '../../../member/repair/damaged-file.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import { endOf, lastSoundIndex } from '../../../storage/offline/log-coverage.js';
 import { revisionOf } from '../../replay/examination/compare-members.js';
 import {
   type ExaminedDatabase,
@@ -15,8 +17,6 @@ import {
 } from '../../replay/examination/examine-database.js';
 import { atLeastAt, type OpenMember } from '../../replay/examination/examine-member.js';
 import { receivedIndexOf } from '../../replay/examination/member-files.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
-import { endOf, lastSoundIndex } from '../../wal/log-coverage.js';
 import type { Remains } from '../context/remains.js';
 import { complementOf } from '../context/revision-ranges.js';
 import { whyEndMayBeLost } from '../log-evidence/log-end.js';

@@ -2,7 +2,7 @@ import { BboltFile, type PageVisitor } from '../../../storage/bbolt/bbolt-file.j
 import { decodeBranch } from '../../../storage/bbolt/branch.js';
 import { PageKind } from '../../../storage/bbolt/page.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
 
 /**
  * Whether a bbolt tree of keys that reads as sound has a leaf of another time, as the copy of a

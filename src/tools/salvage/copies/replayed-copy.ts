@@ -1,8 +1,8 @@
-import { loggedRequestOf } from '../../replay/outcomes/logged-request.js';
-import { LogContents } from '../../replay/state/log-contents.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
+import { LogContents } from '../../../member/replay/state/log-contents.js';
+import { lastSoundIndex, termAt } from '../../../storage/offline/log-coverage.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { writeReplayed } from '../../replay/state/replayed-file.js';
-import { lastSoundIndex, termAt } from '../../wal/log-coverage.js';
-import type { EntryLog } from '../../wal/merged-log.js';
 import type { Remains } from '../context/remains.js';
 import { complementOf } from '../context/revision-ranges.js';
 import { NamedRevisions } from '../log-evidence/named-revisions.js';

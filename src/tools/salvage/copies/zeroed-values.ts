@@ -1,13 +1,13 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
+import { loggedRequestOf, operationOf } from '../../../member/replay/outcomes/logged-request.js';
+import { forEachWrite } from '../../../member/replay/outcomes/writes.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { encodeKeyValue, keyOf } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { hasZeroedSector } from '../../replay/examination/suspect-values.js';
-import { loggedRequestOf, operationOf } from '../../replay/outcomes/logged-request.js';
-import { forEachWrite } from '../../replay/outcomes/writes.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
-import type { EntryLog } from '../../wal/merged-log.js';
 import { type RowSource, wholeRows } from './copy.js';
 
 /**

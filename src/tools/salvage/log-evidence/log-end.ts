@@ -1,9 +1,9 @@
+import { endOf } from '../../../storage/offline/log-coverage.js';
+import type { LogOutline } from '../../../storage/offline/log-outline.js';
 import { SEGMENT_BYTES } from '../../../storage/wal/writer.js';
 import type { Examination, OpenMember } from '../../replay/examination/examine-member.js';
 import { isOfDatabase } from '../../replay/examination/finding.js';
 import { isBlank } from '../../replay/examination/judge-evidence.js';
-import { endOf } from '../../wal/log-coverage.js';
-import type { LogOutline } from '../../wal/log-outline.js';
 import type { Losses } from '../context/losses.js';
 import type { Remains } from '../context/remains.js';
 

@@ -1,8 +1,8 @@
 import { type KeyText, keyText } from '../../../base/bytes.js';
+import { demandedRevision } from '../../../member/replay/outcomes/known-keys.js';
+import { type LoggedRequest, operationOf } from '../../../member/replay/outcomes/logged-request.js';
+import { forEachWrite, keysOf } from '../../../member/replay/outcomes/writes.js';
 import type { MvccStore } from '../../../storage/mvcc/store.js';
-import { demandedRevision } from '../../replay/outcomes/known-keys.js';
-import { type LoggedRequest, operationOf } from '../../replay/outcomes/logged-request.js';
-import { forEachWrite, keysOf } from '../../replay/outcomes/writes.js';
 
 /**
  * A client may name a revision that never existed, for example to force a conflict. More than this

@@ -1,13 +1,13 @@
 import { type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
+import { differenceInRow } from '../../../member/replay/comparison/compare-buckets.js';
+import { authChangeOf } from '../../../member/replay/outcomes/log-survey.js';
+import { loggedRequestOf } from '../../../member/replay/outcomes/logged-request.js';
+import { isOpaque } from '../../../member/replay/outcomes/outcome-pass.js';
 import type { Bucket, Row } from '../../../storage/backend/backend.js';
 import { MemoryBackend } from '../../../storage/backend/memory.js';
 import { markScheduled, readCompactionMarks } from '../../../storage/mvcc/compaction-marks.js';
-import { differenceInRow } from '../../replay/examination/compare-buckets.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { soundBuckets } from '../../replay/examination/sound-pages.js';
-import { authChangeOf } from '../../replay/outcomes/log-survey.js';
-import { loggedRequestOf } from '../../replay/outcomes/logged-request.js';
-import { isOpaque } from '../../replay/outcomes/outcome-pass.js';
-import type { EntryLog } from '../../wal/merged-log.js';
 import type { Losses } from '../context/losses.js';
 import type { Remains } from '../context/remains.js';
 import { isBackup } from '../copies/backup-copies.js';

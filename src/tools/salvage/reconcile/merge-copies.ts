@@ -1,8 +1,8 @@
 import type { KeyText } from '../../../base/bytes.js';
 import { writeBuckets } from '../../../storage/bbolt/stream-file.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import { lastSoundIndex } from '../../../storage/offline/log-coverage.js';
 import { MAX_FINAL_DELETIONS } from '../../replay/examination/sound-pages.js';
-import type { DatabaseView } from '../../replay/state/replayed-file.js';
-import { lastSoundIndex } from '../../wal/log-coverage.js';
 import { Losses } from '../context/losses.js';
 import type { Remains } from '../context/remains.js';
 import { complementOf, type RevisionRanges } from '../context/revision-ranges.js';

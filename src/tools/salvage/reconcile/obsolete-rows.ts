@@ -1,8 +1,8 @@
 import type { KeyText } from '../../../base/bytes.js';
+import type { OutcomeComparison } from '../../../member/replay/comparison/compare-with-outcomes.js';
+import type { LoggedWrite } from '../../../member/replay/comparison/last-writes.js';
+import { factsOf } from '../../../member/replay/outcomes/stored-facts.js';
 import { readDatabase } from '../../files/database/database.js';
-import type { OutcomeComparison } from '../../replay/examination/compare-with-outcomes.js';
-import type { LoggedWrite } from '../../replay/examination/last-writes.js';
-import { factsOf } from '../../replay/outcomes/stored-facts.js';
 import type { Merged } from './merge-copies.js';
 
 /**

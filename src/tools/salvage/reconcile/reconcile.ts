@@ -2,8 +2,8 @@ import type { KeyText } from '../../../base/bytes.js';
 import {
   compareWithOutcomes,
   type OutcomeComparison,
-} from '../../replay/examination/compare-with-outcomes.js';
-import { differenceText } from '../../replay/state/row-comparison.js';
+} from '../../../member/replay/comparison/compare-with-outcomes.js';
+import { differenceText } from '../../../member/replay/comparison/row-comparison.js';
 import type { Remains } from '../context/remains.js';
 import { unionOf } from '../context/revision-ranges.js';
 import { isUnplacedBackup } from '../copies/backup-copies.js';

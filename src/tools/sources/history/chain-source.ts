@@ -1,11 +1,11 @@
 import { EMPTY_BYTES, type KeyText, keyBytes } from '../../../base/bytes.js';
 import { boundsOf, isOneKey, isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import type { TimeBounds, TimeEvidence, TimeSpan } from '../../../base/time-span.js';
+import { hashOf } from '../../../base/value-hash.js';
 import type { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { type Chain, chainOf } from '../../backup/segments/chain.js';
 import type { Segment } from '../../backup/segments/segment.js';
 import type { SegmentIndex } from '../../backup/segments/segment-index.js';
-import { hashOf } from '../../files/keys/key-row.js';
 import type { LiveEntry } from '../../files/keys/live-entries.js';
 import type { Shortfall } from '../completeness.js';
 import { summaryOf } from '../entry-summary.js';

@@ -3,6 +3,8 @@ import { pause } from '../../../base/platform/time/pause.js';
 import { overlap, type RangeBounds } from '../../../base/range-bounds.js';
 import type { CallOptions } from '../../../client/caller.js';
 import type { Client } from '../../../client/client.js';
+import type { LogOutcomes } from '../../../member/replay/outcomes/log-outcomes.js';
+import type { Outcome } from '../../../member/replay/outcomes/outcome.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { EtcdError, etcdError, GrpcCode, isEtcdError } from '../../../protocol/proto/errors.js';
 import {
@@ -17,10 +19,8 @@ import {
   decodeInternalRaftRequest,
   type InternalRequest,
 } from '../../../protocol/proto/hot/internal-request.js';
-import type { LogOutcomes } from '../../replay/outcomes/log-outcomes.js';
-import type { Outcome } from '../../replay/outcomes/outcome.js';
+import type { LogReader } from '../../../storage/offline/log-reader.js';
 import { timeOf } from '../../sources/logged-writes.js';
-import type { LogReader } from '../../wal/log-reader.js';
 import {
   type LoggedRequest,
   leasesOf,

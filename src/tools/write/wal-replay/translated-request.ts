@@ -1,5 +1,6 @@
 import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
 import { boundsOf, type RangeBounds } from '../../../base/range-bounds.js';
+import { keysOf, putOf } from '../../../member/replay/outcomes/writes.js';
 import {
   Compare,
   Compare_CompareResult as CompareResult,
@@ -9,7 +10,6 @@ import {
   type RequestOp,
   type TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { keysOf, putOf } from '../../replay/outcomes/writes.js';
 
 /** A write request from a log. */
 export type LoggedRequest =

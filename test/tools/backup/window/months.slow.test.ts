@@ -12,6 +12,7 @@ import BackupRestore from '../../../../src/commands/backup/restore.js';
 import BackupRun from '../../../../src/commands/backup/run.js';
 import BackupVerify from '../../../../src/commands/backup/verify.js';
 import { KeyValue } from '../../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { findBucket } from '../../../../src/storage/offline/database.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
 import { backupError } from '../../../../src/tools/backup/backup-error.js';
 import type { FollowJob } from '../../../../src/tools/backup/making/follow-backups.js';
@@ -21,7 +22,7 @@ import { recoverSnapshot } from '../../../../src/tools/backup/restore/recovered-
 import { parseRetention } from '../../../../src/tools/backup/retention/policy.js';
 import { StoreError } from '../../../../src/tools/backup/store.js';
 import { DirectoryStore } from '../../../../src/tools/backup/stores/directory-store.js';
-import { findBucket, openDatabase } from '../../../../src/tools/files/database/database.js';
+import { openDatabase } from '../../../../src/tools/files/database/database.js';
 import { startRealEtcd } from '../../../support/real-etcd.js';
 import { hasRealEtcd } from '../../../support/real-programs.js';
 import { runCommand } from '../../../support/run-command.js';

@@ -4,10 +4,10 @@ import { VersionError } from '../../../../src/member/bootstrap/version-rules.js'
 import { BackendOpenError } from '../../../../src/storage/backend/backend.js';
 import { LmdbFileError } from '../../../../src/storage/backend/lmdb-page.js';
 import { BboltError } from '../../../../src/storage/bbolt/bbolt-error.js';
+import { DatabaseRowError } from '../../../../src/storage/offline/row-error.js';
 import { SnapError } from '../../../../src/storage/snap/snap-error.js';
 import { SnapshotChecksumError } from '../../../../src/storage/snap/snapshot-checksum.js';
 import { WalError } from '../../../../src/storage/wal/wal-error.js';
-import { DatabaseRowError } from '../../../../src/tools/files/database/row-error.js';
 import type { DamageSite } from '../../../../src/tools/files/database/verify-file.js';
 import { ExportError } from '../../../../src/tools/files/export/export-error.js';
 import { RestoreError } from '../../../../src/tools/files/snapshot-restore/restore-target.js';

@@ -1,4 +1,5 @@
 import type { Fs } from '../../../../src/base/platform/files/fs.js';
+import type { LogEntry } from '../../../../src/storage/offline/log-reader.js';
 import { Snapshotter } from '../../../../src/storage/snap/snapshotter.js';
 import {
   readWal,
@@ -9,7 +10,6 @@ import {
 import { readLogFacts } from '../../../../src/tools/files/members/verify-member.js';
 import { decodeEntryContent } from '../../../../src/tools/wal/decode-entry.js';
 import { limitsOf } from '../../../../src/tools/wal/log-limits.js';
-import type { LogEntry } from '../../../../src/tools/wal/log-reader.js';
 import { openLog } from '../../../../src/tools/wal/open-log.js';
 import { inspectLog, type LogVerdict } from '../../../../src/tools/wal/verify-log.js';
 import { ManualClock } from '../../../support/manual-clock.js';

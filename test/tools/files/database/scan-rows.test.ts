@@ -6,7 +6,8 @@ import { nodeClock } from '../../../../src/base/platform/time/node-clock.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../../src/storage/backend/lmdb.js';
 import { backendImageSource } from '../../../../src/storage/bbolt/backend-image.js';
 import { writeBboltFile } from '../../../../src/storage/bbolt/write-file.js';
-import { findBucket, openDatabase } from '../../../../src/tools/files/database/database.js';
+import { findBucket } from '../../../../src/storage/offline/database.js';
+import { openDatabase } from '../../../../src/tools/files/database/database.js';
 import { tempDir } from '../../../support/temp-dir.js';
 
 /** These rows take 16 MiB of a file. A scan keeps only 8 MiB in memory. */

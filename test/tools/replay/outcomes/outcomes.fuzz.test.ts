@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
 import { Client } from '../../../../src/client/client.js';
 import { compare, operation } from '../../../../src/client/transactions.js';
+import type { Outcome } from '../../../../src/member/replay/outcomes/outcome.js';
 import { EtcdError } from '../../../../src/protocol/proto/errors.js';
 import { Permission_Type } from '../../../../src/protocol/proto/gen/authpb/auth.js';
 import {
@@ -14,7 +15,6 @@ import {
 } from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { startEtcd } from '../../../../src/testing.js';
 import { MemberLog } from '../../../../src/tools/replay/outcomes/member-log.js';
-import type { Outcome } from '../../../../src/tools/replay/outcomes/outcome.js';
 import { Completeness } from '../../../../src/tools/sources/completeness.js';
 import { withSource } from '../../../../src/tools/sources/open/open-source.js';
 import { ALL_KEYS, keyPages } from '../../../../src/tools/sources/source.js';

@@ -5,9 +5,9 @@ import { shownKey } from '../../../base/shown-key.js';
 import { keyOf, valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { readDatabase } from '../../files/database/database.js';
-import { type Keyspace, openKeyspace } from '../../files/database/keyspace.js';
-import type { DatabaseView } from './replayed-file.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import { readDatabaseFile } from '../../../storage/offline/database.js';
+import { type Keyspace, openKeyspace } from '../../../storage/offline/keyspace.js';
 
 /*
  * Compares the rows of a database of etcd with those of another member, or of a replay of its log.
@@ -120,8 +120,8 @@ export function compareDatabases(
   second: DatabaseView,
   order: number,
 ): Promise<Difference> {
-  return readDatabase(first.fs, first.path, (one) =>
-    readDatabase(second.fs, second.path, async (other) => {
+  return readDatabaseFile(first.fs, first.path, (one) =>
+    readDatabaseFile(second.fs, second.path, async (other) => {
       const [a, b] = [await openKeyspace(one), await openKeyspace(other)];
       const limit = Math.max(order > 0 ? 0 : a.currentRevision, order < 0 ? 0 : b.currentRevision);
       const comparison = new RowComparison(b, a.compactRevision, limit);

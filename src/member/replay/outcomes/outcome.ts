@@ -1,13 +1,4 @@
-export const OUTCOME_KINDS = [
-  'applied',
-  'refused',
-  'comparison-failed',
-  'no-effect',
-  'not-committed',
-  'unknown',
-] as const;
-
-export type OutcomeKind = (typeof OUTCOME_KINDS)[number];
+import type { OutcomeKind } from '../../../storage/offline/outcome-kinds.js';
 
 /** What became of the request in a log entry. Whatever the files do not prove is `unknown`. */
 export interface Outcome {

@@ -1,15 +1,15 @@
+import { DecodeError } from '../../../protocol/proto/decode-error.js';
+import type { RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
+import { ConfChange, EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
+import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import {
   type AppliedKind,
   decodeApplied,
   isAppliedKind,
   type RequestOf,
-} from '../../../member/apply/requests.js';
-import { decodeLoggedRequest, StoreWriteError } from '../../../member/apply/store-request.js';
-import { ANONYMOUS, type Caller } from '../../../member/auth/caller.js';
-import { DecodeError } from '../../../protocol/proto/decode-error.js';
-import type { RequestOp } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
-import { ConfChange, EntryType } from '../../../protocol/proto/gen/raftpb/raft.js';
-import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
+} from '../../apply/requests.js';
+import { decodeLoggedRequest, StoreWriteError } from '../../apply/store-request.js';
+import { ANONYMOUS, type Caller } from '../../auth/caller.js';
 
 /*
  * Decodes a log entry into the typed request that the server's code applies. All tools that

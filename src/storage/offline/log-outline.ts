@@ -10,7 +10,7 @@ import {
   RecordType,
   type SnapshotRecord,
   type WalIdentity,
-} from '../../storage/wal/record-types.js';
+} from '../wal/record-types.js';
 import type { LogFile } from './find-log.js';
 import type { LogDamage, ScanEnd, ScannedRecord } from './scan-records.js';
 

@@ -1,8 +1,8 @@
 import { basename, dirname, join, resolve } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { RecordType } from '../../storage/wal/record-types.js';
-import { parseSegmentName } from '../../storage/wal/segment-name.js';
-import { SegmentWindow } from '../../storage/wal/segment-window.js';
+import { RecordType } from '../wal/record-types.js';
+import { parseSegmentName } from '../wal/segment-name.js';
+import { SegmentWindow } from '../wal/segment-window.js';
 import { snapDirectoryOf, walDirectoryOf } from './log-directory.js';
 
 /*

@@ -4,8 +4,8 @@ import type { Fs } from '../../../base/platform/files/fs.js';
 import { isWithin, type RangeBounds } from '../../../base/range-bounds.js';
 import { valueBytesOf } from '../../../protocol/proto/hot/key-value.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { type Database, openDatabase } from '../../files/database/database.js';
-import { openKeyspace } from '../../files/database/keyspace.js';
+import { type Database, openDatabaseFile } from '../../../storage/offline/database.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
 import type { Write } from './executions.js';
 import { demandedRevision, MAX_KEYS } from './known-keys.js';
 import { type LoggedRequest, operationOf } from './logged-request.js';
@@ -56,7 +56,7 @@ export class RevisionTraces {
     const { path, revision: last, trusted } = facts;
     let database: Database | undefined;
     try {
-      database = await openDatabase(fs, path);
+      database = await openDatabaseFile(fs, path);
       const { bucket, userKeyOf } = await openKeyspace(database);
       // The revisions of a damaged page stay without rows.
       const scan = { reverse: true, reuses: true, blocks: true, onDamage: () => {} };

@@ -1,26 +1,20 @@
 import { isSystemError } from '../../../base/platform/errno.js';
-import type { Fs } from '../../../base/platform/files/fs.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import {
   type Database,
-  DatabaseNotFoundError,
-  databasePath,
   findBucket,
   isDatabaseDamage,
-  openDatabase,
   rowsOf,
-} from '../../files/database/database.js';
-import { openKeyspace } from '../../files/database/keyspace.js';
-import { DatabaseRowError } from '../../files/database/row-error.js';
+} from '../../../storage/offline/database.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
+import { DatabaseRowError } from '../../../storage/offline/row-error.js';
 
 /*
  * Reads from a member's database what `LogOutcomes` needs to work out the outcomes of the requests
  * in its log: the revision, leases, users and alarms after one known entry.
  */
 
-/** Maximum number of attempts to read a running member's database between two of its commits. */
-const MAX_LOOKS = 5;
 /** At most this many leases are read. Whether any other lease exists then counts as unknown. */
 const MAX_LEASES = 200_000;
 
@@ -54,34 +48,9 @@ export interface StoredFacts {
   readonly trusted?: 'all-rows' | 'logged-rows' | 'users-and-leases' | undefined;
 }
 
-/** Returns the facts of a database, or why there are none. The member may be running. */
-export async function readStoredFacts(
-  fs: Fs,
-  path: string,
-  walDirectory?: string,
-): Promise<StoredFacts | string> {
-  let problem = 'the member keeps changing it';
-  for (let look = 0; look < MAX_LOOKS; look++) {
-    let database: Database | undefined;
-    try {
-      database = await openDatabase(fs, await databasePath(fs, path, walDirectory));
-      const facts = await factsOf(database);
-      if (!(await database.isChanged())) return facts;
-    } catch (error) {
-      if (!isUnusable(error)) throw error;
-      if (error.message === problem) break;
-      problem = error.message;
-    } finally {
-      await database?.close();
-    }
-  }
-  return problem;
-}
-
 /** Whether an error says that a database is missing, damaged or closed to this user. */
 export function isUnusable(error: unknown): error is Error {
   return (
-    error instanceof DatabaseNotFoundError ||
     error instanceof DatabaseRowError ||
     error instanceof DecodeError ||
     isDatabaseDamage(error) ||

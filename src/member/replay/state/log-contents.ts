@@ -5,14 +5,18 @@ import {
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
 import { EntryType } from '../../../raft/types.js';
-import type { EntryLog } from '../../wal/merged-log.js';
-import type { CheckedLog } from '../../wal/verify-log.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { MAX_KEYS } from '../outcomes/known-keys.js';
 import { forEachOperation, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
 import { putOf } from '../outcomes/writes.js';
 
 /** A client may put any number into a condition. One this high is made up, and is ignored. */
 const MAX_REVISION = 2 ** 50;
+
+interface OpenedLog {
+  readonly reader: EntryLog;
+  readonly verdict: { readonly damage?: unknown };
+}
 
 /**
  * Facts that one pass over a log collects from its requests, whether these succeeded or not. A
@@ -57,9 +61,9 @@ export class LogContents {
    * Collects the contents while a log is opened, which saves {@link of} its pass. They are dropped if
    * the log turns out to have damaged or replaced entries, which must not count.
    */
-  static async whileOpening(
-    open: (onEntry: (entry: EntryFields) => void) => Promise<CheckedLog>,
-  ): Promise<CheckedLog> {
+  static async whileOpening<Log extends OpenedLog>(
+    open: (onEntry: (entry: EntryFields) => void) => Promise<Log>,
+  ): Promise<Log> {
     const contents = new LogContents();
     const log = await open((entry) => contents.#take(entry));
     const areAllValid = log.reader.outline.writtenRuns.every(

@@ -1,7 +1,7 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
 import { ConfChangeType } from '../../../protocol/proto/gen/raftpb/raft.js';
-import type { LogEntry } from '../../wal/log-reader.js';
-import type { EntryLog } from '../../wal/merged-log.js';
+import type { LogEntry } from '../../../storage/offline/log-reader.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import type { AdmissionProofs } from './admission.js';
 import type { Write } from './executions.js';
 import { LogPositions } from './log-positions.js';

@@ -1,6 +1,6 @@
-import type { LogOutline } from '../../wal/log-outline.js';
-import type { LogEntry } from '../../wal/log-reader.js';
-import type { EntryLog } from '../../wal/merged-log.js';
+import type { LogOutline } from '../../../storage/offline/log-outline.js';
+import type { LogEntry } from '../../../storage/offline/log-reader.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 
 /** Outcomes are worked out for at most this many entries, the latest ones. Each takes 20 bytes. */
 const MAX_ENTRIES = 3_000_000;

@@ -1,13 +1,13 @@
 import { EMPTY_BYTES, type KeyText, keyText } from '../../../base/bytes.js';
 import { boundsOf, isOneKey, type RangeBounds } from '../../../base/range-bounds.js';
-import { compareAbsent, isSatisfied, orderOf } from '../../../member/apply/kv/compare.js';
+import { hashOf } from '../../../base/value-hash.js';
 import {
   type Compare,
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { SortedRows } from '../../../storage/backend/sorted-rows.js';
-import { hashOf } from '../../files/keys/key-row.js';
+import { compareAbsent, isSatisfied, orderOf } from '../../apply/kv/compare.js';
 import type { Bounds, Maybe } from './outcome.js';
 import type { Put } from './writes.js';
 

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
-import { SnapError } from '../../storage/snap/snap-error.js';
-import { decodeSnapshotFile, type RaftSnapshot } from '../../storage/snap/snapshot-file.js';
-import type { SegmentFiles } from '../../storage/wal/record-reader.js';
-import { WalError } from '../../storage/wal/wal-error.js';
+import { SnapError } from '../snap/snap-error.js';
+import { decodeSnapshotFile, type RaftSnapshot } from '../snap/snapshot-file.js';
+import type { SegmentFiles } from '../wal/record-reader.js';
+import { WalError } from '../wal/wal-error.js';
 
 /*
  * Finds and reads the log files and the `.snap` files of a data directory. The member may be

@@ -1,13 +1,4 @@
 import { silentLogger } from '../../../base/logger.js';
-import { AlarmStore } from '../../../member/alarm/alarm-store.js';
-import { authHandlers } from '../../../member/apply/auth-handlers.js';
-import { authorizeApplied } from '../../../member/apply/authorize.js';
-import { txnCost } from '../../../member/apply/kv/cost.js';
-import type { AuthKind } from '../../../member/apply/requests.js';
-import { AuthStore } from '../../../member/auth/auth-store.js';
-import { Authorizer } from '../../../member/auth/authorizer.js';
-import type { Caller } from '../../../member/auth/caller.js';
-import { noTokens } from '../../../member/auth/no-tokens.js';
 import { EtcdError, etcdError } from '../../../protocol/proto/errors.js';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
@@ -16,6 +7,15 @@ import {
   type TxnRequest,
 } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { MemoryBackend } from '../../../storage/backend/memory.js';
+import { AlarmStore } from '../../alarm/alarm-store.js';
+import { authHandlers } from '../../apply/auth-handlers.js';
+import { authorizeApplied } from '../../apply/authorize.js';
+import { txnCost } from '../../apply/kv/cost.js';
+import type { AuthKind } from '../../apply/requests.js';
+import { AuthStore } from '../../auth/auth-store.js';
+import { Authorizer } from '../../auth/authorizer.js';
+import type { Caller } from '../../auth/caller.js';
+import { noTokens } from '../../auth/no-tokens.js';
 import type { KnownKeys } from './known-keys.js';
 import { authChangeOf, changesAlarms, type LogSurvey } from './log-survey.js';
 import { type AppliedRequest, operationOf } from './logged-request.js';

@@ -1,8 +1,8 @@
 import { keyText } from '../../../base/bytes.js';
-import { MAX_LEASE_TTL_SECONDS } from '../../../member/lease/lease.js';
 import { EtcdError, type EtcdErrorName, etcdError } from '../../../protocol/proto/errors.js';
 import type { TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { type ConfChange, ConfChangeType } from '../../../protocol/proto/gen/raftpb/raft.js';
+import { MAX_LEASE_TTL_SECONDS } from '../../lease/lease.js';
 import { Admission, type AdmissionProofs, MAYBE, type Refusal } from './admission.js';
 import {
   type Execution,

@@ -1,13 +1,13 @@
-import { type Database, readDatabase, rowsOf } from '../../files/database/database.js';
-import { openKeyspace } from '../../files/database/keyspace.js';
-import { lastSoundIndex, termAt } from '../../wal/log-coverage.js';
-import type { EntryLog } from '../../wal/merged-log.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import { type Database, readDatabaseFile, rowsOf } from '../../../storage/offline/database.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
+import { lastSoundIndex, termAt } from '../../../storage/offline/log-coverage.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { LogContents } from '../state/log-contents.js';
 import { Replay } from '../state/replay.js';
-import type { DatabaseView } from '../state/replayed-file.js';
-import { differenceText, RowComparison } from '../state/row-comparison.js';
 import { differentPart } from './compare-buckets.js';
 import { compareWithOutcomes } from './compare-with-outcomes.js';
+import { differenceText, RowComparison } from './row-comparison.js';
 
 /** What a log proves about a database of etcd, which has no checksums. */
 export interface Agreement {
@@ -54,7 +54,7 @@ export async function agreementOf(
   const log = isOutdated || (await LogContents.of(given)).isOfStandby ? undefined : given;
   const isWhole = log?.outline.beginsEmpty && lastSoundIndex(log.outline, 0) >= appliedIndex;
   const replayed = isWhole
-    ? await readDatabase(view.fs, view.path, (base) =>
+    ? await readDatabaseFile(view.fs, view.path, (base) =>
         replayUpTo(base, log, appliedIndex, term > 0),
       )
     : undefined;

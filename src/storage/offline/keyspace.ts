@@ -1,7 +1,7 @@
-import { DecodeError } from '../../../protocol/proto/decode-error.js';
-import { keyOfChecked } from '../../../protocol/proto/hot/key-value.js';
-import type { Row } from '../../../storage/backend/backend.js';
-import { isRevisionKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
+import { DecodeError } from '../../protocol/proto/decode-error.js';
+import { keyOfChecked } from '../../protocol/proto/hot/key-value.js';
+import type { Row } from '../backend/backend.js';
+import { isRevisionKey, mainRevisionOf } from '../mvcc/revision-key.js';
 import { type Database, type DatabaseBucket, findBucket } from './database.js';
 import { DatabaseRowError } from './row-error.js';
 

@@ -3,10 +3,10 @@ import { isSystemError } from '../../base/platform/errno.js';
 import { fileErrorText } from '../../base/platform/files/file-error-text.js';
 import type { FileHandle } from '../../base/platform/files/fs.js';
 import type { RecordFields } from '../../protocol/proto/hot/record.js';
-import { LENGTH_FIELD_BYTES } from '../../storage/wal/frame.js';
-import type { SegmentFiles } from '../../storage/wal/record-reader.js';
-import { RecordType } from '../../storage/wal/record-types.js';
-import { type Frame, type RecordFrame, SegmentWindow } from '../../storage/wal/segment-window.js';
+import { LENGTH_FIELD_BYTES } from '../wal/frame.js';
+import type { SegmentFiles } from '../wal/record-reader.js';
+import { RecordType } from '../wal/record-types.js';
+import { type Frame, type RecordFrame, SegmentWindow } from '../wal/segment-window.js';
 import type { LogFile } from './find-log.js';
 
 /*

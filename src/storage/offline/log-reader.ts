@@ -1,9 +1,9 @@
 import { crc32c } from '../../base/crc32c.js';
 import type { Fs } from '../../base/platform/files/fs.js';
 import type { EntryFields } from '../../protocol/proto/hot/entry.js';
-import { decodeLogEntry, RecordType } from '../../storage/wal/record-types.js';
-import { type Frame, SegmentWindow } from '../../storage/wal/segment-window.js';
-import { WalError } from '../../storage/wal/wal-error.js';
+import { decodeLogEntry, RecordType } from '../wal/record-types.js';
+import { type Frame, SegmentWindow } from '../wal/segment-window.js';
+import { WalError } from '../wal/wal-error.js';
 import { findLog, type LogFiles } from './find-log.js';
 import { KeptSegments } from './log-directory.js';
 import { type EntryRun, type LogOutline, OutlineBuilder } from './log-outline.js';

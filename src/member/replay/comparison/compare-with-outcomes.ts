@@ -2,15 +2,15 @@ import { type KeyText, keyBytes, keyText } from '../../../base/bytes.js';
 import { shownKey } from '../../../base/shown-key.js';
 import { KeyValue } from '../../../protocol/proto/gen/mvccpb/kv.js';
 import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
-import { readDatabase } from '../../files/database/database.js';
-import { openKeyspace } from '../../files/database/keyspace.js';
-import type { EntryLog } from '../../wal/merged-log.js';
+import type { DatabaseView } from '../../../storage/offline/database.js';
+import { readDatabaseFile } from '../../../storage/offline/database.js';
+import { openKeyspace } from '../../../storage/offline/keyspace.js';
+import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { LogOutcomes } from '../outcomes/log-outcomes.js';
 import { loggedRequestOf } from '../outcomes/logged-request.js';
 import type { Bounds } from '../outcomes/outcome.js';
 import { isOpaque } from '../outcomes/outcome-pass.js';
 import { factsOf, type StoredFacts } from '../outcomes/stored-facts.js';
-import type { DatabaseView } from '../state/replayed-file.js';
 import { HistoryCheck } from './history-check.js';
 import { hasFlippedBit, LastWrites, type LoggedWrite } from './last-writes.js';
 import { WriteOrder } from './write-order.js';
@@ -63,7 +63,7 @@ export function compareWithOutcomes(
   index: number,
   damage: KnownDamage = {},
 ): Promise<OutcomeComparison> {
-  return readDatabase(fs, path, async (database) => {
+  return readDatabaseFile(fs, path, async (database) => {
     const facts = { ...(await factsOf(database)), appliedIndex: index };
     if (damage.isBackup) facts.hasAllLeases = false;
     const solve = (trusted: StoredFacts['trusted']) =>

@@ -3,25 +3,6 @@ import { silentLogger } from '../../../base/logger.js';
 import { bcryptPasswordHasher } from '../../../base/platform/passwords/bcrypt-password-hasher.js';
 import { nodeClock } from '../../../base/platform/time/node-clock.js';
 import { finish } from '../../../base/steps.js';
-import { AlarmStore } from '../../../member/alarm/alarm-store.js';
-import { Quota } from '../../../member/alarm/quota.js';
-import { Applier } from '../../../member/apply/applier.js';
-import { authorizeApplied } from '../../../member/apply/authorize.js';
-import { encodeConfState } from '../../../member/apply/conf-state-json.js';
-import { ConsistentIndex } from '../../../member/apply/consistent-index.js';
-import {
-  ANSWERS_ONLY,
-  needsSteps,
-  type SmallKind,
-  type SteppedKind,
-} from '../../../member/apply/requests.js';
-import { AuthStore } from '../../../member/auth/auth-store.js';
-import { Authorizer } from '../../../member/auth/authorizer.js';
-import { noTokens } from '../../../member/auth/no-tokens.js';
-import { plainPasswordHasher } from '../../../member/auth/plain-password.js';
-import { FollowStore } from '../../../member/follow/follow-store.js';
-import { Lessor } from '../../../member/lease/lessor.js';
-import { Cluster } from '../../../member/membership/cluster.js';
 import { EtcdError } from '../../../protocol/proto/errors.js';
 import { AlarmType, type TxnRequest } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import type { EntryFields } from '../../../protocol/proto/hot/entry.js';
@@ -37,7 +18,26 @@ import {
   findBucket,
   type PageVisit,
   rowsOf,
-} from '../../files/database/database.js';
+} from '../../../storage/offline/database.js';
+import { AlarmStore } from '../../alarm/alarm-store.js';
+import { Quota } from '../../alarm/quota.js';
+import { Applier } from '../../apply/applier.js';
+import { authorizeApplied } from '../../apply/authorize.js';
+import { encodeConfState } from '../../apply/conf-state-json.js';
+import { ConsistentIndex } from '../../apply/consistent-index.js';
+import {
+  ANSWERS_ONLY,
+  needsSteps,
+  type SmallKind,
+  type SteppedKind,
+} from '../../apply/requests.js';
+import { AuthStore } from '../../auth/auth-store.js';
+import { Authorizer } from '../../auth/authorizer.js';
+import { noTokens } from '../../auth/no-tokens.js';
+import { plainPasswordHasher } from '../../auth/plain-password.js';
+import { FollowStore } from '../../follow/follow-store.js';
+import { Lessor } from '../../lease/lessor.js';
+import { Cluster } from '../../membership/cluster.js';
 import { dependsOnRelease, maySkipPermissions } from '../outcomes/admission.js';
 import { type AppliedRequest, loggedRequestOf, operationOf } from '../outcomes/logged-request.js';
 
