@@ -1,12 +1,12 @@
 import { CleanupStack } from '../../base/cleanup-stack.js';
-import { shellWord } from '../../base/shell-word.js';
 import { type Backend, damageIn } from '../../storage/backend/backend.js';
+import type { ImportRecord } from '../../storage/import-record.js';
 import type { WalStart } from '../../storage/wal/reader.js';
-import { missingFromOwnDatabase } from '../database-choice/own-database.js';
 import { History } from '../history/history.js';
 import { readHistory } from '../history/history-file.js';
 import { LostEntriesError } from '../repair/lost-entries-error.js';
 import type { Rejoining } from '../repair/recovery-record.js';
+import { checkImport, reportMismatch, storeImportRecord } from './check-import.js';
 import { type CreatedMember, createMember, type OpenedLog } from './create-member.js';
 import { makeDirectories, makeDurableDirectory, removeLeftovers } from './directories.js';
 import { forceNewCluster } from './force-new-cluster.js';
@@ -119,8 +119,8 @@ async function openExisting(
   const isTakenOver = await takeOver(options, log);
   let opened: CreatedMember | undefined;
   try {
-    await reportMissingWrite(options);
-    opened = await openFrom(options, await existingLog(options, log, rejoining));
+    const imported = await checkImport(options, log, isTakenOver);
+    opened = await openFrom(options, await existingLog(options, log, rejoining), imported);
     await settleTakeOver(options, log, isTakenOver);
     return opened;
   } catch (error) {
@@ -133,20 +133,11 @@ async function openExisting(
   }
 }
 
-/**
- * Checks a database that etcd or an earlier release has written last. They have served it as it is,
- * and there is no other, so the member starts all the same.
- */
-async function reportMissingWrite({ fs, directories, logger }: OpenMemberOptions): Promise<void> {
-  const index = await missingFromOwnDatabase(fs, directories);
-  if (index === undefined) return;
-  logger.error('the database does not match the WAL', {
-    reason: `it lacks the write of entry ${index}`,
-    remedy: `Stop this member, and run "etcdkit doctor ${shellWord(directories.data)}"`,
-  });
-}
-
-async function openFrom(options: OpeningOptions, source: LogSource): Promise<CreatedMember> {
+async function openFrom(
+  options: OpeningOptions,
+  source: LogSource,
+  imported?: ImportRecord,
+): Promise<CreatedMember> {
   const cleanups = new CleanupStack();
   // Damage that is found before the member exists fails the opening, so that it can be repaired.
   let damage: unknown;
@@ -158,6 +149,8 @@ async function openFrom(options: OpeningOptions, source: LogSource): Promise<Cre
   try {
     const backend = await openBackend({ ...options, onFatal }, source.start, cleanups);
     const state = await restoreState({ ...options, onFatal }, source, backend, cleanups);
+    if (imported !== undefined) await storeImportRecord(backend, imported);
+    reportMismatch(options, backend);
     await identifyHistory(options, source, state);
     const log = await openLog(options, source, state, cleanups);
     if (damage !== undefined) throw damage;

@@ -19,6 +19,7 @@ import { isV2Write } from '../apply/store-request.js';
 import {
   chooseDatabase,
   FOREIGN_DATABASE,
+  IMPORTED_DATABASE,
   OWN_DATABASE,
   UNDECIDED_REMEDY,
 } from '../database-choice/choose-database.js';
@@ -34,12 +35,6 @@ import { checkRow } from './take-over-rows.js';
 import { requireSupportedVersions } from './version-rules.js';
 
 export { FOREIGN_DATABASE, OWN_DATABASE };
-
-/**
- * Name of etcd's database after the import. It is renamed because tools that open `db` would
- * mistake it for the current state.
- */
-export const IMPORTED_DATABASE = 'imported-db';
 
 /** Name of our own database after restored files were copied over the rest of its directory. */
 const REPLACED_DATABASE = 'db-before-restore.lmdb';
@@ -144,7 +139,7 @@ async function freePath({ fs, directories }: TakeOverOptions, name: string): Pro
 }
 
 /** Whether a log is as `snapshot restore` writes it. A leader's snapshot has a later term. */
-function isUnusedRestore({ start, lastIndex }: ExistingLog): boolean {
+export function isUnusedRestore({ start, lastIndex }: ExistingLog): boolean {
   return start.index > 0 && start.term === BOOTSTRAP_TERM && lastIndex === start.index;
 }
 

@@ -2,9 +2,10 @@ import { join } from 'node:path';
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { CleanupStack } from '../../base/cleanup-stack.js';
 import type { Fs } from '../../base/platform/files/fs.js';
+import type { RecordedMismatch } from '../../storage/import-record.js';
 import { type DatabaseFormat, snapshotDatabaseName } from '../../storage/snap/snapshot-file.js';
 import { compareRevisions, haveDiverged, haveSameUsersAndLeases } from './compare-databases.js';
-import { type DatabaseFile, isDamage, newestRow, openDatabaseFile } from './database-file.js';
+import { type DatabaseFile, isDamage, newestRow, openMemberDatabase } from './database-file.js';
 import { type Judgement, judgeDatabase } from './judge-database.js';
 import { readWalExcerpt, type WalExcerpt } from './wal-excerpt.js';
 
@@ -17,6 +18,12 @@ import { readWalExcerpt, type WalExcerpt } from './wal-excerpt.js';
 /** Names of the database files: etcd's bbolt file and this server's LMDB file. */
 export const FOREIGN_DATABASE = 'db';
 export const OWN_DATABASE = 'db.lmdb';
+
+/**
+ * Name of etcd's database after the import. It is renamed because tools that open `db` would
+ * mistake it for the current state.
+ */
+export const IMPORTED_DATABASE = 'imported-db';
 
 export type DatabaseChoice =
   | {
@@ -36,11 +43,15 @@ export interface Directories {
   readonly wal: string;
 }
 
+type Mismatch = Pick<RecordedMismatch, 'reason' | 'hasDiverged'>;
+
 interface Candidate {
   readonly program: 'etcd' | 'etcdkit';
   readonly file: DatabaseFile;
   readonly wal: WalExcerpt;
   readonly judgement: Judgement;
+  /** Compares all rows with the WAL. That takes long, so it is done only where it decides. */
+  findMismatch(): Promise<Mismatch | undefined>;
 }
 
 /**
@@ -58,11 +69,12 @@ export async function chooseDatabase(
   const examine = async (path: string, format: DatabaseFormat): Promise<Candidate | Error> => {
     try {
       // The database is opened first, so that a running server cannot get it ahead of the excerpt.
-      const file = await openDatabaseFile(fs, path, format);
+      const file = await openMemberDatabase(fs, path, format);
       cleanups.add(() => file.close());
       const wal = await readWalExcerpt(fs, directories.wal, file.index);
       const program = format === 'lmdb' ? 'etcdkit' : 'etcd';
-      return { program, file, wal, judgement: await judgeDatabase(file, wal) };
+      const findMismatch = () => mismatchOf(fs, file, directories.wal);
+      return { program, file, wal, judgement: await judgeDatabase(file, wal), findMismatch };
     } catch (error) {
       if (!isDamage(error)) throw error;
       return error;
@@ -82,6 +94,16 @@ export async function chooseDatabase(
     return undecided(error.message);
   } finally {
     await cleanups.unwind();
+  }
+}
+
+async function mismatchOf(fs: Fs, file: DatabaseFile, wal: string): Promise<Mismatch | undefined> {
+  const { compareWithWal } = await import('./compare-with-wal.js');
+  try {
+    return (await compareWithWal(fs, file, wal)).mismatch;
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return { reason: error.message, hasDiverged: false };
   }
 }
 
@@ -120,12 +142,19 @@ async function decide(
   if (own instanceof Error || ownFault !== undefined) {
     // etcd does not notice if it runs on a leftover database.
     const isProved = !(own instanceof Error) && own.judgement.kind === 'proved';
-    if (isProved && (await haveDiverged(own.file, etcd.file))) {
-      return `${etcd.file.path} has changes that the WAL did not make, and ${ownFault}`;
+    if (isProved && (await hasLeftHistory(etcd, own))) {
+      return `${etcd.file.path} has other changes than the WAL has made, and ${ownFault}`;
     }
     return { program: 'etcd', reason: `${ownFault}` };
   }
   return decideBetweenUsable(own, etcd);
+}
+
+/** Whether a database fails to continue an older one that is known to belong to the WAL. */
+async function hasLeftHistory(newer: Candidate, proved: Candidate): Promise<boolean> {
+  if (await haveDiverged(proved.file, newer.file)) return true;
+  if ((await newer.findMismatch())?.hasDiverged !== true) return false;
+  return (await proved.findMismatch()) === undefined;
 }
 
 /** Decides between two databases that the WAL does not rule out. */
@@ -140,6 +169,10 @@ async function decideBetweenUsable(
   if (own.judgement.kind === 'proved') {
     return choose(own, `is not needed, because the WAL continues ${OWN_DATABASE}`);
   }
+  // Both may have the same mismatch, as after an interrupted import. That decides nothing.
+  const [ofOwn, ofEtcd] = [await own.findMismatch(), await etcd.findMismatch()];
+  if (ofOwn && !ofEtcd) return choose(etcd, `does not match the WAL: ${ofOwn.reason}`);
+  if (ofEtcd && !ofOwn) return choose(own, `does not match the WAL: ${ofEtcd.reason}`);
   const hasWholeWal = own.wal.lastIndex !== undefined;
   const [supported, alsoSupported] = [own, etcd].filter(
     (each) => each.judgement.kind !== 'unknown',

@@ -11,6 +11,8 @@ import {
   type EntryFingerprint,
   FINGERPRINT_KEY,
 } from '../../storage/entry-fingerprint.js';
+import { mainRevisionOf } from '../../storage/mvcc/revision-key.js';
+import { DatabaseRowError } from '../../storage/offline/row-error.js';
 import type { DatabaseFormat } from '../../storage/snap/snapshot-file.js';
 
 interface RowReader {
@@ -32,12 +34,15 @@ export interface DatabaseFile extends RowReader {
 
 export function isDamage(error: unknown): error is Error {
   return (
-    error instanceof BboltError || error instanceof LmdbFileError || error instanceof DecodeError
+    error instanceof BboltError ||
+    error instanceof LmdbFileError ||
+    error instanceof DatabaseRowError ||
+    error instanceof DecodeError
   );
 }
 
 /** @throws an error for which {@link isDamage} is true; ErrnoException */
-export async function openDatabaseFile(
+export async function openMemberDatabase(
   fs: Fs,
   path: string,
   format: DatabaseFormat,
@@ -71,6 +76,12 @@ export async function allRows(database: DatabaseFile, bucket: Bucket): Promise<R
 export async function newestRow(database: DatabaseFile): Promise<Row | undefined> {
   for await (const row of database.rowsDescending('key')) return row;
   return undefined;
+}
+
+/** Returns the revision of the newest row, or 1 if there is none. */
+export async function lastRevisionOf(database: DatabaseFile): Promise<number> {
+  const newest = await newestRow(database);
+  return newest === undefined ? 1 : mainRevisionOf(newest[0]);
 }
 
 function bboltReader(file: BboltFile): RowReader {

@@ -1,10 +1,23 @@
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Fs } from '../../base/platform/files/fs.js';
-import { type Directories, OWN_DATABASE } from './choose-database.js';
-import { type DatabaseFile, isDamage, openDatabaseFile } from './database-file.js';
+import {
+  decodeImportRecord,
+  IMPORT_RECORD_KEY,
+  type ImportRecord,
+} from '../../storage/import-record.js';
+import {
+  type Directories,
+  FOREIGN_DATABASE,
+  IMPORTED_DATABASE,
+  OWN_DATABASE,
+} from './choose-database.js';
+import {
+  type DatabaseFile,
+  isDamage,
+  lastRevisionOf,
+  openMemberDatabase,
+} from './database-file.js';
 import { fingerprintConflictIn } from './fingerprint-check.js';
-import { missingWrite } from './logged-writes.js';
-import { readWalExcerpt } from './wal-excerpt.js';
 
 /**
  * Makes the check of a start for a `db.lmdb` that is the only database.
@@ -16,7 +29,7 @@ export async function ownDatabaseConflict(
   { snap, wal }: Directories,
 ): Promise<string | undefined> {
   try {
-    const database = await openDatabaseFile(fs, join(snap, OWN_DATABASE), 'lmdb');
+    const database = await openMemberDatabase(fs, join(snap, OWN_DATABASE), 'lmdb');
     await database.close();
     return await fingerprintConflictIn(fs, wal, database.fingerprint);
   } catch (error) {
@@ -27,27 +40,31 @@ export async function ownDatabaseConflict(
 }
 
 /**
- * Compares the rows of a `db.lmdb` that has no fingerprint with the WAL.
- * @returns the index of an entry whose write it lacks, if one is found
- * @throws ErrnoException
+ * Returns what is known about the imported rows of an LMDB database; undefined if nothing shows that
+ * it has any.
+ * @throws an error for which {@link isDamage} is true; ErrnoException
  */
-export async function missingFromOwnDatabase(
-  fs: Fs,
-  { snap, wal }: Directories,
-): Promise<number | undefined> {
-  const path = join(snap, OWN_DATABASE);
-  if (!(await fs.stat(path))?.size) return undefined;
-  let database: DatabaseFile | undefined;
+export async function readImportRecord(fs: Fs, path: string): Promise<ImportRecord | undefined> {
+  const database = await openMemberDatabase(fs, path, 'lmdb');
   try {
-    database = await openDatabaseFile(fs, path, 'lmdb');
-    if (database.fingerprint !== undefined) return undefined;
-    const { entries } = await readWalExcerpt(fs, wal, database.index);
-    return await missingWrite(database, entries);
-  } catch (error) {
-    // The start checks the whole file next, and repairs it.
-    if (isDamage(error)) return undefined;
-    throw error;
+    const stored = decodeImportRecord(await database.meta(IMPORT_RECORD_KEY));
+    return stored ?? (await unrecordedImport(fs, database));
   } finally {
-    await database?.close();
+    await database.close();
   }
+}
+
+/**
+ * Finds an import that has left no record, because an earlier release has made it or because it was
+ * interrupted. Its only trace is etcd's file beside the database, so any row may be imported.
+ */
+export async function unrecordedImport(
+  fs: Fs,
+  own: DatabaseFile,
+): Promise<ImportRecord | undefined> {
+  for (const name of [IMPORTED_DATABASE, FOREIGN_DATABASE]) {
+    const path = join(dirname(own.path), name);
+    if ((await fs.stat(path)) !== undefined) return { provedAfter: await lastRevisionOf(own) };
+  }
+  return undefined;
 }

@@ -4,15 +4,16 @@ import type { BboltFile } from '../../storage/bbolt/bbolt-file.js';
 import { databaseRows } from '../../storage/bbolt/database-rows.js';
 import { isWrittenByBbolt } from '../../storage/bbolt/image.js';
 import { FOLLOW_STATE_KEY, isFollowRow } from '../../storage/follow-rows.js';
+import { withImportRecord } from '../../storage/mvcc/imported-rows.js';
 
 /**
  * Returns the rows of the database in a leader's snapshot. etcd sends its own file, whereas etcdkit
- * sends a new image.
+ * sends a new image. Neither says whether anything has confirmed its rows.
  * @param index of the snapshot
  */
 export function snapshotRows(file: BboltFile, index: number): AsyncIterable<RowBatch> {
   const rows = databaseRows(file);
-  return isWrittenByBbolt(file) ? withoutFollowing(rows, index) : rows;
+  return withImportRecord(isWrittenByBbolt(file) ? withoutFollowing(rows, index) : rows);
 }
 
 /**

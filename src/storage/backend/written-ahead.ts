@@ -1,5 +1,5 @@
 import type { KeyText } from '../../base/bytes.js';
-import { FINGERPRINT_KEY } from '../entry-fingerprint.js';
+import { isLocalRow } from '../import-record.js';
 import type { Row } from './backend.js';
 import type { RowCursor } from './sorted-rows.js';
 import type { BufferedValue, WriteBuffer } from './write-buffer.js';
@@ -57,7 +57,7 @@ export function committedRows(
   aheadFrom: Buffer | undefined,
 ): readonly Row[] {
   if (bucket === 'meta') {
-    return rows.filter(([key]) => !key.equals(WRITTEN_AHEAD_KEY) && !key.equals(FINGERPRINT_KEY));
+    return rows.filter(([key]) => !key.equals(WRITTEN_AHEAD_KEY) && !isLocalRow(key));
   }
   if (bucket !== 'key' || aheadFrom === undefined) return rows;
   return rows.filter(([key]) => key.compare(aheadFrom) < 0);

@@ -1,5 +1,5 @@
 import { type BackendSnapshot, BUCKETS, type Bucket } from '../backend/backend.js';
-import { FINGERPRINT_KEY } from '../entry-fingerprint.js';
+import { isLocalRow } from '../import-record.js';
 import type { ImageSource } from './image.js';
 
 const LOWEST_KEY = Buffer.alloc(1);
@@ -10,7 +10,7 @@ const LOWEST_KEY = Buffer.alloc(1);
  */
 export function backendImageSource(snapshot: BackendSnapshot): ImageSource {
   const metaRows = () =>
-    [...snapshot.range('meta', LOWEST_KEY)].filter(([key]) => !key.equals(FINGERPRINT_KEY));
+    [...snapshot.range('meta', LOWEST_KEY)].filter(([key]) => !isLocalRow(key));
   // The writer passes only names from `buckets`, so the casts are safe.
   return {
     buckets: BUCKETS,

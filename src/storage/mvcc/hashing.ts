@@ -3,7 +3,7 @@ import { crc32c } from '../../base/crc32c.js';
 import type { Clock } from '../../base/platform/time/clock.js';
 import { keyOf } from '../../protocol/proto/hot/key-value.js';
 import { type BackendSnapshot, BUCKETS, type Row, type RowVisitor } from '../backend/backend.js';
-import { FINGERPRINT_KEY } from '../entry-fingerprint.js';
+import { isLocalRow } from '../import-record.js';
 import { VisibleRevision } from './key-history.js';
 import type { KeyIndex } from './key-index.js';
 import { lookUp } from './key-record.js';
@@ -20,16 +20,11 @@ const CHUNK_KEYS = 5000;
 const LOWEST_KEY = Buffer.alloc(1);
 
 /** Keys in the bucket `meta` whose values can differ even between members with the same state. */
-const UNHASHED_META = new Set([
-  'consistent_index',
-  'term',
-  'storageVersion',
-  String(FINGERPRINT_KEY),
-]);
+const UNHASHED_META = new Set(['consistent_index', 'term', 'storageVersion']);
 
 /** Whether the Hash RPC covers a row. */
 export function isHashedRow(bucket: string, key: Buffer): boolean {
-  return bucket !== 'meta' || !UNHASHED_META.has(key.toString('latin1'));
+  return bucket !== 'meta' || !(isLocalRow(key) || UNHASHED_META.has(key.toString('latin1')));
 }
 
 /**

@@ -9,6 +9,7 @@ import type { Replay } from '../../member/replay/state/replay.js';
 import type { Row } from '../../storage/backend/backend.js';
 import type { DatabaseView } from '../../storage/offline/database.js';
 import type { LogEntry } from '../../storage/offline/log-reader.js';
+import { hasDiverged } from '../replay/examination/examine-database.js';
 import { compactionOf, writeReplayed } from '../replay/state/replayed-file.js';
 import { applyCutEntries, type PlacedCutEntries } from './broken-copies.js';
 import { type Losses, rangeText } from './context/losses.js';
@@ -137,11 +138,10 @@ export async function applyLog(remains: Remains, attempt: Attempt): Promise<Fina
  * and has not diverged from them, even if some of its bytes are wrong.
  */
 function areRevisionsConfirmed({ cluster, members }: Remains, index: number): boolean {
-  const { agreement, position } = members[0]?.database ?? {};
-  return (
-    cluster.length > 1 ||
-    (agreement?.hasDiverged === false && (position?.appliedIndex ?? 0) >= index)
-  );
+  if (cluster.length > 1) return true;
+  const database = members[0]?.database;
+  if (database?.agreement === undefined || hasDiverged(database)) return false;
+  return (database.position?.appliedIndex ?? 0) >= index;
 }
 
 /** Reports the keys whose lease is lost, unless a later entry has written them again. */

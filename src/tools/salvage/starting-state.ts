@@ -3,11 +3,13 @@ import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
 import type { OutcomeComparison } from '../../member/replay/comparison/compare-with-outcomes.js';
 import type { DatabaseView } from '../../storage/offline/database.js';
+import { lastSoundIndex } from '../../storage/offline/log-coverage.js';
+import { recordedFault } from '../replay/examination/examine-database.js';
 import { Losses, rangeText } from './context/losses.js';
 import type { Remains } from './context/remains.js';
 import { includes } from './context/revision-ranges.js';
 import { isBackup, isUnplacedBackup } from './copies/backup-copies.js';
-import { type Copy, indexOf, type RowSource } from './copies/copy.js';
+import { BACKUP, type Copy, indexOf, type RowSource } from './copies/copy.js';
 import { compactionMarksOf } from './copies/damaged-copy.js';
 import { isReplayed } from './copies/replayed-copy.js';
 import type { Confirmers } from './reconcile/merge-buckets.js';
@@ -119,6 +121,7 @@ export async function startingState(
   await noteGaps(reconciled, losses);
   if (comparison !== undefined && !isUnplacedBackup(newest))
     noteContradictions(reconciled, comparison, losses);
+  noteImportedDamage(remains, reconciled, losses);
   findings.hasCompactedRows ||= isReplayed(newest) && newest.hasCompactedRows;
   // Rows that contradict the log are dropped only if the log has writes that the database lacks,
   // which can take their place. If it has none, such a row may have a right value from before the
@@ -294,6 +297,29 @@ function noteContradictions(
   );
   for (const key of comparison.brokenKeys.keys())
     losses.markDoubtful(key, 'does not follow from its earlier changes');
+}
+
+/**
+ * Notes damage that a server found at an import, and that the log can no longer correct. A backup
+ * does not rule it out, because it may have been made from the damaged data.
+ */
+function noteImportedDamage(
+  { members, log }: Remains,
+  { merged }: Reconciled,
+  losses: Losses,
+): void {
+  for (const { files, database } of members) {
+    const mismatch = database?.recordedMismatch;
+    if (database === undefined || mismatch === undefined) continue;
+    const isInLog =
+      database.agreement?.fault !== undefined &&
+      log !== undefined &&
+      lastSoundIndex(log.outline, mismatch.firstIndex - 1) >=
+        (database.position?.appliedIndex ?? 0);
+    if (isInLog || ![files.dataDirectory, BACKUP].includes(merged.newest.witness)) continue;
+    const text = `the database ${recordedFault(database)}. The log can no longer correct that`;
+    losses.addChanges('revisions', text, 0);
+  }
 }
 
 /**

@@ -24,7 +24,11 @@ export interface Run {
   readonly logger?: Logger;
 }
 
-type Work<Result> = (client: Client) => Promise<Result>;
+type Work<Result> = (client: Client, endpoint: string) => Promise<Result>;
+
+function runAt<Result>(endpoint: string, work: Work<Result>): Promise<Result> {
+  return withClient(endpoint, (client) => work(client, endpoint));
+}
 
 /** One data directory on which etcd and etcdkit take turns, and the copies that an operator makes. */
 export class Machine {
@@ -44,7 +48,7 @@ export class Machine {
   async etcd<Result>(work: Work<Result>, { flags = [], isKilled }: Run = {}): Promise<Result> {
     const options = { release: this.#release, dataDir: this.data, flags: [...QUICK, ...flags] };
     const etcd = await startRealEtcd(options);
-    return withClient(etcd.endpoint, work).finally(isKilled ? etcd.kill : etcd.terminate);
+    return runAt(etcd.endpoint, work).finally(isKilled ? etcd.kill : etcd.terminate);
   }
 
   /** The server runs in this process. A kill leaves the files as they were before it stopped. */
@@ -56,7 +60,7 @@ export class Machine {
     const server = await startEtcd({ storage, flags: [...held, ...flags], logger });
     let left: string | undefined;
     try {
-      const result = await withClient(server.endpoint, work);
+      const result = await runAt(server.endpoint, work);
       if (isKilled) left = this.#saveWhileRunning();
       return result;
     } finally {

@@ -72,10 +72,18 @@ describe.skipIf(!hasRealEtcd)('a directory with files of two runs', () => {
     expect((await get(machine, `--wal-dir=${wal}`)).stdout).toBe('current\n');
   });
 
-  it('is refused if nothing decides, and served once the operator has chosen', async () => {
+  it('is decided by a role, which makes no revision', async () => {
     const machine = await rolledBack(({ auth }) => auth.roleAdd('abandoned'));
     await removeFingerprint(machine);
     await machine.etcd(({ auth }) => auth.roleAdd('current'));
+    expect((await machine.etcdkit(({ auth }) => auth.roleList())).roles).toEqual(['current']);
+  });
+
+  it('is refused if nothing decides, and served once the operator has chosen', async () => {
+    // A member may raise a short TTL, so the WAL does not say which was stored.
+    const machine = await rolledBack(({ lease }) => lease.grant({ ID: 1n, TTL: 70 }));
+    await removeFingerprint(machine);
+    await machine.etcd(({ lease }) => lease.grant({ ID: 1n, TTL: 60 }));
     const before = await machine.hashes();
     const [etcd, own] = [join(machine.snap, 'db'), join(machine.snap, 'db.lmdb')];
 
@@ -90,7 +98,9 @@ describe.skipIf(!hasRealEtcd)('a directory with files of two runs', () => {
     expect((await doctor(machine)).stdout).toContain(`snapshot diff ${etcd} ${own}`);
     expect((await runCommand(SnapshotDiff, [etcd, own], OWN)).stdout).toContain('0 changed');
     await rm(own);
-    expect((await machine.etcdkit(({ auth }) => auth.roleList())).roles).toEqual(['current']);
+    expect((await machine.etcdkit(({ lease }) => lease.timeToLive({ ID: 1n }))).grantedTTL).toBe(
+      60,
+    );
   });
 
   it('is served from db.lmdb if an earlier release has left the imported database', async () => {

@@ -9,7 +9,7 @@ import { differentPart } from './compare-buckets.js';
 import { compareWithOutcomes } from './compare-with-outcomes.js';
 import { differenceText, RowComparison } from './row-comparison.js';
 
-/** What a log proves about a database of etcd, which has no checksums. */
+/** What a log proves about a database. */
 export interface Agreement {
   /**
    * A phrase that says how the database contradicts the log or itself; undefined if it does not.
@@ -34,8 +34,8 @@ export interface Agreement {
 }
 
 /**
- * Checks a database of etcd against the log that it was made from, which has checksums. All rows of
- * the database must be readable.
+ * Checks a database of either format against the log that it was made from. This is the one such
+ * comparison, for the server and the tools. All rows of the database must be readable.
  *
  * If the log begins with the first entry of its cluster, the server's code makes every row again,
  * and the rows are compared byte by byte. If the log is purged, the state before it is unknown, so
@@ -70,6 +70,15 @@ export async function agreementOf(
     brokenKeys: brokenKeys.size,
     isByReplay: false,
   };
+}
+
+/**
+ * Returns the revision after which the log proves the rows. It is infinite if the log proves none,
+ * 1 if it proves all keys, and 0 if it also proves the leases, users and roles.
+ */
+export function provedByLogAfter(agreement: Agreement | undefined): number {
+  if (agreement === undefined || agreement.fault !== undefined) return Number.POSITIVE_INFINITY;
+  return Math.max(agreement.uncheckedRevision, agreement.isByReplay ? 0 : 1);
 }
 
 /**

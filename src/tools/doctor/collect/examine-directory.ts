@@ -24,6 +24,7 @@ import {
   glanceAtDatabase,
   type Progress,
   resultOf,
+  uncheckedRevisionOf,
 } from '../../replay/examination/examine-database.js';
 import { type OpenMember, withMembers } from '../../replay/examination/examine-member.js';
 import { type Finding, isOfDatabase, noteOf } from '../../replay/examination/finding.js';
@@ -210,6 +211,11 @@ async function factsOfStopped(
   // A member does not repair itself if its directory has files of another member or cluster.
   const hasForeignFiles =
     examination.isDatabaseForeign || outline?.damage.some(({ kind }) => kind === 'foreign');
+  // Nor if its only fault is a readable database that does not match the WAL.
+  const isServedAsItIs =
+    database?.verdict?.isSound === true &&
+    (database.agreement?.fault ?? database.recordedMismatch) !== undefined &&
+    fatal.length === 1;
   const { memberId = 0n, clusterId = 0n } = outline?.identity ?? {};
   return {
     ...base,
@@ -230,10 +236,15 @@ async function factsOfStopped(
     revision: database?.verdict?.isSound ? database.verdict.checked.revision : undefined,
     hasV2Keys: examination.hasV2Keys,
     clusterVersion: await clusterVersionIn(fs, examination),
-    uncheckedRevision: database?.agreement?.uncheckedRevision ?? 0,
+    uncheckedRevision: uncheckedRevisionOf(database),
     keyCounts: grades && keyCountsOf(grades),
     keyLines: grades && storedKeyLines(grades),
-    isRepairable: program === 'etcdkit' && !isFailing && fatal.length > 0 && !hasForeignFiles,
+    isRepairable:
+      program === 'etcdkit' &&
+      !isFailing &&
+      fatal.length > 0 &&
+      !hasForeignFiles &&
+      !isServedAsItIs,
     isLogDamaged: !fatal.every(isOfDatabase),
     lacksWalDirectory: !hasWalDirectory && base.walDirectory === undefined,
     lastIndex: lastIndexOf(examination),

@@ -12,6 +12,7 @@ import type { BackendSnapshot } from '../../../storage/backend/backend.js';
 import { LMDB_FILE_NAME, LmdbBackend } from '../../../storage/backend/lmdb.js';
 import type { ImageSource } from '../../../storage/bbolt/image.js';
 import { writeBboltFile } from '../../../storage/bbolt/write-file.js';
+import { decodeImportRecord, IMPORT_RECORD_KEY } from '../../../storage/import-record.js';
 import { Snapshotter } from '../../../storage/snap/snapshotter.js';
 import { encodeV2Store } from '../../../storage/snap/v2-store-json.js';
 import { haveWal } from '../../../storage/wal/segments.js';
@@ -152,6 +153,7 @@ async function exportFrom(
   const versions = exportedVersions(snapshot, options.target);
   const { storeVersion, leftOut } = versions;
   const member = await readExportedMember({ ...options, snapshot, storeVersion });
+  warnOfMismatch(snapshot, options);
   const target = await RestoreTarget.prepare(
     fs,
     outputDirectory,
@@ -172,6 +174,16 @@ async function exportFrom(
     await target.discard();
     throw error;
   }
+}
+
+/** The export has neither the import record nor the old entries, so nothing in it shows the damage. */
+function warnOfMismatch(snapshot: BackendSnapshot, { logger }: ExportOptions): void {
+  const mismatch = decodeImportRecord(snapshot.get('meta', IMPORT_RECORD_KEY))?.mismatch;
+  if (mismatch === undefined) return;
+  logger.warn(
+    'the database does not match the WAL; the export has the same damage, but no tool will find it there. Use "etcdkit salvage" with --format etcd instead',
+    { reason: mismatch.reason },
+  );
 }
 
 async function writeDatabase(

@@ -1,7 +1,9 @@
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { readImportRecord } from '../../../member/database-choice/own-database.js';
 import { BUCKETS, type Bucket, type Row, type RowBatch } from '../../../storage/backend/backend.js';
 import { createLmdbDatabase } from '../../../storage/backend/lmdb-builder.js';
 import { type StreamedBucket, streamBboltFile } from '../../../storage/bbolt/stream-file.js';
+import { withImportRecord } from '../../../storage/mvcc/imported-rows.js';
 import {
   type Database,
   DatabaseChangedError,
@@ -43,8 +45,14 @@ export async function restoreMemberDatabase(fs: Fs, options: MemberDatabaseOptio
       const meta = await bucketRows(database, 'meta');
       const changes = plan({ meta, auth: await bucketRows(database, 'auth') }, currentRevision);
       const source = new ChangedDatabase(database, changes, userKeyOf, options.onProgress);
-      if (format === 'etcd') await streamBboltFile(fs, to, source.buckets());
-      else await createLmdbDatabase(fs, to, source.batches());
+      if (format === 'etcd') {
+        await streamBboltFile(fs, to, source.buckets());
+        return;
+      }
+      // A restore repairs nothing, so what was known about imported rows still holds.
+      const record = await readImportRecord(fs, from);
+      const rows = record ? withImportRecord(source.batches(), record) : source.batches();
+      await createLmdbDatabase(fs, to, rows);
     });
   } catch (error) {
     const isOfFile =

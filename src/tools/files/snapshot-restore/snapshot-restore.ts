@@ -13,6 +13,7 @@ import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
 import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
 import type { ConfState } from '../../../storage/conf-state.js';
+import { withImportRecord } from '../../../storage/mvcc/imported-rows.js';
 import {
   hasTrailingHash,
   SnapshotChecksumError,
@@ -295,7 +296,7 @@ async function restoreLmdb(
       onUnknownBucket: (name) =>
         logger.warn('skipped a bucket that no version of etcd uses', { name }),
     });
-    await createLmdbDatabase(fs, path, rows);
+    await createLmdbDatabase(fs, path, withImportRecord(rows));
   } finally {
     await file.close();
   }

@@ -14,7 +14,7 @@ import { rowsOf } from '../../../storage/offline/database.js';
 import { lastSoundIndex, restoreOf } from '../../../storage/offline/log-coverage.js';
 import { type EntryLog, mergeLogs } from '../../../storage/offline/merged-log.js';
 import { readDatabase } from '../../files/database/database.js';
-import type { ExaminedDatabase } from './examine-database.js';
+import { type ExaminedDatabase, uncheckedRevisionOf } from './examine-database.js';
 import type { OpenMember } from './examine-member.js';
 
 /*
@@ -130,7 +130,7 @@ export function disputesOf(own: NamedDatabase, pairs: readonly DatabasePair[]): 
     const other = sides[0] === own ? sides[1] : sides[0];
     if (revision === undefined || other.examined.fault !== undefined) return false;
     const isProved = ({ examined }: NamedDatabase) =>
-      examined.fault === undefined && (examined.agreement?.uncheckedRevision ?? 0) < revision;
+      examined.fault === undefined && uncheckedRevisionOf(examined) < revision;
     if (isProved(own) !== isProved(other)) return isProved(other);
     const confirms = (third: DatabasePair): boolean =>
       pair.revision === undefined ? third.part === undefined : third.confirmed >= revision;

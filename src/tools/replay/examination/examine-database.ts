@@ -1,12 +1,14 @@
 import { errorMessage } from '../../../base/errors.js';
 import { isErrno } from '../../../base/platform/errno.js';
 import type { Fs } from '../../../base/platform/files/fs.js';
+import { readImportRecord } from '../../../member/database-choice/own-database.js';
 import { decodeMember, formatId, type Member } from '../../../member/membership/member.js';
 import { type Agreement, agreementOf } from '../../../member/replay/comparison/agreement.js';
 import { DecodeError } from '../../../protocol/proto/decode-error.js';
 import { AlarmMember, AlarmType } from '../../../protocol/proto/gen/etcdserverpb/rpc.js';
 import { BUCKETS } from '../../../storage/backend/backend.js';
-import { type Database, type Row, rowsOf } from '../../../storage/offline/database.js';
+import type { ImportRecord, RecordedMismatch } from '../../../storage/import-record.js';
+import { type Database, isLmdbFile, type Row, rowsOf } from '../../../storage/offline/database.js';
 import { termAt } from '../../../storage/offline/log-coverage.js';
 import type { EntryLog } from '../../../storage/offline/merged-log.js';
 import { DatabaseRowError } from '../../../storage/offline/row-error.js';
@@ -57,9 +59,15 @@ export interface ExaminedDatabase {
   /** These are undefined if their part of the file is damaged. */
   readonly position: DatabasePosition | undefined;
   readonly cluster: StoredCluster | undefined;
-  /** The comparison with the log. It is only made for etcd's files, which have no checksums. */
+  /** Checksums prove the rows after this revision; see {@link ImportRecord}. Infinite for etcd. */
+  readonly checksumsProveAfter: number;
+  /** What a server found when it imported the database. The log may no longer show it. */
+  readonly recordedMismatch: RecordedMismatch | undefined;
+  /** The comparison with the log as it is now. */
   readonly agreement: Agreement | undefined;
 }
+
+const NOTHING_PROVED: ImportRecord = { provedAfter: Number.POSITIVE_INFINITY };
 
 export type Progress = (done: number, total: number) => void;
 
@@ -94,6 +102,7 @@ export async function examineDatabase(
 export async function glanceAtDatabase(fs: Fs, path: string): Promise<ExaminedDatabase> {
   const position = await attempt(() => readDatabase(fs, path, positionOf));
   const cluster = await attempt(() => readDatabase(fs, path, clusterOf));
+  const imported = await attempt(() => importOf(fs, path));
   const failure = [position, cluster].find((each) => each instanceof Error);
   return {
     path,
@@ -101,20 +110,45 @@ export async function glanceAtDatabase(fs: Fs, path: string): Promise<ExaminedDa
     fault: failure && `is damaged: ${errorMessage(failure).replace(`${path}: `, '')}`,
     position: resultOf(position),
     cluster: resultOf(cluster),
+    checksumsProveAfter: (resultOf(imported) ?? NOTHING_PROVED).provedAfter,
+    recordedMismatch: resultOf(imported)?.mismatch,
     agreement: undefined,
   };
 }
 
-/** Finds wrong rows in a database of etcd, which has no checksums, with the help of its log. */
+async function importOf(fs: Fs, path: string): Promise<ImportRecord> {
+  if (!(await isLmdbFile(fs, path))) return NOTHING_PROVED;
+  return (await readImportRecord(fs, path)) ?? { provedAfter: 0 };
+}
+
+/** Finds rows that are readable but wrong, with the help of the log. */
 export async function withAgreement(
   fs: Fs,
   examined: ExaminedDatabase,
   log: EntryLog | undefined,
 ): Promise<ExaminedDatabase> {
   const { path, fault, position } = examined;
-  if (fault !== undefined || position?.kind !== 'bbolt' || position.versionFault) return examined;
+  if (fault !== undefined || position === undefined || position.versionFault) return examined;
   const agreement = await agreementOf({ fs, path }, position, log);
-  return { ...examined, agreement, fault: agreement.fault && `is damaged: ${agreement.fault}` };
+  const found = agreement.fault && `is damaged: ${agreement.fault}`;
+  return { ...examined, agreement, fault: found ?? recordedFault(examined) };
+}
+
+export function recordedFault({ recordedMismatch }: ExaminedDatabase): string | undefined {
+  return recordedMismatch && `was damaged when etcdkit imported it: ${recordedMismatch.reason}`;
+}
+
+/** Whether a database has skipped or repeated entries, and does not just have wrong bytes. */
+export function hasDiverged({ agreement, recordedMismatch }: ExaminedDatabase): boolean {
+  return agreement?.hasDiverged === true || recordedMismatch?.hasDiverged === true;
+}
+
+/** Returns the last revision that neither the log nor a checksum confirms; 0 if there is none. */
+export function uncheckedRevisionOf(database: ExaminedDatabase | undefined): number {
+  if (database?.agreement === undefined) return 0;
+  const last = Math.min(database.agreement.uncheckedRevision, database.checksumsProveAfter);
+  // The first change has the revision 2.
+  return last > 1 ? last : 0;
 }
 
 /**

@@ -5,20 +5,21 @@ import { isTombstoneKey, mainRevisionOf } from '../../../storage/mvcc/revision-k
 import { findBucket } from '../../../storage/offline/database.js';
 import { readDatabase } from '../../files/database/database.js';
 import type { MemberEvidence } from './evidence.js';
+import { uncheckedRevisionOf } from './examine-database.js';
 import { type KeyGrades, NO_SECOND_COPY } from './key-grades.js';
 import { suspicionOf } from './suspect-values.js';
 
 /**
  * Grades the keys in a member's database for `doctor` and `verify`. A key is confirmed if the log
  * has confirmed its last row. An older key is unchecked, or doubtful if its value looks damaged.
- * @returns undefined if there is nothing to report: the log confirms all keys, or the database has
- *   checksums, is damaged, or is missing
+ * @returns undefined if there is nothing to report: the log or checksums confirm all keys, or the
+ *   database is damaged or missing
  */
 export async function gradeStoredKeys(
   fs: Fs,
   { database }: MemberEvidence,
 ): Promise<KeyGrades | undefined> {
-  const last = database?.agreement?.uncheckedRevision ?? 0;
+  const last = uncheckedRevisionOf(database);
   if (database === undefined || database.fault !== undefined || last === 0) return undefined;
   const confirmed = new Set<KeyText>();
   const suspicions = new Map<KeyText, string | undefined>();
@@ -39,7 +40,7 @@ export async function gradeStoredKeys(
   const keys = older.filter((key) => suspicions.get(key) === undefined);
   return {
     confirmed: confirmed.size,
-    confirmers: ['the log'],
+    confirmers: database.position?.kind === 'lmdb' ? ['checksums', 'the log'] : ['the log'],
     unchecked: [{ reason: NO_SECOND_COPY, keys }],
     doubtful: older.flatMap((key) => {
       const reason = suspicions.get(key);

@@ -1,10 +1,11 @@
+import { provedByLogAfter } from '../../../member/replay/comparison/agreement.js';
 import type { Row } from '../../../storage/backend/backend.js';
 import { mainRevisionOf } from '../../../storage/mvcc/revision-key.js';
 import type { DatabaseView } from '../../../storage/offline/database.js';
 import { findBucket } from '../../../storage/offline/database.js';
 import { openKeyspace } from '../../../storage/offline/keyspace.js';
 import { openDatabase } from '../../files/database/database.js';
-import type { ExaminedDatabase } from '../../replay/examination/examine-database.js';
+import { type ExaminedDatabase, hasDiverged } from '../../replay/examination/examine-database.js';
 import { complementOf, type RevisionRanges } from '../context/revision-ranges.js';
 
 /*
@@ -97,28 +98,22 @@ export async function wholeCopy(
     database.close(),
   );
   const buckets = verdict?.isSound === true ? verdict.checked.buckets : [];
-  // etcdkit's own databases (LMDB) have checksums in their rows. etcd's (bbolt) have none.
-  const hasChecksums = examined.position?.kind === 'lmdb';
-  const flaw = agreement?.hasDiverged === true ? 'diverged' : 'damaged';
+  const [byChecksums, byLog] = [examined.checksumsProveAfter, provedByLogAfter(agreement)];
+  const flaw = hasDiverged(examined) ? 'diverged' : 'damaged';
   return {
     ...source,
     view,
     rows: () => wholeRows(view),
     covered: complementOf([], currentRevision),
     compacted: Math.max(compactRevision, 0),
-    provedAfter: hasChecksums ? 0 : provedByLogAfter(examined),
-    provedBy: hasChecksums ? 'checksums' : 'the log',
+    provedAfter: fault === undefined ? Math.min(byChecksums, byLog) : Number.POSITIVE_INFINITY,
+    provedBy: Number.isFinite(byChecksums) && byChecksums <= byLog ? 'checksums' : 'the log',
     hasHash: false,
     condition: fault === undefined ? 'sound' : flaw,
     revision: currentRevision,
     position: positionOf(examined),
     bytes: buckets.reduce((sum, { bytes }) => sum + bytes, 0),
   };
-}
-
-function provedByLogAfter({ fault, agreement }: ExaminedDatabase): number {
-  if (fault !== undefined || agreement === undefined) return Number.POSITIVE_INFINITY;
-  return Math.max(agreement.uncheckedRevision, agreement.isByReplay ? 0 : 1);
 }
 
 export function positionOf({ position }: ExaminedDatabase): LogPosition | undefined {

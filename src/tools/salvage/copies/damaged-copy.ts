@@ -80,7 +80,7 @@ export async function damagedCopy(
     covered: complementOf([...tree.gaps, ...unseen], revision),
     compacted: compacted ?? revision,
     mayHaveObsoleteRows: mayBeForeign || (marks?.finished ?? 0) !== compacted,
-    provedAfter: isLmdb ? 0 : NO_END,
+    provedAfter: examined.checksumsProveAfter,
     provedBy: 'checksums',
     hasHash: false,
     condition: tree.gaps.at(-1)?.high === NO_END ? 'end-lost' : 'damaged',

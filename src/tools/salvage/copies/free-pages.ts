@@ -34,7 +34,7 @@ export function isFreePages(source: RowSource): source is FreePages {
  */
 export async function freePagesOf(
   { fs, scratchPath, cleanups }: Remains,
-  { view, witness }: Copy,
+  { view, witness, provedAfter }: Copy,
   wanted: RevisionRanges,
 ): Promise<FreePages> {
   const { path } = view;
@@ -73,7 +73,7 @@ export async function freePagesOf(
     rows,
     covered: [],
     compacted: 0,
-    provedAfter: isLmdb ? 0 : Number.POSITIVE_INFINITY,
+    provedAfter: isLmdb ? provedAfter : Number.POSITIVE_INFINITY,
     provedBy: 'checksums',
     hasHash: false,
     lastPut,

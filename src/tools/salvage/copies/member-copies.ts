@@ -1,9 +1,6 @@
 import { basename, join } from 'node:path';
-import {
-  FOREIGN_DATABASE,
-  IMPORTED_DATABASE,
-  OWN_DATABASE,
-} from '../../../member/bootstrap/take-over.js';
+import { FOREIGN_DATABASE, OWN_DATABASE } from '../../../member/bootstrap/take-over.js';
+import { IMPORTED_DATABASE } from '../../../member/database-choice/choose-database.js';
 import { DAMAGED_DATABASE } from '../../../member/repair/damaged-file.js';
 import type { DatabaseView } from '../../../storage/offline/database.js';
 import { endOf, lastSoundIndex } from '../../../storage/offline/log-coverage.js';
@@ -13,6 +10,7 @@ import {
   examineDatabase,
   glanceAtDatabase,
   isOfOtherCluster,
+  uncheckedRevisionOf,
   withAgreement,
 } from '../../replay/examination/examine-database.js';
 import { atLeastAt, type OpenMember } from '../../replay/examination/examine-member.js';
@@ -100,7 +98,7 @@ async function usableDatabase(
  * Compares a database with the merged log of all members, if its own log left revisions unchecked.
  */
 async function withAllLogs({ fs, members, log }: Remains, own: ExaminedDatabase) {
-  return members.length > 1 && own.agreement?.uncheckedRevision ? withAgreement(fs, own, log) : own;
+  return members.length > 1 && uncheckedRevisionOf(own) > 0 ? withAgreement(fs, own, log) : own;
 }
 
 async function examine({ log, onProgress }: Remains, { fs, path }: DatabaseView, index = 0) {
@@ -176,12 +174,18 @@ async function readCommit({ remains, path, source }: SearchedFile, view: Databas
   return { examined, copy: hasForeignLeaf ? undefined : copy, hasForeignLeaf };
 }
 
-/** Looks for pages of another time in a commit, unless the log or checksums prove all its rows. */
+/** In etcdkit's format, the digest of a bucket has already shown any page of another time. */
+function hasDigests({ position }: ExaminedDatabase): boolean {
+  return position?.kind === 'lmdb';
+}
+
+/** Looks for pages of another time in a commit, unless the log proves all its rows. */
 async function isMixed(
   { view, compacted, provedAfter }: Copy,
-  { agreement }: ExaminedDatabase,
+  examined: ExaminedDatabase,
 ): Promise<boolean> {
-  if ((agreement?.brokenKeys ?? 0) > MAX_BROKEN_KEYS) return true;
+  if (hasDigests(examined)) return false;
+  if ((examined.agreement?.brokenKeys ?? 0) > MAX_BROKEN_KEYS) return true;
   return provedAfter > 0 && hasMixedPages(view, compacted);
 }
 
@@ -195,7 +199,7 @@ async function isMixed(
  */
 function mayHaveForeignTree(copy: Copy, examined: ExaminedDatabase, lastPut: number): boolean {
   const { agreement } = examined;
-  if (revisionOf(examined) >= lastPut) return false;
+  if (hasDigests(examined) || revisionOf(examined) >= lastPut) return false;
   return endsTooEarly(copy, examined) || (agreement?.uncheckedRevision ?? 0) >= copy.revision;
 }
 
@@ -204,11 +208,11 @@ function mayHaveForeignTree(copy: Copy, examined: ExaminedDatabase, lastPut: num
  * conditions of all later writes may have failed. So a tree is also suspect if it has none of the
  * log's puts, or no row after its compaction.
  */
-function endsTooEarly(copy: Copy, { agreement }: ExaminedDatabase): boolean {
-  if (copy.provedAfter === 0) return false;
+function endsTooEarly(copy: Copy, examined: ExaminedDatabase): boolean {
+  if (hasDigests(examined) || copy.provedAfter === 0) return false;
   return (
     copy.condition === 'diverged' ||
-    agreement?.isUnrelated === true ||
+    examined.agreement?.isUnrelated === true ||
     copy.revision <= copy.compacted
   );
 }

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../src/base/logger.js';
 import { nodeFs } from '../../../../src/base/platform/files/node-fs.js';
-import { IMPORTED_DATABASE } from '../../../../src/member/bootstrap/take-over.js';
+import { IMPORTED_DATABASE } from '../../../../src/member/database-choice/choose-database.js';
 import { GrpcCode, RpcError } from '../../../../src/protocol/proto/errors.js';
 import { readRecords } from '../../../../src/storage/wal/record-reader.js';
 import { listSegments } from '../../../../src/storage/wal/segments.js';
