@@ -15,6 +15,7 @@ import { FlagBench } from './flag-bench.js';
 import { followFigures } from './follow-bench.js';
 import { goClientFigures } from './go-client-bench.js';
 import { largeFigures } from './large-bench.js';
+import { listFigures } from './list-bench.js';
 import type { LoadResult } from './load/job.js';
 import { runLoad } from './load-process.js';
 import { OfflineBench } from './offline-bench.js';
@@ -128,6 +129,7 @@ export class Bench {
     if (only.includes('go-client') && benchmark !== undefined) {
       figures.push(...(await goClientFigures(this.#parts, benchmark)));
     }
+    if (only.includes('list')) figures.push(...(await listFigures(this.#parts)));
     if (only.includes('replay')) figures.push(...(await replayFigures(this.#parts)));
     for (const group of this.#groups()) figures.push(...(await this.#rates(group)));
     figures.push(...(await this.#flags.run()));

@@ -38,7 +38,7 @@ export const USAGE = `npm run bench -- [options]
 Measures this server and a real etcd side by side, with the same load, on the same disk.
 
   --only LIST      workloads: ${WORKLOAD_NAMES.join(',')}
-                   Default: all but everyday, large, light-load, stalled-snapshot and steady;
+                   Default: all but everyday, large, light-load, list, stalled-snapshot, steady;
                    apiserver only with Kubernetes in $ETCDKIT_KUBERNETES_BIN_DIR; go-client only
                    with --benchmark
   --server WHICH   ours, etcd or both (default both; with --profile: ours)
@@ -110,7 +110,14 @@ export function parseOptions(args: readonly string[]): BenchOptions | undefined 
 
 function workloadsOf(list: string | undefined, hasBenchmark: boolean): readonly WorkloadName[] {
   if (list === undefined) {
-    const left: WorkloadName[] = ['everyday', 'large', 'light-load', 'stalled-snapshot', 'steady'];
+    const left: WorkloadName[] = [
+      'everyday',
+      'large',
+      'light-load',
+      'list',
+      'stalled-snapshot',
+      'steady',
+    ];
     if (!process.env.ETCDKIT_KUBERNETES_BIN_DIR) left.push('apiserver');
     if (!hasBenchmark) left.push('go-client');
     return WORKLOAD_NAMES.filter((name) => !left.includes(name));

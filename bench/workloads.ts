@@ -20,6 +20,7 @@ export const WORKLOAD_NAMES = [
   'put',
   'txn',
   'first-range',
+  'list',
   'get',
   'get-serializable',
   'range',

@@ -27,7 +27,7 @@ const HEADLINES: readonly Headline[] = [
   },
   {
     title: 'server: uncached ranges of 1,000 keys',
-    from: 'large',
+    from: 'lists',
     row: /^\| range of 1,000 keys, right after a restart \|/m,
   },
   {
