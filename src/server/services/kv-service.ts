@@ -42,7 +42,7 @@ import {
 import { encodeDeleteRangeResponse } from '../../protocol/proto/hot/delete-range.js';
 import { decodeProposal } from '../../protocol/proto/hot/internal-request.js';
 import { encodePutResponse } from '../../protocol/proto/hot/put.js';
-import { encodeRangeResponse, encodeRangeStreamResponse } from '../../protocol/proto/hot/range.js';
+import { encodeRangeStreamResponse } from '../../protocol/proto/hot/range.js';
 import { SERVICES } from '../../protocol/proto/services.js';
 import { bytesFieldsSize } from '../../protocol/proto/wire/fields.js';
 import type { Callers } from './callers.js';
@@ -394,14 +394,7 @@ async function rangeStream(
 }
 
 function encodeChunk(member: LocalMember, { keyValues, summary }: RangeChunk): Buffer {
-  const response =
-    summary === undefined
-      ? encodeRangeResponse(undefined, keyValues, false, 0)
-      : encodeRangeResponse(
-          member.encodeHeader(summary.revision),
-          keyValues,
-          summary.more,
-          summary.count,
-        );
-  return encodeRangeStreamResponse(response);
+  if (summary === undefined) return encodeRangeStreamResponse(undefined, keyValues, false, 0);
+  const { revision, more, count } = summary;
+  return encodeRangeStreamResponse(member.encodeHeader(revision), keyValues, more, count);
 }

@@ -6,6 +6,7 @@ import {
   optionalNumberFieldSize,
   writeBytesField,
   writeBytesFields,
+  writeLengthPrefix,
   writeOptionalFlag,
   writeOptionalNumberField,
 } from '../wire/fields.js';
@@ -21,13 +22,33 @@ export function encodeRangeResponse(
   more: boolean,
   count: number,
 ): Buffer {
-  const size =
+  const buffer = Buffer.allocUnsafe(rangeResponseSize(header, keyValues, more, count));
+  return writeRangeResponse(buffer, 0, header, keyValues, more, count);
+}
+
+function rangeResponseSize(
+  header: Uint8Array | undefined,
+  keyValues: readonly Uint8Array[],
+  more: boolean,
+  count: number,
+): number {
+  return (
     (header === undefined ? 0 : bytesFieldSize(header.length)) +
     bytesFieldsSize(keyValues) +
     optionalFlagSize(more) +
-    optionalNumberFieldSize(count);
-  const buffer = Buffer.allocUnsafe(size);
-  let offset = header === undefined ? 0 : writeBytesField(buffer, 0, 1, header);
+    optionalNumberFieldSize(count)
+  );
+}
+
+function writeRangeResponse(
+  buffer: Buffer,
+  start: number,
+  header: Uint8Array | undefined,
+  keyValues: readonly Uint8Array[],
+  more: boolean,
+  count: number,
+): Buffer {
+  let offset = header === undefined ? start : writeBytesField(buffer, start, 1, header);
   offset = writeBytesFields(buffer, offset, KEY_VALUES, keyValues);
   offset = writeOptionalFlag(buffer, offset, 3, more);
   writeOptionalNumberField(buffer, offset, 4, count);
@@ -69,11 +90,13 @@ export function appendRangeSummary(response: MessagePieces, more: boolean, count
   response.append(encodeRangeResponse(undefined, [], more, count));
 }
 
-/** Wraps an encoded RangeResponse in a RangeStreamResponse. */
-export function encodeRangeStreamResponse(rangeResponse: Uint8Array): Buffer {
-  const buffer = Buffer.allocUnsafe(bytesFieldSize(rangeResponse.length));
-  writeBytesField(buffer, 0, 1, rangeResponse);
-  return buffer;
+/** Like {@link encodeRangeResponse}, but wraps the result in a RangeStreamResponse. */
+export function encodeRangeStreamResponse(
+  ...fields: Parameters<typeof encodeRangeResponse>
+): Buffer {
+  const size = rangeResponseSize(...fields);
+  const buffer = Buffer.allocUnsafe(bytesFieldSize(size));
+  return writeRangeResponse(buffer, writeLengthPrefix(buffer, 0, 1, size), ...fields);
 }
 
 /** Offset of the key in a request that {@link plainKeyEnd} recognizes. */

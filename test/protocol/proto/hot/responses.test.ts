@@ -56,9 +56,11 @@ describe('the hand-written encoders return the same bytes as the generated ones'
           count,
         );
         expect(hex(actual)).toBe(hex(rpc.RangeResponse.encode(response).finish()));
-        expect(hex(encodeRangeStreamResponse(actual))).toBe(
-          hex(rpc.RangeStreamResponse.encode({ rangeResponse: response }).finish()),
-        );
+        expect(
+          hex(
+            encodeRangeStreamResponse(encodedHeader(header), kvs.map(encodedKeyValue), more, count),
+          ),
+        ).toBe(hex(rpc.RangeStreamResponse.encode({ rangeResponse: response }).finish()));
       }),
     );
   });
