@@ -2,12 +2,13 @@ import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig, type TestProjectConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { BUILT_TIERS, patternsOf, TIERS, type Tier } from './test/projects.js';
+import { PATIENCE_MILLIS, TEST_MILLIS } from './test/support/patience.js';
+import { IS_EXHAUSTIVE } from './test/support/scale.js';
 
 const BUILD = 'test/support/build.ts';
 const PREREQUISITES = 'test/support/prerequisites.ts';
 /** The whole table of slow incidents would find the load of other tests as a further cause. */
-const ON_IDLE_MACHINE =
-  process.env.ETCDKIT_INCIDENTS === 'all' ? ['test/interop/slowness/slowness.test.ts'] : [];
+const ON_IDLE_MACHINE = IS_EXHAUSTIVE ? ['test/interop/slowness/slowness.test.ts'] : [];
 
 /** Starts when all tiers have finished. */
 const IDLE_MACHINE_PROJECT: TestProjectConfiguration = {
@@ -81,10 +82,11 @@ export default defineConfig({
     // More processes than cores, because many tests wait for other processes or for a timeout.
     // stable-port.ts has ports for 16.
     maxWorkers: Math.min(2 * availableParallelism(), 16),
-    expect: { poll: { timeout: 30_000 } },
-    // Only for tests that hang. Beside heavy tests, a test can take ten times its usual time.
-    testTimeout: 300_000,
-    hookTimeout: 300_000,
+    // Concurrent tests in one file mostly start servers too.
+    maxConcurrency: 3,
+    expect: { poll: { timeout: PATIENCE_MILLIS } },
+    testTimeout: TEST_MILLIS,
+    hookTimeout: TEST_MILLIS,
     teardownTimeout: 10_000,
     // Counts only the code that tests import, not that of the programs that they start.
     coverage: {

@@ -1,9 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KeyRangeSet } from '../../src/base/key-range-set.js';
+import { scaled } from '../support/scale.js';
 
 /** Number of random permission sets that are compared with a brute-force check. */
-const RUNS = Number(process.env.ETCDKIT_AUTH_RUNS ?? 20_000);
+const RUNS = scaled(20_000, 20_000);
 
 const OPEN = '\0';
 const set = (...ranges: [string, string][]) =>

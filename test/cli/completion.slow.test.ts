@@ -6,11 +6,12 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { binaryPath, type Program } from '../support/binary.js';
 import { InteractiveShell } from '../support/interactive-shell.js';
 import { listenOnLoopback } from '../support/loopback.js';
 import { runBinary } from '../support/run-binary.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
 /**
@@ -72,7 +73,7 @@ afterAll(async () => {
 
 /** If a shell is not installed, its tests are skipped, except in CI. */
 const SHELLS = (['bash', 'zsh'] as const).filter(
-  (name) => process.env.ETCDKIT_REQUIRE_ETCD || spawnSync(name, ['--version']).status === 0,
+  (name) => process.env.ETCDKIT_REQUIRE_PROGRAMS || spawnSync(name, ['--version']).status === 0,
 );
 
 // Completion waits only a second for the server, so on a busy machine it may offer nothing.
@@ -213,7 +214,7 @@ describe('the hidden command __complete', () => {
   });
 
   it('offers nothing if a login needs a password that is not given', async () => {
-    const guarded = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+    const guarded = await startEtcd();
     onTestFinished(() => guarded.stop());
     const root = new Client({ endpoints: [guarded.endpoint] });
     onTestFinished(() => root.close());

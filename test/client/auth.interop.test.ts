@@ -11,7 +11,7 @@ describe.skipIf(!hasRealEtcd)('authentication against a real etcd', () => {
   let root: Client;
 
   beforeAll(async () => {
-    etcd = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
+    etcd = await startRealEtcd();
     const setUp = new Client({ endpoints: [etcd.endpoint] });
     await setUp.auth.userAdd({ name: 'root', password: 'secret' });
     await setUp.auth.roleAdd('root');

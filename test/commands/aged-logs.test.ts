@@ -105,7 +105,7 @@ describe.each(CASES)('the log of %s (%s)', (server, shape) => {
     requests = await loggedRequests(aged);
     committed = requests.filter(({ outcome }) => outcome !== 'not-committed');
     clear = committed.slice(shape === 'purged' || shape === 'wal-dir' ? UNCLEAR : 0);
-  }, AGING_MILLIS);
+  });
 
   it('has each request with its user and outcome in wal grep and dump-logs', async () => {
     expect(committed.length).toBeGreaterThan(40);
@@ -256,7 +256,7 @@ describe.each(CASES)('the log of %s (%s)', (server, shape) => {
   });
 });
 
-describe('a log with faults', { timeout: AGING_MILLIS }, () => {
+describe('a log with faults', () => {
   const server = AGED_SERVERS.includes('etcd-3.7') ? 'etcd-3.7' : 'etcdkit';
 
   async function copy(): Promise<{ aged: Aged; data: string; paths: string[] }> {

@@ -7,15 +7,16 @@ import AuthEnable from '../../src/commands/auth/enable.js';
 import AuthStatus from '../../src/commands/auth/status.js';
 import RoleGrantPermission from '../../src/commands/role/grant-permission.js';
 import UserGet from '../../src/commands/user/get.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { binaryPath } from '../support/binary.js';
 import { describeReleases } from '../support/describe-releases.js';
 import { startRealEtcd } from '../support/real-etcd.js';
 import { type CommandOptions, runCommand } from '../support/run-command.js';
+import { startEtcd } from '../support/start-etcd.js';
 
 describeReleases('auth can-i', [4], (release) => {
   it('works with a 3.4 server, which does not report whether authentication is enabled', async () => {
-    const real = await startRealEtcd({ release, flags: ['--bcrypt-cost=4'] });
+    const real = await startRealEtcd({ release });
     try {
       real.ctl(['user', 'add', 'alice:pw']);
       real.ctl(['role', 'add', 'app']);
@@ -41,7 +42,7 @@ describe('auth commands', () => {
   let etcd: TestEtcd;
 
   beforeAll(async () => {
-    etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+    etcd = await startEtcd();
     const client = new Client({ endpoints: [etcd.endpoint] });
     await client.auth.userAdd({ name: 'root', password: 'pw' });
     await client.auth.userAdd({ name: 'alice', password: 'pw' });
@@ -191,7 +192,7 @@ describe.skipIf(!existsSync(SCRIPT))('user add on a terminal', () => {
   let etcd: TestEtcd;
 
   beforeAll(async () => {
-    etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+    etcd = await startEtcd();
     const client = new Client({ endpoints: [etcd.endpoint] });
     await client.auth.userAdd({ name: 'root', password: 'pw' });
     client.close();

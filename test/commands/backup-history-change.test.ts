@@ -7,6 +7,7 @@ import BackupRun from '../../src/commands/backup/run.js';
 import { startEtcd } from '../../src/testing.js';
 import { backupsAroundChanges } from '../../src/tools/backup/timelines/history-change.js';
 import type { HistoryChange } from '../../src/tools/backup/timelines.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 
@@ -25,7 +26,7 @@ async function member(store: string, token = 'same') {
       for (let at = 0; at < count; at++) await client.put(`/${at}`, 'value');
     },
     async backUp() {
-      const argv = [`--endpoints=${etcd.endpoint}`, '--command-timeout=60s', `--to=${store}`];
+      const argv = [`--endpoints=${etcd.endpoint}`, PATIENT_COMMAND, `--to=${store}`];
       const { stdout, stderr, exitCode } = await runCommand(BackupRun, [
         ...argv,
         '--keep=100y:1',

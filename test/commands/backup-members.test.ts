@@ -6,6 +6,7 @@ import BackupFollow from '../../src/commands/backup/follow.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import { startCluster } from '../../src/testing.js';
 import { MINUTE } from '../../src/tools/backup/period.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { stopCommands } from '../support/stop-commands.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -64,7 +65,7 @@ it('a follower leaves whichever member is cut off, and each member is restored b
   const store = join(await tempDir(), 'store');
   const cluster = await startCluster();
   const argv = [`--endpoints=${cluster.members.map(({ endpoint }) => endpoint)}`, `--to=${store}`];
-  const result = runCommand(BackupFollow, [...argv, '--interval=50ms', '--command-timeout=60s']);
+  const result = runCommand(BackupFollow, [...argv, '--interval=50ms', PATIENT_COMMAND]);
   onTestFinished(async () => {
     stopCommands();
     const { exitCode, stderr } = await result;
@@ -90,7 +91,7 @@ it('a follower leaves whichever member is cut off, and each member is restored b
     );
   }
   cluster.heal();
-  await runCommand(BackupRun, [...argv, '--command-timeout=60s']);
+  await runCommand(BackupRun, [...argv, PATIENT_COMMAND]);
   const [first, ...others] = cluster.members.map(({ name }) => name);
   expect((await restored(store)).stderr).toContain('restore with --all-members, or each with');
   const { stderr, exitCode } = await restored(store, `--name=${first}`);

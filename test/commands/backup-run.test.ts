@@ -9,12 +9,13 @@ import { Client } from '../../src/client/client.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import SnapshotSave from '../../src/commands/snapshot/save.js';
 import { SnapshotResponse } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { fileHashKv } from '../../src/tools/files/keys/file-hash-kv.js';
 import { answer, type FakeHandler, startFakeServer } from '../support/fake-grpc-server.js';
 import { refusingAddress } from '../support/loopback.js';
 import { runBinary } from '../support/run-binary.js';
 import { runCommand } from '../support/run-command.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 
 let etcd: TestEtcd;
@@ -152,7 +153,7 @@ describe('a backup that fails', () => {
   });
 
   it('tells a user without the role root that the snapshot was refused', async () => {
-    const guarded = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+    const guarded = await startEtcd();
     onTestFinished(() => guarded.stop());
     const admin = new Client({ endpoints: [guarded.endpoint] });
     for (const name of ['root', 'alice']) await admin.auth.userAdd({ name, password: 'pw' });

@@ -8,13 +8,7 @@ import BackupVerify from '../../src/commands/backup/verify.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { isolateFromAws } from '../support/aws-isolation.js';
 import { runCommand } from '../support/run-command.js';
-import {
-  hasS3Server,
-  S3_KEYS,
-  S3_START_MILLIS,
-  type S3Server,
-  startS3Server,
-} from '../support/s3-server.js';
+import { hasS3Server, S3_KEYS, type S3Server, startS3Server } from '../support/s3-server.js';
 import { tempDir } from '../support/temp-dir.js';
 
 isolateFromAws(S3_KEYS);
@@ -25,7 +19,7 @@ describe.skipIf(!hasS3Server)('backups in a bucket', () => {
 
   beforeAll(async () => {
     [server, etcd] = await Promise.all([startS3Server(), startEtcd()]);
-  }, S3_START_MILLIS);
+  });
 
   afterAll(async () => {
     await Promise.all([server.stop(), etcd.stop()]);

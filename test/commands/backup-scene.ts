@@ -5,6 +5,7 @@ import BackupList from '../../src/commands/backup/list.js';
 import BackupRestore from '../../src/commands/backup/restore.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import { startEtcd } from '../../src/testing.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 
@@ -31,7 +32,7 @@ export async function backedUpMember(store: string, options?: Parameters<typeof 
     },
     /** Returns the manifest, and the warnings as `stderr`. */
     async backUp(...flags: string[]) {
-      const argv = [`--endpoints=${endpoint}`, '--command-timeout=60s', `--to=${store}`, '-w=json'];
+      const argv = [`--endpoints=${endpoint}`, PATIENT_COMMAND, `--to=${store}`, '-w=json'];
       const { stdout, stderr, exitCode } = await runCommand(BackupRun, [...argv, ...flags], {
         environment,
       });

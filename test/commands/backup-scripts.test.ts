@@ -10,6 +10,7 @@ import { writeManifest } from '../../src/tools/backup/catalog.js';
 import { writeStored } from '../../src/tools/backup/store.js';
 import { locationIn } from '../../src/tools/backup/stores/backup-location.js';
 import { openStore } from '../../src/tools/backup/stores/open-store.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 import { backup, dayOf } from '../tools/backup/window/listing.js';
@@ -140,7 +141,7 @@ describe('a location with a colon', () => {
     process.chdir(await tempDir());
     onTestFinished(() => process.chdir(before));
     return (to: string) =>
-      run(BackupRun, `--endpoints=${endpoint}`, '--command-timeout=60s', `--to=${to}`, '-q');
+      run(BackupRun, `--endpoints=${endpoint}`, PATIENT_COMMAND, `--to=${to}`, '-q');
   }
 
   it('is refused in the spellings of scp and restic', async () => {

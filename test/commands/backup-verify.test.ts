@@ -7,8 +7,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import BackupRun from '../../src/commands/backup/run.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { runCommand } from '../support/run-command.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 
 let etcd: TestEtcd;
@@ -65,7 +66,7 @@ it('with --drill, restores a backup and tests a member that serves it', async ()
 });
 
 it('drills a backup that has authentication enabled and contains no keys', async () => {
-  const secured = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+  const secured = await startEtcd();
   const admin = new Client({ endpoints: [secured.endpoint] });
   await admin.auth.userAdd({ name: 'root', password: 'secret' });
   await admin.auth.userGrantRole('root', 'root');

@@ -11,7 +11,6 @@ describe('--cluster with authentication', () => {
   beforeAll(async () => {
     server = await startRealEtcd({
       program: [process.execPath, binaryPath('etcd')],
-      flags: ['--bcrypt-cost=4'],
     });
     await ctl('user', 'add', 'root:x');
     await ctl('user', 'add', 'reader:y');

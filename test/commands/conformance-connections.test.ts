@@ -2,22 +2,24 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import Conformance from '../../src/commands/conformance.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { TestAuthority } from '../support/certificates.js';
 import { refuse, startFakeServer } from '../support/fake-grpc-server.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { refusingEndpoint } from '../support/refusing-endpoint.js';
 import { type CommandResult, runCommand } from '../support/run-command.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { startRelay } from '../support/tcp-relay.js';
 import { tempDir } from '../support/temp-dir.js';
 
 async function start(...flags: string[]): Promise<TestEtcd> {
-  const etcd = await startEtcd({ flags: ['--bcrypt-cost=4', ...flags] });
+  const etcd = await startEtcd({ flags });
   onTestFinished(() => etcd.stop());
   return etcd;
 }
 
 const run = (endpoint: string, ...argv: string[]): Promise<CommandResult> =>
-  runCommand(Conformance, [`--endpoints=${endpoint}`, '--command-timeout=20s', ...argv]);
+  runCommand(Conformance, [`--endpoints=${endpoint}`, PATIENT_COMMAND, ...argv]);
 
 const listensAt = (url: string): string[] => [
   `--listen-client-urls=${url}`,

@@ -9,11 +9,13 @@ import { grpcJsConnector } from '../../src/client/transport/grpc-js-connection.j
 import Conformance from '../../src/commands/conformance.js';
 import { GrpcCode } from '../../src/protocol/proto/errors.js';
 import { SERVICES } from '../../src/protocol/proto/services.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import type { AreaName } from '../../src/tools/conformance/check.js';
 import { startFakeServer } from '../support/fake-grpc-server.js';
 import { ManualClock } from '../support/manual-clock.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { type CommandResult, runCommand } from '../support/run-command.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 import { checkServer } from '../tools/conformance/check-server.js';
 import { type Fault, faultyResponse, startFaultProxy } from '../tools/conformance/fault-proxy.js';
@@ -25,7 +27,7 @@ let etcd: TestEtcd;
 let client: Client;
 
 beforeAll(async () => {
-  etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+  etcd = await startEtcd();
   client = new Client({ endpoints: [etcd.endpoint] });
 });
 afterAll(async () => {
@@ -79,7 +81,7 @@ describe('conformance', () => {
       etcd.endpoint,
       '--allow-compaction',
       '--allow-auth',
-      '--command-timeout=20s',
+      PATIENT_COMMAND,
     );
     expect(stdout).toMatch(/^127\.0\.0\.1:\d+ \(etcd 3\.7\.1\): \d\d ok, 0 missing\n$/);
     expect({ stderr, exitCode }).toEqual({ stderr: '', exitCode: 0 });

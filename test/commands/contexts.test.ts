@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import type { ProgramName } from '../../src/cli/frame/catalog/programs.js';
 import { runCommandLine } from '../../src/cli/frame/program/main.js';
+import { CHEAP_HASHES, PATIENT_FLAGS } from '../support/patience.js';
 import { sourceDispatcher } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 import { server } from '../tools/cluster/mirror/scene.js';
@@ -24,7 +25,7 @@ async function user() {
         result.stderr += Buffer.from(content);
       },
     };
-    const argv = [...line.split(' '), '--command-timeout=60s', '--dial-timeout=60s'];
+    const argv = [...line.split(' '), ...PATIENT_FLAGS];
     const exitCode = await runCommandLine(sourceDispatcher(program), argv, terminal);
     return { ...result, exitCode };
   };
@@ -37,7 +38,7 @@ async function user() {
 }
 
 async function twoClusters() {
-  const [me, one, two] = await Promise.all([user(), server(), server(['--bcrypt-cost=4'])]);
+  const [me, one, two] = await Promise.all([user(), server(), server([CHEAP_HASHES])]);
   await one.change('a/k=one');
   await two.change('a/k=two');
   await me.output(`context set one --endpoints=${one.endpoint} --read-only`);

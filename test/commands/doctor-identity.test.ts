@@ -9,13 +9,12 @@ import Doctor from '../../src/commands/doctor.js';
 import { startEtcd } from '../../src/testing.js';
 import { Omissions } from '../../src/tools/doctor/collect/omissions.js';
 import { kubeadmLogDirectories } from '../../src/tools/doctor/collect/pod-logs.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { startRelay } from '../support/tcp-relay.js';
 import { tempDir } from '../support/temp-dir.js';
 import { servingRun } from '../tools/doctor/server-logs.js';
 import { FORMS, stoppedMember } from '../tools/doctor/stopped-member.js';
-
-const PATIENT = '--command-timeout=30s';
 
 async function start(directory: string) {
   const etcd = await startEtcd({ storage: { directory } });
@@ -28,7 +27,7 @@ it('a server that the command line does not name counts only for a log of its cl
   const client = new Client({ endpoints: [endpoint] });
   const { header } = await client.maintenance.status().finally(() => client.close());
   const doctor = (stdin: string) =>
-    runCommand(Doctor, ['--log=-', PATIENT], {
+    runCommand(Doctor, ['--log=-', PATIENT_COMMAND], {
       stdin,
       environment: { ETCDCTL_ENDPOINTS: endpoint },
     });
@@ -50,7 +49,7 @@ it('copies of one member are separate clusters, and two addresses of one server 
   const relay = await startRelay(one.endpoint, {});
   onTestFinished(() => relay.close());
   const beside = async (endpoint: string) =>
-    (await runCommand(Doctor, [one.endpoint, endpoint, PATIENT])).stdout;
+    (await runCommand(Doctor, [one.endpoint, endpoint, PATIENT_COMMAND])).stdout;
   expect(await beside(other.endpoint)).toContain('separate clusters with the same member id');
   expect(await beside(relay.endpoint)).toContain('No problem found');
 });

@@ -3,6 +3,7 @@ import Doctor from '../../src/commands/doctor.js';
 import { startEtcd } from '../../src/testing.js';
 import { startTestProxy } from '../support/grpc-proxy.js';
 import { freePort } from '../support/loopback.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 
 it('doctor reads the metrics at the one of --metrics-urls that belongs to the member', async () => {
@@ -12,7 +13,7 @@ it('doctor reads the metrics at the one of --metrics-urls that belongs to the me
   const other = await startEtcd({ flags: ['--initial-cluster-token=other'] });
   onTestFinished(() => other.stop());
   const omissions = async (urls: string): Promise<string> => {
-    const argv = [etcd.endpoint, '--command-timeout=60s', '-w=json', `--metrics-urls=${urls}`];
+    const argv = [etcd.endpoint, PATIENT_COMMAND, '-w=json', `--metrics-urls=${urls}`];
     return JSON.parse((await runCommand(Doctor, argv)).stdout).omissions.join();
   };
   expect(await omissions(other.url)).toMatch(/metrics of .* name it with --metrics-urls/);
@@ -24,7 +25,7 @@ it('doctor finds no problem behind a gRPC proxy, which lists itself as the only 
   onTestFinished(() => etcd.stop());
   const proxy = await startTestProxy(etcd.endpoint);
   onTestFinished(() => proxy.close());
-  const { stdout } = await runCommand(Doctor, [proxy.address, '--command-timeout=60s', '-w=json']);
+  const { stdout } = await runCommand(Doctor, [proxy.address, PATIENT_COMMAND, '-w=json']);
   expect(JSON.parse(stdout)).toMatchObject({ healthy: true });
   expect(stdout).toContain(`the other members: ${proxy.address} is a proxy`);
 });

@@ -5,10 +5,11 @@ import Top from '../../src/commands/top.js';
 import { startEtcd } from '../../src/testing.js';
 import { largestRanges } from '../../src/tools/doctor/collect/largest-ranges.js';
 import type { Verdict } from '../../src/tools/doctor/verdict.js';
+import { PATIENT_FLAGS } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { startRelay } from '../support/tcp-relay.js';
 
-const PATIENT = ['--dial-timeout=30s', '--command-timeout=30s', '-w=json'];
+const PATIENT = [...PATIENT_FLAGS, '-w=json'];
 
 async function start({ onTestFinished }: TestContext) {
   const etcd = await startEtcd({ storage: 'disk', flags: ['--quota-backend-bytes=4000000'] });

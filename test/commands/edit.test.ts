@@ -6,6 +6,7 @@ import Cp from '../../src/commands/cp.js';
 import Edit from '../../src/commands/edit.js';
 import Holders from '../../src/commands/holders.js';
 import Mv from '../../src/commands/mv.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
@@ -15,7 +16,7 @@ import { stored } from './kubernetes/support.js';
 async function cluster() {
   const etcd = await server();
   await etcd.client.lease.grant({ ID: 7n, TTL: 3600 });
-  const flags = [`--endpoints=${etcd.endpoint}`, '--command-timeout=60s'];
+  const flags = [`--endpoints=${etcd.endpoint}`, PATIENT_COMMAND];
   return {
     ...etcd,
     run: (command: Parameters<typeof runCommand>[0], ...argv: string[]) =>

@@ -2,12 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import Grep from '../../src/commands/grep.js';
 import Ls from '../../src/commands/ls.js';
-import {
-  AGED_SERVERS,
-  AGING_MILLIS,
-  agedDirectory,
-  keysAt,
-} from '../support/aged/aged-directory.js';
+import { AGED_SERVERS, agedDirectory, keysAt } from '../support/aged/aged-directory.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { server } from '../tools/cluster/mirror/scene.js';
 import { stored } from './kubernetes/support.js';
@@ -15,7 +11,7 @@ import { stored } from './kubernetes/support.js';
 async function cluster(keys: Readonly<Record<string, string>>) {
   const etcd = await server();
   for (const [key, value] of Object.entries(keys)) await etcd.client.put(key, value);
-  const flags = [`--endpoints=${etcd.endpoint}`, '--command-timeout=60s'];
+  const flags = [`--endpoints=${etcd.endpoint}`, PATIENT_COMMAND];
   return {
     ...etcd,
     ls: (...argv: string[]) => runCommand(Ls, [...flags, ...argv]),
@@ -121,30 +117,26 @@ describe('grep', () => {
   });
 });
 
-it.each(AGED_SERVERS)(
-  'ls and grep show what the clients of an aged %s were told',
-  async (name) => {
-    const { record, members } = await agedDirectory(name, 'purged');
-    const source = [members[0].dataDirectory, '-w=jsonl'];
-    const now = keysAt(record);
-    const level = records((await runCommand(Ls, ['', ...source, '--limit=0'])).stdout);
-    expect(level.pop().summary).toMatchObject({ keys: now.size, revision: record.revision });
-    for (const { key, directory, size_bytes } of level) {
-      const own = [...now].filter(([each]) => (directory ? each.startsWith(key) : each === key));
-      expect(size_bytes, key).toBe(Buffer.byteLength(own.flat().join('')));
-    }
-    const grep = async (...flags: string[]) =>
-      records((await runCommand(Grep, ['1', '--values-only', ...source, ...flags])).stdout);
-    const matching = [...now].filter(([, value]) => value.includes('1')).map(([key]) => key);
-    expect(matching).not.toEqual([]);
-    expect((await grep()).map(({ key }) => key)).toEqual(matching);
-    const later = record.changes
-      .filter(({ revision, value }) => revision > record.compacted && value?.includes('1'))
-      .map(({ key, revision }) => `${key}@${revision}`);
-    const versions = (await grep('--history'))
-      .filter(({ mod_revision }) => mod_revision > record.compacted)
-      .map(({ key, mod_revision }) => `${key}@${mod_revision}`);
-    expect(versions.sort()).toEqual(later.sort());
-  },
-  AGING_MILLIS,
-);
+it.each(AGED_SERVERS)('ls and grep show what the clients of an aged %s were told', async (name) => {
+  const { record, members } = await agedDirectory(name, 'purged');
+  const source = [members[0].dataDirectory, '-w=jsonl'];
+  const now = keysAt(record);
+  const level = records((await runCommand(Ls, ['', ...source, '--limit=0'])).stdout);
+  expect(level.pop().summary).toMatchObject({ keys: now.size, revision: record.revision });
+  for (const { key, directory, size_bytes } of level) {
+    const own = [...now].filter(([each]) => (directory ? each.startsWith(key) : each === key));
+    expect(size_bytes, key).toBe(Buffer.byteLength(own.flat().join('')));
+  }
+  const grep = async (...flags: string[]) =>
+    records((await runCommand(Grep, ['1', '--values-only', ...source, ...flags])).stdout);
+  const matching = [...now].filter(([, value]) => value.includes('1')).map(([key]) => key);
+  expect(matching).not.toEqual([]);
+  expect((await grep()).map(({ key }) => key)).toEqual(matching);
+  const later = record.changes
+    .filter(({ revision, value }) => revision > record.compacted && value?.includes('1'))
+    .map(({ key, revision }) => `${key}@${revision}`);
+  const versions = (await grep('--history'))
+    .filter(({ mod_revision }) => mod_revision > record.compacted)
+    .map(({ key, mod_revision }) => `${key}@${mod_revision}`);
+  expect(versions.sort()).toEqual(later.sort());
+});

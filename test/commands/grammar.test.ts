@@ -12,6 +12,7 @@ import { PROGRAMS } from '../../src/cli/frame/catalog/programs.js';
 import { runCommandLine } from '../../src/cli/frame/program/main.js';
 import { timeText } from '../../src/tools/sources/time/moment.js';
 import { TABLE } from '../e2e/bad-day/table.js';
+import { PATIENT_FLAGS } from '../support/patience.js';
 import { startBinary } from '../support/run-binary.js';
 import { sourceDispatcher } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -20,7 +21,6 @@ import { server } from '../tools/cluster/mirror/scene.js';
 const dispatcher = sourceDispatcher('etcdkit');
 const commands = Object.values(dispatcher.commands);
 const flagsOf = (id: string) => declaredFlags(dispatcher.commands[id]?.flags ?? {});
-const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
 
 /** Revisions: 2 green, 3 size, then the snapshot and the backup, 4 blue, 5 the deletion of size. */
 async function scene() {
@@ -28,7 +28,7 @@ async function scene() {
   const contexts = { prod: { endpoints: prod.endpoint }, staging: { endpoints: staging.endpoint } };
   await writeFile(`${directory}/contexts`, JSON.stringify({ contexts }), { mode: 0o600 });
   const argvOf = (line: string) => [
-    ...['--context=prod', `--contexts-file=${directory}/contexts`, ...PATIENT],
+    ...['--context=prod', `--contexts-file=${directory}/contexts`, ...PATIENT_FLAGS],
     ...splitWords(line.replace(/(?<!-)\b(snap\.db|backups|out|lines)\b/g, `${directory}/$&`)),
   ];
   /** @param answer what the user types, if there is a terminal */

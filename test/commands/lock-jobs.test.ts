@@ -6,6 +6,7 @@ import { Lock } from '../../src/client/concurrency/lock.js';
 import { Session } from '../../src/client/concurrency/session.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { freePort } from '../support/loopback.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { startBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
@@ -24,7 +25,7 @@ afterAll(async () => {
 });
 
 function start(line: string, ...job: string[]) {
-  const flags = [`--endpoints=${server.endpoint}`, '--command-timeout=60s'];
+  const flags = [`--endpoints=${server.endpoint}`, PATIENT_COMMAND];
   const shell = job.length === 0 ? [] : ['--', 'sh', '-c', ...job];
   const running = startBinary('etcdkit', [...flags, ...line.split(' '), ...shell]);
   onTestFinished(() => void running.child.kill('SIGKILL'));

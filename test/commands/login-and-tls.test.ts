@@ -17,7 +17,7 @@ describe.skipIf(!hasRealEtcd)('logging in', () => {
   let server: RealEtcd;
 
   beforeAll(async () => {
-    server = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
+    server = await startRealEtcd();
     server.ctl(['user', 'add', 'root:secret']);
     server.ctl(['user', 'grant-role', 'root', 'root']);
     server.ctl(['auth', 'enable']);

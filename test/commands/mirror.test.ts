@@ -2,10 +2,11 @@ import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { operation } from '../../src/client/transactions.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { TestAuthority } from '../support/certificates.js';
 import { freePort } from '../support/loopback.js';
 import { runBinary, startBinary } from '../support/run-binary.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
 
@@ -18,10 +19,7 @@ describe('make-mirror', () => {
   let to: Client;
 
   beforeAll(async () => {
-    [source, destination] = await Promise.all([
-      startEtcd({ flags: ['--bcrypt-cost=4'] }),
-      startEtcd({ flags: ['--bcrypt-cost=4'] }),
-    ]);
+    [source, destination] = await Promise.all([startEtcd(), startEtcd()]);
     from = new Client({ endpoints: [source.endpoint] });
     to = new Client({ endpoints: [destination.endpoint] });
   });

@@ -20,7 +20,6 @@ import { startEtcd } from '../../src/testing.js';
 import { salvageMember } from '../../src/tools/salvage/salvage-member.js';
 import {
   AGED_SERVERS,
-  AGING_MILLIS,
   type AgedServer,
   type AgedShape,
   agedDirectory,
@@ -31,7 +30,6 @@ import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 import { hashOfFiles, keysIn, type SalvageJson, servedKeys } from '../tools/salvage/support.js';
 
-const OPTIONS = { timeout: AGING_MILLIS };
 const ETCD = AGED_SERVERS.findLast((server) => server !== 'etcdkit');
 
 async function member(server: AgedServer, shape: AgedShape = 'purged') {
@@ -67,7 +65,7 @@ async function exitCodes(data: string): Promise<number[]> {
   return codes;
 }
 
-describe.each(AGED_SERVERS)('a member of %s', OPTIONS, (server) => {
+describe.each(AGED_SERVERS)('a member of %s', (server) => {
   it('whose database is outdated is reported, and salvaged exactly', async () => {
     const { aged, root, data, database, older, truth, to } = await member(server);
     await cp(older, database);
@@ -126,7 +124,7 @@ describe.each(AGED_SERVERS)('a member of %s', OPTIONS, (server) => {
   );
 });
 
-it('a log that has lost its end is reported, and the result says so', OPTIONS, async () => {
+it('a log that has lost its end is reported, and the result says so', async () => {
   const { aged, data, log, truth, to } = await member('etcdkit');
   await rm(log.at(-1) ?? '');
   expect(await exitCodes(data)).toEqual([1, 1, 1, 1, 0]);
@@ -190,7 +188,7 @@ it('updates that depend on a revision go on behind lost entries', async () => {
   expect(Object.fromEntries(await keysIn(to))).toEqual({ '/a': 'fourth', '/b': 'updated' });
 });
 
-it('a member of a cluster is first pointed to its peers', OPTIONS, async () => {
+it('a member of a cluster is first pointed to its peers', async () => {
   const { data, truth, to } = await member(ETCD ?? 'etcdkit', 'cluster');
   const { stdout, exitCode } = await runCommand(Salvage, [data, '--to', to]);
   expect(stdout).toMatch(/^This member is in a cluster with m[12], m[12]\. .*replace this member/);
@@ -199,7 +197,7 @@ it('a member of a cluster is first pointed to its peers', OPTIONS, async () => {
   expect(verdict).toMatch(/^No problem found in .* such as those for TLS\.\n/);
 });
 
-describe.skipIf(ETCD === undefined)("etcd's database", OPTIONS, () => {
+describe.skipIf(ETCD === undefined)("etcd's database", () => {
   it.each([
     ['authUsers', 'authUsesr'],
     ['consistent_index', 'consistent_indey'],
@@ -212,7 +210,7 @@ describe.skipIf(ETCD === undefined)("etcd's database", OPTIONS, () => {
   });
 });
 
-it('the files that a recovered member has kept get no advice', OPTIONS, async () => {
+it('the files that a recovered member has kept get no advice', async () => {
   const { root, data, log } = await member('etcdkit');
   await rm(log.at(-1) ?? '');
   const kept = join(root, keptDirectoryName(Date.now()));
@@ -221,7 +219,7 @@ it('the files that a recovered member has kept get no advice', OPTIONS, async ()
   expect([exitCode, stdout]).toEqual([0, expect.stringMatching(/^Note: .* is the copy of .*\n$/)]);
 });
 
-it('wal verify takes a single file', OPTIONS, async () => {
+it('wal verify takes a single file', async () => {
   const { log } = await member('etcdkit');
   const { stdout, exitCode } = await runCommand(WalVerify, [log.at(-1) ?? '']);
   expect([exitCode, stdout]).toEqual([
@@ -230,7 +228,7 @@ it('wal verify takes a single file', OPTIONS, async () => {
   ]);
 });
 
-describe('bad input gets one clear line, and changes nothing', OPTIONS, () => {
+describe('bad input gets one clear line, and changes nothing', () => {
   async function expectRefusal(root: string, words: string[], exitCode: number, text: string) {
     const before = await hashOfFiles(root);
     const result = await runCommand(Salvage, words);

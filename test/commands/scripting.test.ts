@@ -16,6 +16,7 @@ import MoveLeader from '../../src/commands/move-leader.js';
 import Salvage from '../../src/commands/salvage.js';
 import SnapshotSave from '../../src/commands/snapshot/save.js';
 import Wait from '../../src/commands/wait.js';
+import { PATIENT_FLAGS } from '../support/patience.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { refusingEndpoint } from '../support/refusing-endpoint.js';
 import { runBinary } from '../support/run-binary.js';
@@ -62,7 +63,7 @@ it('an unreachable cluster has an error code, and the same exit code as without 
 });
 
 it.skipIf(!hasRealEtcd)('refused credentials have other codes', async () => {
-  const etcd = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
+  const etcd = await startRealEtcd();
   onTestFinished(() => etcd.stop());
   for (const line of ['user add root:pw', 'user add ann:pw', 'auth enable'])
     etcd.ctl(line.split(' '));
@@ -142,14 +143,7 @@ it('--quiet hides the progress of slow work', async () => {
 
 it('wait --timeout 0 prints no warning of Node.js', async () => {
   const { endpoint } = await backedUpMember('');
-  const argv = [
-    'wait',
-    '--healthy',
-    '--timeout=0',
-    '--command-timeout=60s',
-    '--dial-timeout=60s',
-    `--endpoints=${endpoint}`,
-  ];
+  const argv = ['wait', '--healthy', '--timeout=0', ...PATIENT_FLAGS, `--endpoints=${endpoint}`];
   expect(await runBinary('etcdkit', argv)).toMatchObject({ exitCode: 0, stderr: '' });
 });
 

@@ -6,16 +6,18 @@ import {
   AlarmRequest_AlarmAction,
   AlarmType,
 } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { type KeyState, keyCondition } from '../../src/tools/cluster/waiting/conditions.js';
 import { waitUntil } from '../../src/tools/cluster/waiting/wait-until.js';
 import { freePort } from '../support/loopback.js';
+import { PATIENT_FLAGS } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
+import { startEtcd } from '../support/start-etcd.js';
 
 let etcd: TestEtcd;
 let client: Client;
 beforeAll(async () => {
-  etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+  etcd = await startEtcd();
   client = new Client({ endpoints: [etcd.endpoint] });
 });
 beforeEach(async () => {
@@ -27,9 +29,8 @@ afterAll(async () => {
   await etcd.stop();
 });
 
-const PATIENT = ['--command-timeout=60s', '--dial-timeout=60s'];
 const wait = (line: string) =>
-  runCommand(Wait, [`--endpoints=${etcd.endpoint}`, ...PATIENT, ...line.split(' ')]);
+  runCommand(Wait, [`--endpoints=${etcd.endpoint}`, ...PATIENT_FLAGS, ...line.split(' ')]);
 
 it.each([
   '/a/1',
@@ -136,7 +137,11 @@ it.each(['--gone', '/a --healthy', '/a /b', '/a --gone --value=1', '/a --cluster
 );
 
 it('lease keep-alive calls a lease expired only if the cluster says so', async () => {
-  const gone = await runCommand(LeaseKeepAlive, [`--endpoints=${etcd.endpoint}`, ...PATIENT, '7']);
+  const gone = await runCommand(LeaseKeepAlive, [
+    `--endpoints=${etcd.endpoint}`,
+    ...PATIENT_FLAGS,
+    '7',
+  ]);
   expect(gone).toMatchObject({
     stdout: expect.stringContaining('expired or revoked'),
     exitCode: 0,

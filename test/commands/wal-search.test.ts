@@ -4,8 +4,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import WalGrep from '../../src/commands/wal/grep.js';
 import WalStat from '../../src/commands/wal/stat.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { runCommand } from '../support/run-command.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const bytes = (text: string) => Buffer.from(text);

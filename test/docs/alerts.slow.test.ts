@@ -9,6 +9,7 @@ import BackupVerify from '../../src/commands/backup/verify.js';
 import { startEtcd } from '../../src/testing.js';
 import { startBackedUp } from '../commands/sources/support.js';
 import { refusingAddress } from '../support/loopback.js';
+import { PATIENT_FLAGS } from '../support/patience.js';
 import { startBinary } from '../support/run-binary.js';
 import { runCommand } from '../support/run-command.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
@@ -29,7 +30,6 @@ import {
 
 const RULES = readDocument('docs/examples/backup-alerts.yaml');
 const hasPromtool = !spawnSync('promtool', ['--version']).error;
-const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
 
 /** An idle follower records this often that nothing has changed. */
 const IDLE_MARK_MILLIS = 60_000;
@@ -40,7 +40,7 @@ let did: Awaited<ReturnType<typeof recordRuns>>;
 /** Runs the real commands, and returns what each outcome writes to a metrics file. */
 async function recordRuns(root: string) {
   const [etcd, refusing] = [await startEtcd(), await refusingAddress()];
-  const up = [`--endpoints=${etcd.endpoint}`, ...PATIENT];
+  const up = [`--endpoints=${etcd.endpoint}`, ...PATIENT_FLAGS];
   const down = [`--endpoints=${refusing.text}`, '--dial-timeout=100ms', '--command-timeout=100ms'];
   const store = join(root, 'store');
   const run = (command: Parameters<typeof runCommand>[0], file: string, ...argv: string[]) =>
@@ -95,7 +95,7 @@ async function backUpEmptied(backUp: (...argv: string[]) => Promise<MetricsChang
     const member = await startBackedUp();
     try {
       for (const key of keys) await member.put(key, 'value');
-      return await backUp(member.endpoints, ...PATIENT);
+      return await backUp(member.endpoints, ...PATIENT_FLAGS);
     } finally {
       await member.stop();
     }

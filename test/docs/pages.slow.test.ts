@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { manualPages } from './markdown.js';
-import { PAGE_TIMEOUT_MILLIS, runBlocks, runPage } from './run-blocks.js';
+import { runBlocks, runPage } from './run-blocks.js';
 import { parseBlocks, unmarkedBlocks } from './shell-blocks.js';
 
 /** test/e2e/readme.smoke.test.ts runs these pages, as a part of `npm test`. */
@@ -17,7 +17,6 @@ for (const page of manualPages().filter((page) => !FIRST_PAGES.includes(page))) 
   it.skipIf(MISSING.some((program) => blocks.some(({ text }) => text.includes(`${program} `))))(
     `the commands of ${page} succeed and print what it shows`,
     () => expect(runPage(page)).resolves.toBeTypeOf('string'),
-    PAGE_TIMEOUT_MILLIS,
   );
 }
 

@@ -9,7 +9,7 @@ import { readDocument } from './markdown.js';
 import { type Block, missingLine, type Step, stepsOf, unmarkedBlocks } from './shell-blocks.js';
 
 /** The time limit for a test that runs a page. It only ends pages that hang. */
-export const PAGE_TIMEOUT_MILLIS = 300_000;
+const PAGE_TIMEOUT_MILLIS = 300_000;
 const SHELL_TIMEOUT_MILLIS = PAGE_TIMEOUT_MILLIS - 20_000;
 const PROGRAMS: readonly Program[] = [
   'etcdkit',

@@ -8,7 +8,6 @@ import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.
 import { runBinary } from '../support/run-binary.js';
 import { tempDir } from '../support/temp-dir.js';
 
-const TEST_MILLIS = 60_000;
 const OURS: readonly [string, ...string[]] = [process.execPath, binaryPath('etcd')];
 
 const cleanUps: (() => Promise<unknown>)[] = [];
@@ -65,74 +64,56 @@ describe('--force-new-cluster', () => {
     expect((await ctl(again.etcd.endpoint, 'member', 'list')).trim().split('\n')).toHaveLength(1);
   }
 
-  it(
-    'turns one of three members into a new cluster',
-    () => forceOneOfThree({ program: OURS }),
-    TEST_MILLIS,
-  );
+  it('turns one of three members into a new cluster', () => forceOneOfThree({ program: OURS }));
 
-  it.skipIf(!hasRealEtcd)(
-    'turns a member of a real etcd cluster into a new cluster',
-    () => forceOneOfThree({ flags: [] }),
-    TEST_MILLIS,
+  it.skipIf(!hasRealEtcd)('turns a member of a real etcd cluster into a new cluster', () =>
+    forceOneOfThree({ flags: [] }),
   );
 });
 
 describe('a member that lost its data', () => {
-  it(
-    'refuses to start as a new member',
-    async () => {
-      const cluster = await startRealCluster(2, { program: OURS });
-      cleanUps.push(() => cluster.stop());
-      const [one, two] = cluster.members;
-      if (one === undefined || two === undefined) throw new Error('there are no two members');
-      await two.kill();
-      rmSync(two.dataDir, { recursive: true });
-      const { etcd } = await restart(
-        two,
-        '--name=m1',
-        `--initial-cluster=m0=http://127.0.0.1:${one.ports.peer},m1=http://127.0.0.1:${two.ports.peer}`,
-      );
-      const { code, stderr } = await etcd.exit;
-      expect(code).toBe(1);
-      expect(stderr).toMatch(
-        /"msg":"discovery failed","error":"member [0-9a-f]+ has already been bootstrapped"/,
-      );
-    },
-    TEST_MILLIS,
-  );
+  it('refuses to start as a new member', async () => {
+    const cluster = await startRealCluster(2, { program: OURS });
+    cleanUps.push(() => cluster.stop());
+    const [one, two] = cluster.members;
+    if (one === undefined || two === undefined) throw new Error('there are no two members');
+    await two.kill();
+    rmSync(two.dataDir, { recursive: true });
+    const { etcd } = await restart(
+      two,
+      '--name=m1',
+      `--initial-cluster=m0=http://127.0.0.1:${one.ports.peer},m1=http://127.0.0.1:${two.ports.peer}`,
+    );
+    const { code, stderr } = await etcd.exit;
+    expect(code).toBe(1);
+    expect(stderr).toMatch(
+      /"msg":"discovery failed","error":"member [0-9a-f]+ has already been bootstrapped"/,
+    );
+  });
 });
 
 describe('a discovery service', () => {
-  it(
-    'connects its members, and refuses those that come too late',
-    async () => {
-      const service = await startRealEtcd({ program: OURS });
-      cleanUps.push(() => service.stop());
-      await ctl(service.endpoint, 'put', '/_etcd/registry/token/_config/size', '2');
-      const start = async (name: string) =>
-        spawn(await tempDir(), [
-          `--name=${name}`,
-          ...peerFlags(await freePort()),
-          '--discovery-token=token',
-          `--discovery-endpoints=http://${service.endpoint}`,
-        ]);
-      const members = [await start('one'), await start('two')];
-      expect(await Promise.all(members.map(({ ready }) => ready))).toEqual(['serving', 'serving']);
-      const [one, two] = members.map(({ endpoint }) => endpoint);
-      await ctl(one ?? '', 'put', 'key', 'value');
-      expect(await ctl(two ?? '', 'get', 'key', '--print-value-only')).toBe('value\n');
+  it('connects its members, and refuses those that come too late', async () => {
+    const service = await startRealEtcd({ program: OURS });
+    cleanUps.push(() => service.stop());
+    await ctl(service.endpoint, 'put', '/_etcd/registry/token/_config/size', '2');
+    const start = async (name: string) =>
+      spawn(await tempDir(), [
+        `--name=${name}`,
+        ...peerFlags(await freePort()),
+        '--discovery-token=token',
+        `--discovery-endpoints=http://${service.endpoint}`,
+      ]);
+    const members = [await start('one'), await start('two')];
+    expect(await Promise.all(members.map(({ ready }) => ready))).toEqual(['serving', 'serving']);
+    const [one, two] = members.map(({ endpoint }) => endpoint);
+    await ctl(one ?? '', 'put', 'key', 'value');
+    expect(await ctl(two ?? '', 'get', 'key', '--print-value-only')).toBe('value\n');
 
-      const late = await (await start('three')).exit;
-      expect(late.code).toBe(1);
-      expect(late.stderr).toContain(
-        '"msg":"failed to bootstrap; discovery token was already used"',
-      );
-      expect(late.stderr).toContain(
-        'failed to join discovery cluster (discovery: cluster is full)',
-      );
-      expect(late.stderr).toContain('do not reuse discovery token; generate a new one');
-    },
-    TEST_MILLIS,
-  );
+    const late = await (await start('three')).exit;
+    expect(late.code).toBe(1);
+    expect(late.stderr).toContain('"msg":"failed to bootstrap; discovery token was already used"');
+    expect(late.stderr).toContain('failed to join discovery cluster (discovery: cluster is full)');
+    expect(late.stderr).toContain('do not reuse discovery token; generate a new one');
+  });
 });

@@ -5,11 +5,11 @@ import { Client } from '../../src/client/client.js';
 import { clientDestination, clientInspection } from '../support/client-server.js';
 import { CrashHistory } from '../support/crash-history.js';
 import { type EtcdProcess, spawnEtcd } from '../support/etcd-process.js';
+import { SEED, scaled } from '../support/scale.js';
 import { seededRandom } from '../support/seeded-random.js';
 import { tempDir } from '../support/temp-dir.js';
 
-const ROUNDS = Number(process.env.ETCDKIT_CRASH_ROUNDS ?? 10);
-const SEED = Number(process.env.ETCDKIT_CRASH_SEED ?? 1);
+const ROUNDS = scaled(10, 10);
 const CLIENTS = 12;
 /** In each round, the server is killed after at most this many acknowledged writes. */
 const MAX_ACKNOWLEDGEMENTS = 400;
@@ -78,30 +78,26 @@ async function inTime<T>(what: string, work: Promise<T>): Promise<T> {
   }
 }
 
-it(
-  `keeps all acknowledged writes through ${ROUNDS} kills under concurrent writes`,
-  async () => {
-    const directory = await tempDir();
-    const random = seededRandom(SEED);
-    const history = new CrashHistory(CLIENTS);
-    for (let round = 0; round <= ROUNDS; round++) {
-      const name = `of round ${round}, seed ${SEED},`;
-      const server = await inTime(`the start ${name}`, start(directory, random));
-      onTestFinished(async () => {
-        await server.kill('SIGKILL');
-      });
-      const client = new Client({ endpoints: [server.endpoint] });
-      onTestFinished(() => client.close());
-      if (round === 0) await history.begin(clientDestination(client));
-      const verified = history.verify(clientInspection(client)).catch((error: unknown) => {
-        throw new Error(`round ${round} of seed ${SEED}`, { cause: error });
-      });
-      await inTime(`the check ${name}`, verified);
-      if (round === ROUNDS) break;
-      await inTime(`the writing ${name}`, writeUntilKilled(history, server, client, random));
-    }
-    expect(history.acknowledgedCount).toBeGreaterThan(ROUNDS * 20);
-    expect(history.revision).toBeGreaterThan(ROUNDS * 10);
-  },
-  90_000 + ROUNDS * 5000,
-);
+it(`keeps all acknowledged writes through ${ROUNDS} kills under concurrent writes`, async () => {
+  const directory = await tempDir();
+  const random = seededRandom(SEED);
+  const history = new CrashHistory(CLIENTS);
+  for (let round = 0; round <= ROUNDS; round++) {
+    const name = `of round ${round}, seed ${SEED},`;
+    const server = await inTime(`the start ${name}`, start(directory, random));
+    onTestFinished(async () => {
+      await server.kill('SIGKILL');
+    });
+    const client = new Client({ endpoints: [server.endpoint] });
+    onTestFinished(() => client.close());
+    if (round === 0) await history.begin(clientDestination(client));
+    const verified = history.verify(clientInspection(client)).catch((error: unknown) => {
+      throw new Error(`round ${round} of seed ${SEED}`, { cause: error });
+    });
+    await inTime(`the check ${name}`, verified);
+    if (round === ROUNDS) break;
+    await inTime(`the writing ${name}`, writeUntilKilled(history, server, client, random));
+  }
+  expect(history.acknowledgedCount).toBeGreaterThan(ROUNDS * 20);
+  expect(history.revision).toBeGreaterThan(ROUNDS * 10);
+});

@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { binaryPath } from '../support/binary.js';
 import { withClient } from '../support/etcd-contents.js';
 import { startEtcdProcess } from '../support/etcd-process.js';
+import { PATIENCE_MILLIS } from '../support/patience.js';
 import { tempDir } from '../support/temp-dir.js';
 
 const ANY_PORT = 'http://127.0.0.1:0';
@@ -37,7 +38,7 @@ async function readyLine(program: string, argv: readonly string[]): Promise<stri
     });
   }
   const line = /^.*ready to serve client requests.*(?=\r?\n)/m;
-  await vi.waitFor(() => expect(output).toMatch(line), { timeout: 30_000 });
+  await vi.waitFor(() => expect(output).toMatch(line), { timeout: PATIENCE_MILLIS });
   return line.exec(output)?.[0] ?? '';
 }
 

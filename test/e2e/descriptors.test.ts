@@ -37,7 +37,7 @@ it('a server keeps working when clients open more connections than it has file d
   }
   // The server accepts one connection per turn of its event loop, so some may still be waiting.
   const expected = IDLE_CONNECTIONS - (DESCRIPTORS - 150);
-  await expect.poll(() => refused, { timeout: 30_000 }).toBeGreaterThanOrEqual(expected);
+  await expect.poll(() => refused).toBeGreaterThanOrEqual(expected);
   expect(refused).toBeLessThan(IDLE_CONNECTIONS);
   for (const socket of idle) socket.destroy();
   const later = new Client({ endpoints: [server.endpoint] });

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { binaryPath } from '../support/binary.js';
 import { listenOnLoopback } from '../support/loopback.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 
 /** Options that run a command as the first process of a PID namespace, as in a container. */
 const UNSHARE = ['--user', '--map-root-user', '--pid', '--fork', '--mount-proc', '--kill-child'];
@@ -31,8 +32,8 @@ describe.skipIf(!canUnshare)('the first process of a container', () => {
   it.each<[NodeJS.Signals, string[]]>([
     ['SIGINT', ['watch', 'k']],
     ['SIGTERM', ['lease', 'keep-alive', '12']],
-    ['SIGHUP', ['get', '--command-timeout=60s', 'k']],
-    ['SIGTERM', ['snapshot', 'save', '--command-timeout=60s', join(directory, 'a.db')]],
+    ['SIGHUP', ['get', PATIENT_COMMAND, 'k']],
+    ['SIGTERM', ['snapshot', 'save', PATIENT_COMMAND, join(directory, 'a.db')]],
   ])('is ended by %s when it runs %j', async (signal, argv) => {
     const connected = once(silent, 'connection');
     const command = [process.execPath, binaryPath('etcdctl'), `--endpoints=${endpoint}`, ...argv];

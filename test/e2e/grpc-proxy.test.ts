@@ -1,11 +1,12 @@
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { freePort } from '../support/loopback.js';
 import { type ProxyProcess, startProxy } from '../support/proxy-process.js';
 import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { hasRealEtcd, REAL_ENVIRONMENT, REAL_ETCDCTL } from '../support/real-programs.js';
 import { runBinary, startBinary } from '../support/run-binary.js';
+import { startEtcd } from '../support/start-etcd.js';
 
 async function startGrpcProxy(
   endpoint: string,
@@ -25,7 +26,7 @@ describe('etcd grpc-proxy start', () => {
   let etcd: TestEtcd;
   let proxy: ProxyProcess;
   beforeAll(async () => {
-    etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+    etcd = await startEtcd();
     proxy = await startGrpcProxy(etcd.endpoint);
   });
   afterAll(async () => {
@@ -94,7 +95,7 @@ describe.runIf(hasRealEtcd)('in front of a real etcd', () => {
   let etcd: RealEtcd;
   let proxy: ProxyProcess;
   beforeAll(async () => {
-    etcd = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
+    etcd = await startRealEtcd();
     proxy = await startGrpcProxy(etcd.endpoint, '--namespace=app/');
   });
   afterAll(async () => {

@@ -8,12 +8,7 @@ import { startEtcd } from '../../src/testing.js';
 import { binaryPath } from '../support/binary.js';
 import { TestAuthority } from '../support/certificates.js';
 import { ClusterMember } from '../support/cluster-member.js';
-import {
-  CONTROL_PLANE_START_MILLIS,
-  hasKubernetes,
-  kubernetesProgram,
-  startControlPlane,
-} from '../support/control-plane.js';
+import { hasKubernetes, kubernetesProgram, startControlPlane } from '../support/control-plane.js';
 import { stablePort } from '../support/stable-port.js';
 import { tempDir } from '../support/temp-dir.js';
 
@@ -112,150 +107,142 @@ async function preparePods(container: Container, directory: string, authorities:
 }
 
 describe.skipIf(!hasKubernetes)('the Helm chart', () => {
-  it(
-    'is accepted by an apiserver, and its members form a cluster and survive a lost volume',
-    async () => {
-      const manifests = await render('--set=tls.peerSecretName=etcd-peer-tls');
-      const [container] = statefulSetOf(manifests).spec.template.spec.containers;
-      expect(container.command).toEqual(['/usr/local/bin/etcd']);
-      const directory = await tempDir();
-      const authority = new TestAuthority(directory);
-      const authorities = [authority, new TestAuthority(directory, 'peer-ca')];
-      const pods = await preparePods(container, directory, authorities);
-      for (const pod of pods) pod.start();
-      for (const pod of pods) await pod.untilProbesPass();
+  it('is accepted by an apiserver, and its members form a cluster and survive a lost volume', async () => {
+    const manifests = await render('--set=tls.peerSecretName=etcd-peer-tls');
+    const [container] = statefulSetOf(manifests).spec.template.spec.containers;
+    expect(container.command).toEqual(['/usr/local/bin/etcd']);
+    const directory = await tempDir();
+    const authority = new TestAuthority(directory);
+    const authorities = [authority, new TestAuthority(directory, 'peer-ca')];
+    const pods = await preparePods(container, directory, authorities);
+    for (const pod of pods) pod.start();
+    for (const pod of pods) await pod.untilProbesPass();
 
-      // The apiserver that checks the chart stores its objects in the chart's members.
-      const { certFile, keyFile, certificate: cert, key } = authority.issue('client');
-      const plane = await startControlPlane({
-        etcdUrls: pods.map(({ member }) => member.endpoint),
-        etcdTls: { caFile: authority.caFile, certFile, keyFile },
-      });
-      try {
-        const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
-        await plane.api.create('/api/v1/namespaces', { metadata: { name: 'store', labels } });
-        const namespace = '/api/v1/namespaces/store';
-        await plane.api.create(`${namespace}/serviceaccounts`, { metadata: { name: 'default' } });
-        const other = await render(
-          '--set=tls.enabled=false,replicas=5,storage.className=fast,backup.to=s3://b/p?region=r',
-          '--set=envFrom[0].secretRef.name=keys,extraArgs[0]=--log-level=warn',
-        );
-        const create = ['create', '--namespace=store', '--validate=strict', '--filename=-'];
-        for (const [text, flags] of [
-          [other, ['--dry-run=server']],
-          [manifests, []],
-        ] as const) {
-          const result = await plane.kubectl([...create, ...flags], text);
-          expect(result).toMatchObject({ code: 0, stderr: '' });
-          expect(result.stdout).toContain('poddisruptionbudget.policy/etcd created');
-          await plane.api.create(`${namespace}/pods?dryRun=All`, podOf(statefulSetOf(text)));
-        }
-      } finally {
-        await plane.stop();
-      }
-
-      const [lost, restarted] = pods;
-      if (lost === undefined || restarted === undefined) throw new Error('pods are missing');
-      await lost.member.until('sees a scheduled backup', () =>
-        pods.some(({ volume }) =>
-          readdirSync(volume('backups'), { recursive: true }).some((file) =>
-            /\.json$/.test(`${file}`),
-          ),
-        ),
+    // The apiserver that checks the chart stores its objects in the chart's members.
+    const { certFile, keyFile, certificate: cert, key } = authority.issue('client');
+    const plane = await startControlPlane({
+      etcdUrls: pods.map(({ member }) => member.endpoint),
+      etcdTls: { caFile: authority.caFile, certFile, keyFile },
+    });
+    try {
+      const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
+      await plane.api.create('/api/v1/namespaces', { metadata: { name: 'store', labels } });
+      const namespace = '/api/v1/namespaces/store';
+      await plane.api.create(`${namespace}/serviceaccounts`, { metadata: { name: 'default' } });
+      const other = await render(
+        '--set=tls.enabled=false,replicas=5,storage.className=fast,backup.to=s3://b/p?region=r',
+        '--set=envFrom[0].secretRef.name=keys,extraArgs[0]=--log-level=warn',
       );
-      const tls = { ca: readFileSync(authority.caFile), cert, key };
-      const client = new Client({ endpoints: [lost.member.endpoint], tls });
+      const create = ['create', '--namespace=store', '--validate=strict', '--filename=-'];
+      for (const [text, flags] of [
+        [other, ['--dry-run=server']],
+        [manifests, []],
+      ] as const) {
+        const result = await plane.kubectl([...create, ...flags], text);
+        expect(result).toMatchObject({ code: 0, stderr: '' });
+        expect(result.stdout).toContain('poddisruptionbudget.policy/etcd created');
+        await plane.api.create(`${namespace}/pods?dryRun=All`, podOf(statefulSetOf(text)));
+      }
+    } finally {
+      await plane.stop();
+    }
+
+    const [lost, restarted] = pods;
+    if (lost === undefined || restarted === undefined) throw new Error('pods are missing');
+    await lost.member.until('sees a scheduled backup', () =>
+      pods.some(({ volume }) =>
+        readdirSync(volume('backups'), { recursive: true }).some((file) =>
+          /\.json$/.test(`${file}`),
+        ),
+      ),
+    );
+    const tls = { ca: readFileSync(authority.caFile), cert, key };
+    const client = new Client({ endpoints: [lost.member.endpoint], tls });
+    onTestFinished(() => client.close());
+    const ids = async () =>
+      Object.fromEntries((await client.cluster.memberList()).members.map((m) => [m.name, m.ID]));
+    const before = await ids();
+
+    await restarted.member.end('SIGTERM');
+    restarted.start();
+    await restarted.untilProbesPass();
+    await lost.member.end();
+    rmSync(lost.volume('data'), { recursive: true });
+    mkdirSync(lost.volume('data'));
+    lost.start();
+    await lost.untilProbesPass();
+
+    const after = await ids();
+    expect(after['etcd-0']).not.toBe(before['etcd-0']);
+    expect({ ...after, 'etcd-0': before['etcd-0'] }).toEqual(before);
+    expect(await client.get('/registry/statefulsets/store/etcd')).toBeDefined();
+  });
+
+  it('restores one member from a backup, grows to three, and shrinks to two', async () => {
+    const directory = await tempDir();
+    const backups = join(directory, 'backups');
+    const etcdkit = (...argv: string[]) =>
+      execa(process.execPath, [binaryPath('etcdkit'), ...argv]);
+    const old = await startEtcd();
+    onTestFinished(() => old.stop());
+    await etcdkit(`--endpoints=${old.endpoint}`, 'put', 'key', 'saved');
+    await etcdkit(`--endpoints=${old.endpoint}`, 'backup', 'run', `--to=${backups}`);
+    const mounted = `extraVolumes[0].name=old,extraVolumeMounts[0].name=old,extraVolumeMounts[0].mountPath=${backups}`;
+    const podWith = async (values: string) =>
+      statefulSetOf(await render(`--set=${values}`)).spec.template.spec;
+    const restoring = await podWith(`replicas=1,restore.from=${backups},${mounted}`);
+    const [three] = (await podWith('replicas=3')).containers;
+    const [two] = (await podWith('replicas=2,removedMember=etcd-2')).containers;
+    const authority = new TestAuthority(directory);
+    const pods = await preparePods(three, directory, [authority, authority]);
+    const [first, second, third] = pods;
+    const [restore] = restoring.initContainers ?? [];
+    if (!first || !second || !third || !restore) throw new Error('pods are missing');
+    const { certificate: cert, key } = authority.issue('client');
+    const tls = { ca: readFileSync(authority.caFile), cert, key };
+    const clientOf = ({ member }: typeof first) => {
+      const client = new Client({ endpoints: [member.endpoint], tls });
       onTestFinished(() => client.close());
-      const ids = async () =>
-        Object.fromEntries((await client.cluster.memberList()).members.map((m) => [m.name, m.ID]));
-      const before = await ids();
+      return client;
+    };
 
-      await restarted.member.end('SIGTERM');
-      restarted.start();
-      await restarted.untilProbesPass();
-      await lost.member.end();
-      rmSync(lost.volume('data'), { recursive: true });
-      mkdirSync(lost.volume('data'));
-      lost.start();
-      await lost.untilProbesPass();
-
-      const after = await ids();
-      expect(after['etcd-0']).not.toBe(before['etcd-0']);
-      expect({ ...after, 'etcd-0': before['etcd-0'] }).toEqual(before);
-      expect(await client.get('/registry/statefulsets/store/etcd')).toBeDefined();
-    },
-    2 * CONTROL_PLANE_START_MILLIS,
-  );
-
-  it(
-    'restores one member from a backup, grows to three, and shrinks to two',
-    async () => {
-      const directory = await tempDir();
-      const backups = join(directory, 'backups');
-      const etcdkit = (...argv: string[]) =>
-        execa(process.execPath, [binaryPath('etcdkit'), ...argv]);
-      const old = await startEtcd();
-      onTestFinished(() => old.stop());
-      await etcdkit(`--endpoints=${old.endpoint}`, 'put', 'key', 'saved');
-      await etcdkit(`--endpoints=${old.endpoint}`, 'backup', 'run', `--to=${backups}`);
-      const mounted = `extraVolumes[0].name=old,extraVolumeMounts[0].name=old,extraVolumeMounts[0].mountPath=${backups}`;
-      const podWith = async (values: string) =>
-        statefulSetOf(await render(`--set=${values}`)).spec.template.spec;
-      const restoring = await podWith(`replicas=1,restore.from=${backups},${mounted}`);
-      const [three] = (await podWith('replicas=3')).containers;
-      const [two] = (await podWith('replicas=2,removedMember=etcd-2')).containers;
-      const authority = new TestAuthority(directory);
-      const pods = await preparePods(three, directory, [authority, authority]);
-      const [first, second, third] = pods;
-      const [restore] = restoring.initContainers ?? [];
-      if (!first || !second || !third || !restore) throw new Error('pods are missing');
-      const { certificate: cert, key } = authority.issue('client');
-      const tls = { ca: readFileSync(authority.caFile), cert, key };
-      const clientOf = ({ member }: typeof first) => {
-        const client = new Client({ endpoints: [member.endpoint], tls });
-        onTestFinished(() => client.close());
-        return client;
-      };
-
-      expect(restore.command).toEqual(['/usr/local/bin/etcdkit']);
-      for (const value of ['saved', 'changed']) {
-        await first.member.end('SIGTERM');
-        await etcdkit(...first.localFlags(restore));
-        first.start(restoring.containers[0]);
-        await first.untilProbesPass();
-        expect(`${(await clientOf(first).get('key'))?.value}`).toBe(value);
-        await clientOf(first).put('key', 'changed');
-      }
-
-      for (const pod of [second, third]) pod.start(three);
-      for (const pod of [second, third]) await pod.untilProbesPass();
-      const members = async () => (await clientOf(second).cluster.memberList()).members;
-      await second.member.until('has two other voters', async () => {
-        return (await members()).filter(({ isLearner }) => !isLearner).length === 3;
-      });
+    expect(restore.command).toEqual(['/usr/local/bin/etcdkit']);
+    for (const value of ['saved', 'changed']) {
       await first.member.end('SIGTERM');
-      first.start(three);
+      await etcdkit(...first.localFlags(restore));
+      first.start(restoring.containers[0]);
       await first.untilProbesPass();
+      expect(`${(await clientOf(first).get('key'))?.value}`).toBe(value);
+      await clientOf(first).put('key', 'changed');
+    }
 
-      // A cluster refuses to remove a member until the others have been connected for a while.
-      await second.member.until('has removed the last member', async () => {
-        const last = (await members()).find(({ name }) => name === 'etcd-2');
-        if (last !== undefined) await clientOf(second).cluster.memberRemove(last.ID);
-        return last === undefined;
-      });
-      await third.member.end();
-      for (const pod of [second, first]) {
-        await pod.member.end('SIGTERM');
-        pod.start(two);
-        await pod.untilProbesPass();
-      }
-      await second.member.until('serves the restored key', async () => {
-        return `${(await clientOf(second).get('key'))?.value}` === 'changed';
-      });
-      expect((await members()).map(({ name }) => name).sort()).toEqual(['etcd-0', 'etcd-1']);
-    },
-    CONTROL_PLANE_START_MILLIS,
-  );
+    for (const pod of [second, third]) pod.start(three);
+    for (const pod of [second, third]) await pod.untilProbesPass();
+    const members = async () => (await clientOf(second).cluster.memberList()).members;
+    await second.member.until('has two other voters', async () => {
+      return (await members()).filter(({ isLearner }) => !isLearner).length === 3;
+    });
+    await first.member.end('SIGTERM');
+    first.start(three);
+    await first.untilProbesPass();
+
+    // A cluster refuses to remove a member until the others have been connected for a while.
+    await second.member.until('has removed the last member', async () => {
+      const last = (await members()).find(({ name }) => name === 'etcd-2');
+      if (last !== undefined) await clientOf(second).cluster.memberRemove(last.ID);
+      return last === undefined;
+    });
+    await third.member.end();
+    for (const pod of [second, first]) {
+      await pod.member.end('SIGTERM');
+      pod.start(two);
+      await pod.untilProbesPass();
+    }
+    await second.member.until('serves the restored key', async () => {
+      return `${(await clientOf(second).get('key'))?.value}` === 'changed';
+    });
+    expect((await members()).map(({ name }) => name).sort()).toEqual(['etcd-0', 'etcd-1']);
+  });
 
   it.each([
     ['replicaCount=5', 'replicaCount'],

@@ -3,7 +3,6 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import {
-  CONTROL_PLANE_START_MILLIS,
   type ControlPlane,
   hasKubernetes,
   kubernetesProgram,
@@ -61,7 +60,7 @@ async function follow(refusal: string): Promise<void> {
   for (const line of lines) await shell(line);
 }
 
-describe.skipIf(!hasKubernetes)('helm upgrade', { timeout: CONTROL_PLANE_START_MILLIS }, () => {
+describe.skipIf(!hasKubernetes)('helm upgrade', () => {
   beforeAll(async () => {
     home = await makeTempDir();
     etcd = await startEtcd();
@@ -71,7 +70,7 @@ describe.skipIf(!hasKubernetes)('helm upgrade', { timeout: CONTROL_PLANE_START_M
       '--enable-garbage-collector=false',
     ];
     plane = await startControlPlane({ etcdUrls: [etcd.url], apiserverFlags });
-  }, CONTROL_PLANE_START_MILLIS);
+  });
   afterAll(async () => {
     await plane.stop();
     await etcd.stop();

@@ -7,12 +7,7 @@ import Manifests from '../../src/commands/manifests.js';
 import SnapshotSave from '../../src/commands/snapshot/save.js';
 import { startEtcd, type TestEtcd } from '../../src/testing.js';
 import { BUILT_IN_RESOURCES, KindName } from '../../src/tools/decoding/resources.js';
-import {
-  CONTROL_PLANE_START_MILLIS,
-  type ControlPlane,
-  hasKubernetes,
-  startControlPlane,
-} from '../support/control-plane.js';
+import { type ControlPlane, hasKubernetes, startControlPlane } from '../support/control-plane.js';
 import type { ApiObject, KubernetesApi } from '../support/kubernetes-api.js';
 import {
   collectionsOf,
@@ -20,6 +15,7 @@ import {
   DEFINITIONS,
   untilSettled,
 } from '../support/kubernetes-shop.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
@@ -28,7 +24,6 @@ const NODE_PORT = 30_080;
 const AT = collectionsOf('shop');
 const WIDGETS = `${DEFINITIONS}/widgets.shop.example.com`;
 const PROVIDERS = { secrets: 'aescbc', configmaps: 'aesgcm', 'deployments.apps': 'secretbox' };
-const STEP_MILLIS = 2 * CONTROL_PLANE_START_MILLIS;
 
 /** Adds objects that need others, and definitions with more than one version. */
 async function addToShop(api: KubernetesApi): Promise<void> {
@@ -95,7 +90,7 @@ describe.skipIf(!hasKubernetes)('the objects of a real API server', () => {
 
   const local = (name: string) => join(temporary.path, name);
   const run = (command: Parameters<typeof runCommand>[0], ...argv: string[]) =>
-    runCommand(command, [`--endpoints=${members[0]?.endpoint}`, '--command-timeout=60s', ...argv]);
+    runCommand(command, [`--endpoints=${members[0]?.endpoint}`, PATIENT_COMMAND, ...argv]);
 
   /** Replaces the control plane by one with an empty etcd. */
   async function newPlane(...apiserverFlags: string[]): Promise<ControlPlane> {
@@ -121,7 +116,7 @@ describe.skipIf(!hasKubernetes)('the objects of a real API server', () => {
     contents = await contentsOf(api);
     pods = (await api.list(AT.pods)).length;
     expect((await run(SnapshotSave, local('snapshot.db'))).exitCode).toBe(0);
-  }, STEP_MILLIS);
+  });
 
   afterAll(async () => {
     await plane?.stop();
@@ -168,58 +163,50 @@ describe.skipIf(!hasKubernetes)('the objects of a real API server', () => {
     }
   });
 
-  it(
-    'become manifests that apply to an empty cluster',
-    async () => {
-      const directory = local('shop');
-      const flags = [local('snapshot.db'), '--show-secrets', config, '-w=json'];
-      const { stdout, stderr, exitCode } = await run(
-        Manifests,
-        '-n=shop',
-        `--to=${directory}`,
-        ...flags,
-      );
-      expect([stderr, exitCode]).toEqual(['', 0]);
-      const report = JSON.parse(stdout);
-      expect(report.left_out.owned).toMatchObject({ pods: pods - 1, replicasets: 8 });
-      expect(report.written).toMatchObject({ pods: 1, secrets: 60, jobs: 1, persistentvolumes: 1 });
+  it('become manifests that apply to an empty cluster', async () => {
+    const directory = local('shop');
+    const flags = [local('snapshot.db'), '--show-secrets', config, '-w=json'];
+    const { stdout, stderr, exitCode } = await run(
+      Manifests,
+      '-n=shop',
+      `--to=${directory}`,
+      ...flags,
+    );
+    expect([stderr, exitCode]).toEqual(['', 0]);
+    const report = JSON.parse(stdout);
+    expect(report.left_out.owned).toMatchObject({ pods: pods - 1, replicasets: 8 });
+    expect(report.written).toMatchObject({ pods: 1, secrets: 60, jobs: 1, persistentvolumes: 1 });
 
-      const { api, kubectl } = await newPlane();
-      for (const command of report.commands) {
-        expect(await kubectl(command.split(' ').slice(1)), command).toMatchObject({
-          code: 0,
-          stderr: '',
-        });
-      }
-      await untilSettled('the pods exist again and the claim is bound', async () => {
-        const claim = await api.get(`${AT.claims}/data`);
-        return (await api.list(AT.pods)).length === pods && claim.status?.phase === 'Bound';
+    const { api, kubectl } = await newPlane();
+    for (const command of report.commands) {
+      expect(await kubectl(command.split(' ').slice(1)), command).toMatchObject({
+        code: 0,
+        stderr: '',
       });
-      expect(await contentsOf(api)).toEqual(contents);
-      const specOf = async (name: string): Promise<ApiObject['spec']> =>
-        (await api.get(`${AT.services}/${name}`)).spec;
-      expect(await specOf('web-0')).toMatchObject({ ports: [{ nodePort: NODE_PORT }] });
-      expect(await specOf('headless')).toMatchObject({ clusterIP: 'None' });
-      const anyPort = await kubectl(['apply', 'view-last-applied', '-n=shop', 'service/any-port']);
-      expect(parse(anyPort.stdout).spec.ports).toEqual([
-        { port: 80, protocol: 'TCP', targetPort: 80 },
-      ]);
+    }
+    await untilSettled('the pods exist again and the claim is bound', async () => {
+      const claim = await api.get(`${AT.claims}/data`);
+      return (await api.list(AT.pods)).length === pods && claim.status?.phase === 'Bound';
+    });
+    expect(await contentsOf(api)).toEqual(contents);
+    const specOf = async (name: string): Promise<ApiObject['spec']> =>
+      (await api.get(`${AT.services}/${name}`)).spec;
+    expect(await specOf('web-0')).toMatchObject({ ports: [{ nodePort: NODE_PORT }] });
+    expect(await specOf('headless')).toMatchObject({ clusterIP: 'None' });
+    const anyPort = await kubectl(['apply', 'view-last-applied', '-n=shop', 'service/any-port']);
+    expect(parse(anyPort.stdout).spec.ports).toEqual([
+      { port: 80, protocol: 'TCP', targetPort: 80 },
+    ]);
 
-      // Of the whole cluster, nothing else clashes with what the other one has made for itself.
-      expect((await run(Manifests, `--to=${local('all')}`, ...flags)).exitCode).toBe(0);
-      const cluster = local('all/2-cluster');
-      expect(await readdir(cluster)).toEqual([
-        'namespaces',
-        'persistentvolumes',
-        'priorityclasses',
-      ]);
-      expect((await readdir(local('all'))).sort()).toEqual([
-        '1-definitions',
-        '2-cluster',
-        '3-namespaces',
-      ]);
-      expect(await readdir(local('all/3-namespaces'))).toEqual(['shop']);
-    },
-    STEP_MILLIS,
-  );
+    // Of the whole cluster, nothing else clashes with what the other one has made for itself.
+    expect((await run(Manifests, `--to=${local('all')}`, ...flags)).exitCode).toBe(0);
+    const cluster = local('all/2-cluster');
+    expect(await readdir(cluster)).toEqual(['namespaces', 'persistentvolumes', 'priorityclasses']);
+    expect((await readdir(local('all'))).sort()).toEqual([
+      '1-definitions',
+      '2-cluster',
+      '3-namespaces',
+    ]);
+    expect(await readdir(local('all/3-namespaces'))).toEqual(['shop']);
+  });
 });

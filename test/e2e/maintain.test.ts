@@ -5,13 +5,15 @@ import MaintainDefrag from '../../src/commands/maintain/defrag.js';
 import MaintainRecoverSpace from '../../src/commands/maintain/recover-space.js';
 import Top from '../../src/commands/top.js';
 import WalReplay from '../../src/commands/wal/replay.js';
-import { startCluster, startEtcd, type TestCluster } from '../../src/testing.js';
+import { startCluster, type TestCluster } from '../../src/testing.js';
 import { withClient } from '../support/etcd-contents.js';
 import { startLoadBalancer } from '../support/load-balancer.js';
+import { PATIENT_DIAL } from '../support/patience.js';
 import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { hasRealEtcd } from '../support/real-programs.js';
 import { startBinary } from '../support/run-binary.js';
 import { runCommand } from '../support/run-command.js';
+import { startEtcd } from '../support/start-etcd.js';
 
 const VALUE_BYTES = 100_000;
 
@@ -56,13 +58,7 @@ describe('a cluster without space', () => {
     await auth.userAdd({ name: 'root', password: 'secret' });
     await auth.userGrantRole('root', 'root');
     await auth.enable();
-    const argv = [
-      '--endpoints',
-      cluster.endpoints[0] ?? '',
-      '--user',
-      'root:secret',
-      '--dial-timeout=30s',
-    ];
+    const argv = ['--endpoints', cluster.endpoints[0] ?? '', '--user', 'root:secret', PATIENT_DIAL];
 
     const plan = await runCommand(MaintainRecoverSpace, argv, {
       stdin: 'n\n',

@@ -2,6 +2,7 @@ import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { binaryPath } from '../support/binary.js';
+import { CHEAP_HASHES, PATIENT_COMMAND, PATIENT_DIAL } from '../support/patience.js';
 import { startRelay } from '../support/tcp-relay.js';
 import { tempDir } from '../support/temp-dir.js';
 import { hasTmux, Tmux } from '../support/tmux.js';
@@ -14,7 +15,7 @@ async function start(argv: string) {
   const directory = await tempDir();
   await writeFile(join(directory, 'editor'), EDITOR);
   const program = `${process.execPath} ${binaryPath('etcdkit')}`;
-  const script = `stty -g > before; ${program} ${argv} --command-timeout=60s --dial-timeout=60s; status=$?; stty -g > after; echo "status $status"`;
+  const script = `stty -g > before; ${program} ${argv} ${PATIENT_COMMAND} ${PATIENT_DIAL}; status=$?; stty -g > after; echo "status $status"`;
   const environment = { HOME: directory, TMPDIR: directory, EDITOR: 'sh ./editor' };
   const tmux = await Tmux.start(script, { directory, columns: 120, rows: 60, environment });
   onTestFinished(() => tmux.stop());
@@ -47,7 +48,7 @@ describe.skipIf(!hasTmux)('in a terminal', () => {
   });
 
   it('batch completes, edits and recalls lines, and saves no password', async () => {
-    const etcd = await server(['--bcrypt-cost=4']);
+    const etcd = await server([CHEAP_HASHES]);
     await etcd.change('app/first key=one', 'app/second=two');
     const { tmux, directory, expectEnd } = await start(`batch --endpoints=${etcd.endpoint}`);
     await tmux.until(thenPrompt('Ctrl-D ends.'));
@@ -62,7 +63,7 @@ describe.skipIf(!hasTmux)('in a terminal', () => {
           await tmux.press('Tab');
           return false;
         },
-        { interval: 2000, timeout: 60_000 },
+        { interval: 2000 },
       )
       .toBe(true);
     await tmux.press('Enter');

@@ -65,7 +65,7 @@ describe('a server started by systemd', () => {
       log += chunk;
     });
     expect(await server.ready).toBe('serving');
-    await expect.poll(() => log, { timeout: 30_000 }).toContain('failed to notify init daemon');
+    await expect.poll(() => log).toContain('failed to notify init daemon');
     expect((await server.kill('SIGTERM')).code).toBe('SIGTERM');
   });
 });

@@ -2,14 +2,15 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Permission } from '../../src/protocol/proto/gen/authpb/auth.js';
 import { type RpcDefinition, type RpcKind, SERVICES } from '../../src/protocol/proto/services.js';
-import { startEtcd } from '../../src/testing.js';
 import { AuthCalls, errorName } from '../support/auth-calls.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { scaled } from '../support/scale.js';
 import { seededRandom } from '../support/seeded-random.js';
+import { startEtcd } from '../support/start-etcd.js';
 
 const { auth, kv } = SERVICES;
 /** Number of random requests to each server. */
-const REQUESTS = Number(process.env.ETCDKIT_AUTH_REQUESTS ?? 800);
+const REQUESTS = scaled(800);
 /** Number of requests between two comparisons of all users and roles. */
 const COMPARE_EVERY = 50;
 
@@ -85,33 +86,29 @@ class Side {
 }
 
 describe.skipIf(!hasRealEtcd)('auth requests', () => {
-  it(
-    `have the same results as on a real etcd (${REQUESTS} requests)`,
-    async () => {
-      const real = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
-      onTestFinished(() => real.stop());
-      const etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
-      onTestFinished(() => etcd.stop());
-      const sides = [new Side(real.endpoint), new Side(etcd.endpoint)] as const;
-      onTestFinished(() => {
-        for (const side of sides) side.close();
-      });
-      const compare = async <Result>(ask: (side: Side) => Promise<Result>, what: string) => {
-        const [theirs, ours] = [await ask(sides[0]), await ask(sides[1])];
-        expect(ours, what).toEqual(theirs);
-      };
-      const next = stepMaker();
-      for (let count = 1; count <= REQUESTS; count++) {
-        const step = next();
-        const what = `${count}: ${step.definition.path} ${JSON.stringify(step.request)}`;
-        await compare((side) => side.run(step), `${what} by ${step.caller}`);
-        if (count % COMPARE_EVERY > 0) continue;
-        await compare((side) => side.logIn(), `log-ins after ${count}`);
-        await compare((side) => side.state(), `state after ${count}`);
-      }
-    },
-    300_000 + 50 * REQUESTS,
-  );
+  it(`have the same results as on a real etcd (${REQUESTS} requests)`, async () => {
+    const real = await startRealEtcd();
+    onTestFinished(() => real.stop());
+    const etcd = await startEtcd();
+    onTestFinished(() => etcd.stop());
+    const sides = [new Side(real.endpoint), new Side(etcd.endpoint)] as const;
+    onTestFinished(() => {
+      for (const side of sides) side.close();
+    });
+    const compare = async <Result>(ask: (side: Side) => Promise<Result>, what: string) => {
+      const [theirs, ours] = [await ask(sides[0]), await ask(sides[1])];
+      expect(ours, what).toEqual(theirs);
+    };
+    const next = stepMaker();
+    for (let count = 1; count <= REQUESTS; count++) {
+      const step = next();
+      const what = `${count}: ${step.definition.path} ${JSON.stringify(step.request)}`;
+      await compare((side) => side.run(step), `${what} by ${step.caller}`);
+      if (count % COMPARE_EVERY > 0) continue;
+      await compare((side) => side.logIn(), `log-ins after ${count}`);
+      await compare((side) => side.state(), `state after ${count}`);
+    }
+  });
 });
 
 function stepMaker(): () => Step {

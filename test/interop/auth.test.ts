@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { CHEAP_HASHES } from '../support/patience.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
 import { level } from './command-runner.js';
 import { compareInvocation, openRunners, startServers } from './compare.js';
@@ -9,7 +10,7 @@ describe.skipIf(!hasRealEtcd)('auth, user and role commands', () => {
   let runners: ReturnType<typeof openRunners>;
 
   beforeAll(async () => {
-    servers = await startServers(['--bcrypt-cost=4']);
+    servers = await startServers([CHEAP_HASHES]);
     runners = openRunners(servers);
     await level(runners.all);
   });

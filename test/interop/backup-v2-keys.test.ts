@@ -3,6 +3,7 @@ import BackupRun from '../../src/commands/backup/run.js';
 import BackupVerify from '../../src/commands/backup/verify.js';
 import { restored } from '../commands/backup-scene.js';
 import { describeReleases } from '../support/describe-releases.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { startRealEtcd } from '../support/real-etcd.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -12,7 +13,7 @@ describeReleases('keys of the v2 API', [5, 4], (release) => {
     const etcd = await startRealEtcd({ release, flags: ['--enable-v2'] });
     onTestFinished(() => etcd.stop());
     const store = await tempDir();
-    const argv = [`--endpoints=${etcd.endpoint}`, '--command-timeout=60s'];
+    const argv = [`--endpoints=${etcd.endpoint}`, PATIENT_COMMAND];
     const backUp = async (to = store) =>
       (await runCommand(BackupRun, [...argv, `--to=${to}`])).stderr;
     const url = `http://${etcd.endpoint}/v2/keys/service/a%20b/config`;

@@ -15,11 +15,11 @@ import { contentsOf, fillEtcd } from '../support/etcd-contents.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { REAL_ENVIRONMENT, REAL_ETCDCTL, REAL_FILES_PROGRAM } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
+import { SEED } from '../support/scale.js';
 import { seededRandom } from '../support/seeded-random.js';
 import { stopCommands } from '../support/stop-commands.js';
 import { tempDir } from '../support/temp-dir.js';
 import { Model } from '../tools/backup/segments/model.js';
-import { SEED } from '../tools/files/damage/budget.js';
 
 /** Returns the data that a restore must preserve. */
 async function keptOf(endpoint: string) {

@@ -4,6 +4,7 @@ import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js'
 import { contentsOf, fillEtcd, withClient } from '../support/etcd-contents.js';
 import { startEtcdProcess } from '../support/etcd-process.js';
 import { freePort } from '../support/loopback.js';
+import { PATIENCE_MILLIS } from '../support/patience.js';
 import { type RealEtcdPorts, startRealEtcd } from '../support/real-etcd.js';
 import type { RealRelease } from '../support/real-programs.js';
 import { runBinary } from '../support/run-binary.js';
@@ -72,7 +73,7 @@ async function startOurs(
 function put({ endpoint }: RunningMember, key: string): Promise<unknown> {
   return vi.waitFor(
     () => withClient(endpoint, ({ kv }) => kv.put({ key: Buffer.from(key), value: Buffer.of(1) })),
-    { timeout: 30_000, interval: 100 },
+    { timeout: PATIENCE_MILLIS, interval: 100 },
   );
 }
 
@@ -83,9 +84,7 @@ async function agreed(members: readonly RunningMember[]) {
   const contents = await contentsOf(first.endpoint);
   for (const { endpoint } of members) {
     // Followers apply changes a little later.
-    await expect
-      .poll(() => contentsOf(endpoint), { timeout: 30_000, interval: 100 })
-      .toEqual(contents);
+    await expect.poll(() => contentsOf(endpoint), { interval: 100 }).toEqual(contents);
   }
   return contents;
 }
@@ -125,9 +124,7 @@ describeReleases('a cluster of real etcds', ALL_RELEASES, (release) => {
       members[index] = await startReal(release, sites, site, exported);
       expect(await agreed(members)).toEqual(contents);
       // The leader does not announce the cluster version again.
-      await expect
-        .poll(() => clusterVersions(members), { timeout: 30_000 })
-        .toEqual([`3.${release.minor}.0`]);
+      await expect.poll(() => clusterVersions(members)).toEqual([`3.${release.minor}.0`]);
       for (const member of members) await put(member, `after-${index}`);
       contents = await agreed(members);
     }

@@ -10,6 +10,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import ClusterInit from '../../src/commands/cluster/init.js';
 import { binaryPath } from '../support/binary.js';
+import { PATIENCE_MILLIS } from '../support/patience.js';
 import {
   hasRealEtcd,
   REAL_ENVIRONMENT,
@@ -69,7 +70,6 @@ it.for([
   ['a real member among ours', [false, true, false]],
 ] as const)(
   'cluster init starts %s with mutual TLS, and cert renew fails no request',
-  { timeout: 180_000 },
   async ([, areReal], { skip, signal }) => {
     skip(!hasRealEtcd && areReal.some(Boolean), 'there is no real etcd');
     const parent = await tempDir();
@@ -105,7 +105,7 @@ it.for([
     const asPeer = () => pair('peer-ca', 'members/m0/peer');
     const put = async (port: number, key: string): Promise<void> => {
       const endpoints = [`https://127.0.0.1:${port}`];
-      const client = new Client({ endpoints, tls: asAdmin(), callTimeoutMillis: 30_000 });
+      const client = new Client({ endpoints, tls: asAdmin(), callTimeoutMillis: PATIENCE_MILLIS });
       await client.put(key, 'value').finally(() => client.close());
     };
     const serves = (port: number): Promise<void> =>

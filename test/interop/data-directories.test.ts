@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import type { Client } from '../../src/client/client.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { fileHashKv } from '../../src/tools/files/keys/file-hash-kv.js';
 import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
 import {
@@ -19,6 +19,7 @@ import { freePort } from '../support/loopback.js';
 import { type RealEtcd, type RealEtcdOptions, startRealEtcd } from '../support/real-etcd.js';
 import { MAIN_RELEASE } from '../support/real-programs.js';
 import { runBinary } from '../support/run-binary.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 
 async function ours(directory: string): Promise<TestEtcd> {

@@ -12,7 +12,6 @@ const PATIENCE_MILLIS = 120_000;
 
 it.skipIf(!hasRealEtcd)(
   'the advice for one of two voters does not wait for a majority that cannot come',
-  { timeout: 3 * PATIENCE_MILLIS },
   async () => {
     const cluster = await startRealCluster(2, { flags: ['--snapshot-count=5'] });
     onTestFinished(() => cluster.stop());

@@ -3,10 +3,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { binaryPath } from '../support/binary.js';
 import { describeReleases } from '../support/describe-releases.js';
 import { freePort } from '../support/loopback.js';
+import { PATIENCE_MILLIS } from '../support/patience.js';
 import { hasRealEtcd, type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 
-const TEST_MILLIS = 300_000;
-const PATIENCE_MILLIS = 20_000;
 const POLL_MILLIS = 500;
 const OURS: readonly [string, ...string[]] = [process.execPath, binaryPath('etcd')];
 
@@ -54,64 +53,52 @@ async function join(
 }
 
 describe.skipIf(!hasRealEtcd)('an etcdkit member', () => {
-  it(
-    'joins a real etcd and serves the same data',
-    async () => {
-      const real = await startRealEtcd();
-      running.push(real);
-      real.ctl(['put', 'before', 'real']);
-      const ours = await join(real, 'ours', OURS);
-      expect(ours.ctl(['get', 'before', '--print-value-only']).toString()).toBe('real\n');
-      ours.ctl(['put', 'after', 'ours']);
-      expect(real.ctl(['get', 'after', '--print-value-only']).toString()).toBe('ours\n');
-      const lease = /lease (\w+) granted/.exec(ours.ctl(['lease', 'grant', '600']).toString())?.[1];
-      // The real etcd is the leader, so this request is forwarded.
-      expect(ours.ctl(['lease', 'keep-alive', '--once', lease ?? '']).toString()).toContain(
-        'keepalived with TTL(600)',
-      );
-      expect(ours.ctl(['lease', 'timetolive', lease ?? '']).toString()).toMatch(
-        /granted with TTL\(600s\), remaining\(5\d\ds\)/,
-      );
-      const members = real.ctl(['member', 'list']).toString().trim().split('\n').sort();
-      expect(members).toHaveLength(2);
-      expect(ours.ctl(['member', 'list']).toString().trim().split('\n').sort()).toEqual(members);
-      expect(members.join()).toContain(`, started, ours, http://127.0.0.1:${ours.ports.peer}`);
-    },
-    TEST_MILLIS,
-  );
+  it('joins a real etcd and serves the same data', async () => {
+    const real = await startRealEtcd();
+    running.push(real);
+    real.ctl(['put', 'before', 'real']);
+    const ours = await join(real, 'ours', OURS);
+    expect(ours.ctl(['get', 'before', '--print-value-only']).toString()).toBe('real\n');
+    ours.ctl(['put', 'after', 'ours']);
+    expect(real.ctl(['get', 'after', '--print-value-only']).toString()).toBe('ours\n');
+    const lease = /lease (\w+) granted/.exec(ours.ctl(['lease', 'grant', '600']).toString())?.[1];
+    // The real etcd is the leader, so this request is forwarded.
+    expect(ours.ctl(['lease', 'keep-alive', '--once', lease ?? '']).toString()).toContain(
+      'keepalived with TTL(600)',
+    );
+    expect(ours.ctl(['lease', 'timetolive', lease ?? '']).toString()).toMatch(
+      /granted with TTL\(600s\), remaining\(5\d\ds\)/,
+    );
+    const members = real.ctl(['member', 'list']).toString().trim().split('\n').sort();
+    expect(members).toHaveLength(2);
+    expect(ours.ctl(['member', 'list']).toString().trim().split('\n').sort()).toEqual(members);
+    expect(members.join()).toContain(`, started, ours, http://127.0.0.1:${ours.ports.peer}`);
+  });
 });
 
 describe.skipIf(!hasRealEtcd)('etcdkit members', () => {
-  it(
-    'join each other one by one',
-    async () => {
-      const first = await startRealEtcd({ program: OURS });
-      running.push(first);
-      first.ctl(['put', 'key', 'value']);
-      await join(first, 'second', OURS);
-      const third = await join(first, 'third', OURS);
-      expect(third.ctl(['get', 'key', '--print-value-only']).toString()).toBe('value\n');
-      expect(
-        third
-          .ctl(['member', 'list'])
-          .toString()
-          .match(/, started, /g),
-      ).toHaveLength(3);
-    },
-    TEST_MILLIS,
-  );
+  it('join each other one by one', async () => {
+    const first = await startRealEtcd({ program: OURS });
+    running.push(first);
+    first.ctl(['put', 'key', 'value']);
+    await join(first, 'second', OURS);
+    const third = await join(first, 'third', OURS);
+    expect(third.ctl(['get', 'key', '--print-value-only']).toString()).toBe('value\n');
+    expect(
+      third
+        .ctl(['member', 'list'])
+        .toString()
+        .match(/, started, /g),
+    ).toHaveLength(3);
+  });
 });
 
 describeReleases('etcdkit members', [6, 5, 4], ({ etcd }) => {
-  it(
-    "refuse an older member, which can't serve their cluster version",
-    async () => {
-      const first = await startRealEtcd({ program: OURS });
-      running.push(first);
-      await expect(join(first, 'old', [etcd, '--logger=zap'])).rejects.toThrow(
-        'incompatible with current running cluster',
-      );
-    },
-    TEST_MILLIS,
-  );
+  it("refuse an older member, which can't serve their cluster version", async () => {
+    const first = await startRealEtcd({ program: OURS });
+    running.push(first);
+    await expect(join(first, 'old', [etcd, '--logger=zap'])).rejects.toThrow(
+      'incompatible with current running cluster',
+    );
+  });
 });

@@ -1,9 +1,10 @@
 import { describe, it, onTestFinished } from 'vitest';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
+import { scaled } from '../support/scale.js';
 import { expectEqualAfterKills } from '../tools/cluster/mirror/killed-mirror.js';
 import { server } from '../tools/cluster/mirror/scene.js';
 
-const KILLS = Number(process.env.ETCDKIT_MIRROR_KILLS ?? 3);
+const KILLS = scaled(3);
 
 async function real() {
   const etcd = await startRealEtcd();
@@ -13,7 +14,6 @@ async function real() {
 
 describe.skipIf(!hasRealEtcd)(
   `a mirror that is killed ${KILLS} times under load ends equal to its source`,
-  { timeout: 60_000 * (2 + KILLS) },
   () => {
     it('out of a real etcd', async () =>
       expectEqualAfterKills(await real(), await server(), KILLS));

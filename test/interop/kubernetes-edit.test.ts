@@ -11,6 +11,7 @@ import type { Verdict } from '../../src/tools/doctor/verdict.js';
 import { hasKubernetes, startControlPlane } from '../support/control-plane.js';
 import { collectionsOf, deployment } from '../support/kubernetes-shop.js';
 import { freePort } from '../support/loopback.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -20,7 +21,6 @@ const PROVIDERS = { secrets: 'aesgcm', configmaps: 'secretbox', 'deployments.app
 
 it.skipIf(!hasKubernetes || !hasRealEtcd)(
   'Kubernetes serves edited objects, and releases one after the advice of doctor',
-  { timeout: 15 * 60_000 },
   async () => {
     const config = join(await tempDir(), 'encryption.json');
     const keys = [{ name: 'one', secret: Buffer.alloc(32, 7).toString('base64') }];
@@ -41,7 +41,7 @@ it.skipIf(!hasKubernetes || !hasRealEtcd)(
     onTestFinished(() => plane.stop());
     const { api } = plane;
     const run = (command: Parameters<typeof runCommand>[0], argv: string[], EDITOR = '') =>
-      runCommand(command, [`--endpoints=${etcd.endpoint}`, '--command-timeout=60s', ...argv], {
+      runCommand(command, [`--endpoints=${etcd.endpoint}`, PATIENT_COMMAND, ...argv], {
         environment: { EDITOR, PATH: process.env.PATH ?? '' },
       });
     const at = collectionsOf('shop');
@@ -81,7 +81,7 @@ it.skipIf(!hasKubernetes || !hasRealEtcd)(
       '/registry/deployments/shop/web: spec.replicas: 7\n',
     );
     await expect
-      .poll(async () => (await run(Holders, [])).stdout, { timeout: 120_000 })
+      .poll(async () => (await run(Holders, [])).stdout)
       .toMatch(/leases\/kube-system\/apiserver-\w+ +holder .* renewed 20/);
 
     await api.create(`${NAMESPACES}/shop/serviceaccounts`, {
@@ -95,7 +95,7 @@ it.skipIf(!hasKubernetes || !hasRealEtcd)(
       report = JSON.parse((await run(Doctor, ['-w=json'])).stdout);
       return report.verdicts.find(({ id }) => id === 'namespace-terminating');
     };
-    await expect.poll(stuck, { timeout: 120_000 }).toMatchObject({
+    await expect.poll(stuck).toMatchObject({
       title: 'The namespace shop is still terminating, held by the finalizer example.com/hold',
     });
     expect(report.omissions.join()).not.toContain('metrics of');

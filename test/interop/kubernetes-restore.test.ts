@@ -23,6 +23,7 @@ import {
   untilSettled,
 } from '../support/kubernetes-shop.js';
 import { freePort } from '../support/loopback.js';
+import { PATIENT_FLAGS } from '../support/patience.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { REAL_ETCD } from '../support/real-programs.js';
 import { type CommandResult, runCommand } from '../support/run-command.js';
@@ -30,7 +31,6 @@ import { makeTempDir } from '../support/temp-dir.js';
 
 /** The controllers get this long to undo a restore. */
 const OBSERVATION_MILLIS = 60_000;
-const TIMEOUT_MILLIS = 15 * 60_000;
 const NODE_PORTS = { shop: 30_080, depot: 30_081 };
 const NAMESPACES = '/api/v1/namespaces';
 const VOLUMES = '/api/v1/persistentvolumes';
@@ -88,8 +88,7 @@ async function startSite(program: [string, ...string[]], cleanup: CleanupStack):
     `--cacert=${caFile}`,
     `--cert=${client.certFile}`,
     `--key=${client.keyFile}`,
-    '--command-timeout=60s',
-    '--dial-timeout=60s',
+    ...PATIENT_FLAGS,
   ];
   const run: Site['run'] = (command, ...argv) => runCommand(command, [...connection, ...argv]);
   return { api: plane.api, directory, url, encryption, run };
@@ -197,7 +196,6 @@ async function withSite(program: [string, ...string[]]): Promise<void> {
 describe
   .skipIf(!hasKubernetes)
   .concurrent('objects that are restored under running controllers', () => {
-    const options = { timeout: TIMEOUT_MILLIS };
-    it('stay on etcdkit', options, () => withSite([process.execPath, binaryPath('etcd')]));
-    it.skipIf(!hasRealEtcd)('stay on a real etcd', options, () => withSite([REAL_ETCD]));
+    it('stay on etcdkit', () => withSite([process.execPath, binaryPath('etcd')]));
+    it.skipIf(!hasRealEtcd)('stay on a real etcd', () => withSite([REAL_ETCD]));
   });

@@ -11,7 +11,6 @@ import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
 import { keysIn } from '../tools/salvage/support.js';
 
-const TIMEOUT_MILLIS = 15 * 60_000;
 const NAMESPACES = '/api/v1/namespaces';
 const FLAGS = ['--snapshot-count=50'];
 
@@ -49,7 +48,6 @@ async function objects(api: KubernetesApi): Promise<Record<string, string>> {
 
 it.skipIf(!hasKubernetes || !hasRealEtcd)(
   'salvage saves every object of an etcd whose database went back',
-  { timeout: TIMEOUT_MILLIS },
   async () => {
     const root = await tempDir();
     const [dataDir, older, to] = [join(root, 'data'), join(root, 'older.db'), join(root, 'new')];

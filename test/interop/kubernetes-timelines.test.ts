@@ -9,13 +9,11 @@ import { collectionsOf } from '../support/kubernetes-shop.js';
 import { startRealEtcd } from '../support/real-etcd.js';
 import { realRelease } from '../support/real-programs.js';
 
-const TIMEOUT_MILLIS = 15 * 60_000;
 const MAPS = collectionsOf('shop').configMaps;
 const release = realRelease(6);
 
 it.skipIf(!hasKubernetes || release === undefined)(
   'backups and history go on after a control plane is restored as the guides say',
-  { timeout: TIMEOUT_MILLIS },
   async () => {
     const site = await Site.start(true);
     let etcd = await startRealEtcd({ release, dataDir: site.newPath() });

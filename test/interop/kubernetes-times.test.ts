@@ -14,6 +14,7 @@ import {
   uidsOf,
   untilSettled,
 } from '../support/kubernetes-shop.js';
+import { PATIENT_COMMAND } from '../support/patience.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { REAL_ETCD } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
@@ -115,7 +116,7 @@ async function badDay(program: [string, ...string[]], cleanup: CleanupStack): Pr
 
   const snapshot = join(directory, 'snapshot.db');
   await output(
-    runCommand(SnapshotSave, [`--endpoints=${etcd.endpoint}`, '--command-timeout=60s', snapshot]),
+    runCommand(SnapshotSave, [`--endpoints=${etcd.endpoint}`, PATIENT_COMMAND, snapshot]),
   );
   for (const source of [etcd.endpoint, snapshot, etcd.dataDir]) {
     const records = recordsOf(
@@ -164,7 +165,6 @@ async function withCleanup(program: [string, ...string[]]): Promise<void> {
 describe
   .skipIf(!hasKubernetes)
   .concurrent('a bad apply and an uninstall are shown and taken back', () => {
-    const options = { timeout: 15 * 60_000 };
-    it('on etcdkit', options, () => withCleanup([process.execPath, binaryPath('etcd')]));
-    it.skipIf(!hasRealEtcd)('on a real etcd', options, () => withCleanup([REAL_ETCD]));
+    it('on etcdkit', () => withCleanup([process.execPath, binaryPath('etcd')]));
+    it.skipIf(!hasRealEtcd)('on a real etcd', () => withCleanup([REAL_ETCD]));
   });

@@ -9,12 +9,11 @@ import { testCluster, untilWritten } from '../support/cluster-test.js';
 import { databaseOf, RECOVERED, timesLogged } from '../support/damaged-member.js';
 import { damageLog, LOG_DAMAGES } from '../support/log-damage.js';
 import { hasRealEtcd, MAIN_RELEASE, realRelease } from '../support/real-programs.js';
+import { SEED, scaled } from '../support/scale.js';
 import { seededRandom } from '../support/seeded-random.js';
 
 /** Number of damages in all clusters together. */
-const DAMAGES = Number(process.env.ETCDKIT_DAMAGED_LOGS ?? 12);
-const SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
-const DAMAGE_MILLIS = 60_000;
+const DAMAGES = scaled(12);
 
 const CLUSTERS = [
   { peers: 'etcdkit', kinds: 'ooo', release: MAIN_RELEASE, share: 1 / 2 },
@@ -26,7 +25,6 @@ for (const [number, { peers, kinds, release, share }] of CLUSTERS.entries()) {
   const count = Math.ceil(DAMAGES * share);
   it.skipIf(kinds.includes('r') && (!hasRealEtcd || release === undefined))(
     `a member beside ${peers} recovers from ${count} random damages to its log, and no write is lost`,
-    { timeout: (count + 1) * DAMAGE_MILLIS },
     async () => {
       const random = seededRandom(SEED * CLUSTERS.length + number);
       const cluster = await testCluster({ kinds, release, flags: ['--snapshot-count=50'] });

@@ -6,6 +6,7 @@ import Doctor from '../../src/commands/doctor.js';
 import History from '../../src/commands/history.js';
 import Salvage from '../../src/commands/salvage.js';
 import WalGrep from '../../src/commands/wal/grep.js';
+import { CHEAP_HASHES, PATIENCE_MILLIS } from '../support/patience.js';
 import { startRealEtcd } from '../support/real-etcd.js';
 import { hasRealEtcd, type RealMinor, realRelease } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
@@ -13,15 +14,18 @@ import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
 import { keysIn } from '../tools/salvage/support.js';
 
-const OPTIONS = { timeout: 300_000 };
-const PATIENT = { environment: {}, callTimeoutMillis: 60_000, dialTimeoutMillis: 60_000 };
+const PATIENT = {
+  environment: {},
+  callTimeoutMillis: PATIENCE_MILLIS,
+  dialTimeoutMillis: PATIENCE_MILLIS,
+};
 
 /** Starts an etcd with the users root and app, who has no permission. */
 async function withUsers(minor: RealMinor | undefined, ...flags: string[]) {
   const release = minor && realRelease(minor);
   const etcd = await startRealEtcd({
     ...(release && { release }),
-    flags: ['--bcrypt-cost=4', ...flags],
+    flags: [CHEAP_HASHES, ...flags],
   });
   onTestFinished(() => etcd.stop());
   const as = (user?: string) => {
@@ -47,7 +51,6 @@ for (const [minor, isDeleted] of [
 ] as const) {
   it.skipIf(realRelease(minor) === undefined)(
     `a deletion without permission in a full database of 3.${minor} is judged as that release does`,
-    OPTIONS,
     async () => {
       const { etcd, root, app } = await withUsers(minor, '--quota-backend-bytes=300000');
       await root.kv.put({ key: '/k', value: 'v' });
@@ -75,28 +78,23 @@ for (const [minor, isDeleted] of [
   );
 }
 
-it.skipIf(!hasRealEtcd)('the expiry of a lease is not blamed on root', OPTIONS, async () => {
+it.skipIf(!hasRealEtcd)('the expiry of a lease is not blamed on root', async () => {
   const { etcd, root, app } = await withUsers(undefined);
   const { ID: lease } = await root.lease.grant({ TTL: 600 });
   await root.kv.put({ key: '/revoked', value: 'v', lease });
   await root.auth.userGrantRole('app', 'root');
   await app.lease.revoke(lease);
   // A busy machine may let the lease expire before it has its key.
-  await until(
-    'the key has a lease',
-    async () => {
-      const { ID } = await root.lease.grant({ TTL: 2 });
-      return root.kv.put({ key: '/expired', value: 'v', lease: ID }).then(
-        () => true,
-        () => false,
-      );
-    },
-    60_000,
-  );
+  await until('the key has a lease', async () => {
+    const { ID } = await root.lease.grant({ TTL: 2 });
+    return root.kv.put({ key: '/expired', value: 'v', lease: ID }).then(
+      () => true,
+      () => false,
+    );
+  });
   await until(
     'the lease has expired',
     async () => (await root.kv.range({ key: '/expired' })).kvs.length === 0,
-    60_000,
   );
   for (const client of [root, app]) client.close();
   await etcd.terminate();

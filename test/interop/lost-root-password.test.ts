@@ -5,6 +5,7 @@ import BackupRestore from '../../src/commands/backup/restore.js';
 import SnapshotRestore from '../../src/commands/snapshot/restore.js';
 import { ClusterProcesses, type MemberKind } from '../support/cluster-processes.js';
 import { ALL_RELEASES, describeReleases } from '../support/describe-releases.js';
+import { CHEAP_HASHES } from '../support/patience.js';
 import type { RealRelease } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -14,7 +15,7 @@ const KEY = { key: Buffer.from('/app/color') };
 
 /** Returns a stopped member that needs a password, and a member that has no files yet. */
 async function lockedOut(kind: MemberKind, release?: RealRelease) {
-  const plan = { kinds: '', release, flags: ['--bcrypt-cost=4'] };
+  const plan = { kinds: '', release, flags: [CHEAP_HASHES] };
   const cluster = await ClusterProcesses.plan(await tempDir(), plan);
   onTestFinished(() => cluster.stop());
   const old = await cluster.prepare(kind, 'old');

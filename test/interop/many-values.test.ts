@@ -6,10 +6,11 @@ import { operation } from '../../src/client/transactions.js';
 import { binaryPath } from '../support/binary.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { REAL_ENVIRONMENT, REAL_ETCDCTL } from '../support/real-programs.js';
+import { IS_EXHAUSTIVE } from '../support/scale.js';
 import { tempDir } from '../support/temp-dir.js';
 
 /** The JSON of 400,000 values is twice as long as a string can be. */
-const KEYS = process.env.ETCDKIT_BEYOND_STRINGS ? 400_000 : 2_000;
+const KEYS = IS_EXHAUSTIVE ? 400_000 : 2_000;
 const KEYS_PER_CALL = 100;
 
 async function started(): Promise<string> {
@@ -20,7 +21,6 @@ async function started(): Promise<string> {
 
 it.skipIf(!hasRealEtcd)(
   "the JSON of many values equals etcdctl's, and is imported again",
-  { timeout: 3_600_000 },
   async () => {
     const [source, target, cwd] = [await started(), await started(), await tempDir()];
     const client = new Client({ endpoints: [source] });

@@ -5,12 +5,11 @@ import BackupRun from '../../src/commands/backup/run.js';
 import Top from '../../src/commands/top.js';
 import { makeBackup } from '../../src/tools/library/backups.js';
 import { ClusterProcesses, STEADY_LEADER } from '../support/cluster-processes.js';
+import { PATIENT_FLAGS } from '../support/patience.js';
 import { hasRealEtcd } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
 import { stablePort } from '../support/stable-port.js';
 import { makeTempDir, type TempDir, tempDir } from '../support/temp-dir.js';
-
-const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
 
 describe.skipIf(!hasRealEtcd).each([
   ['has lost its files and begun a cluster of its own', 'emptied'],
@@ -45,7 +44,7 @@ describe.skipIf(!hasRealEtcd).each([
   });
 
   it('backup run saves the other two, with one warning', async () => {
-    const argv = [endpoints(), `--to=${await tempDir()}`, '-w=json', ...PATIENT];
+    const argv = [endpoints(), `--to=${await tempDir()}`, '-w=json', ...PATIENT_FLAGS];
     const { stdout, stderr } = await runCommand(BackupRun, argv);
     expect(JSON.parse(stdout).keys).toBe(1);
     expect(stderr).toMatch(new RegExp(`^Warning: .*leaving out .* at ${cluster.endpoints[0]}\n$`));
@@ -58,7 +57,7 @@ describe.skipIf(!hasRealEtcd).each([
 
   it('backup run refuses a tie, and stores nothing', async () => {
     const parent = await tempDir();
-    const argv = [endpoints(2), `--to=${join(parent, 'backups')}`, ...PATIENT];
+    const argv = [endpoints(2), `--to=${join(parent, 'backups')}`, ...PATIENT_FLAGS];
     const { stderr, exitCode } = await runCommand(BackupRun, argv);
     expect(stderr).toContain('Error: the endpoints serve 2 different clusters');
     expect(exitCode).toBe(1);
@@ -66,7 +65,7 @@ describe.skipIf(!hasRealEtcd).each([
   });
 
   it('top shows the other two, and what is wrong with the first', async () => {
-    const argv = [endpoints(), '--interval=500ms', '-w=json', ...PATIENT];
+    const argv = [endpoints(), '--interval=500ms', '-w=json', ...PATIENT_FLAGS];
     const { stdout, stderr } = await runCommand(Top, argv);
     expect(stderr).toContain('Warning: the endpoints serve 2 different clusters');
     expect(JSON.parse(stdout).members).toMatchObject([

@@ -11,7 +11,6 @@ import { type RefusingAddress, refusingAddress } from '../support/loopback.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
-const TEST_MILLIS = 300_000;
 const FLAGS = ['--unsafe-no-fsync', '--strict-reconfig-check=false'];
 const KINDS: readonly MemberKind[] = ['ours', 'real'];
 
@@ -36,7 +35,7 @@ describe.skipIf(!hasRealEtcd)('a running cluster', () => {
     refusing = await refusingAddress();
     directory = await makeTempDir();
     cluster = await ClusterProcesses.start(directory.path, { kinds: 'ro', flags: FLAGS });
-  }, TEST_MILLIS);
+  });
   afterAll(async () => {
     await cluster?.stop();
     await directory?.remove();
@@ -141,7 +140,6 @@ describe.skipIf(!hasRealEtcd)('two members', () => {
       await stranger.end('SIGTERM');
       await cluster.requireEqualHashes();
     },
-    TEST_MILLIS,
   );
 
   it.each(['oor', 'rro', 'ooo'])(
@@ -165,6 +163,5 @@ describe.skipIf(!hasRealEtcd)('two members', () => {
       await first.client.kv.put({ key: Buffer.from('key'), value: Buffer.from('value') });
       await cluster.requireEqualHashes();
     },
-    TEST_MILLIS,
   );
 });

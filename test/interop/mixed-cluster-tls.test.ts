@@ -6,7 +6,6 @@ import { testCluster } from '../support/cluster-test.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 
-const TEST_MILLIS = 300_000;
 const PLAN = { flags: ['--unsafe-no-fsync'], peerScheme: 'https' } as const;
 
 const mutual = (authority: TestAuthority): string[] => [
@@ -39,33 +38,23 @@ async function requireWorking(cluster: ClusterProcesses): Promise<void> {
 }
 
 describe.skipIf(!hasRealEtcd)('peers with TLS', () => {
-  it.each(['oro', 'rro', 'ooo'])(
-    'accept certificates with an allowed name (%s)',
-    async (kinds) => {
-      const authority = new TestAuthority(await tempDir());
-      const cluster = await testCluster({
-        ...PLAN,
-        kinds,
-        flagsOf: (name) => [
-          ...mutual(authority),
-          ...pair(authority, name, { commonName: 'peer' }),
-          '--peer-cert-allowed-cn=peer',
-        ],
-      });
-      await requireWorking(cluster);
-    },
-    TEST_MILLIS,
-  );
+  it.each(['oro', 'rro', 'ooo'])('accept certificates with an allowed name (%s)', async (kinds) => {
+    const authority = new TestAuthority(await tempDir());
+    const cluster = await testCluster({
+      ...PLAN,
+      kinds,
+      flagsOf: (name) => [
+        ...mutual(authority),
+        ...pair(authority, name, { commonName: 'peer' }),
+        '--peer-cert-allowed-cn=peer',
+      ],
+    });
+    await requireWorking(cluster);
+  });
 
-  it.each(['oro', 'rro', 'ooo'])(
-    'create their own certificates (%s)',
-    async (kinds) => {
-      await requireWorking(
-        await testCluster({ ...PLAN, kinds, flagsOf: () => ['--peer-auto-tls'] }),
-      );
-    },
-    TEST_MILLIS,
-  );
+  it.each(['oro', 'rro', 'ooo'])('create their own certificates (%s)', async (kinds) => {
+    await requireWorking(await testCluster({ ...PLAN, kinds, flagsOf: () => ['--peer-auto-tls'] }));
+  });
 
   it.each(['oro', 'ror'])(
     'work when only an intermediate CA is trusted and the certificates have only the keyEncipherment usage (%s)',
@@ -80,7 +69,6 @@ describe.skipIf(!hasRealEtcd)('peers with TLS', () => {
       });
       await requireWorking(cluster);
     },
-    TEST_MILLIS,
   );
 
   /** Certificates that other members must refuse. */
@@ -137,6 +125,5 @@ describe.skipIf(!hasRealEtcd)('peers with TLS', () => {
       await third.untilServing();
       await cluster.requireEqualHashes();
     },
-    TEST_MILLIS,
   );
 });

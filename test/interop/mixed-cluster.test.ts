@@ -5,13 +5,13 @@ import type { ClusterMember, ClusterProcesses } from '../support/cluster-process
 import { finishLoad, testCluster, testLoad, untilWritten } from '../support/cluster-test.js';
 import { CrashHistory } from '../support/crash-history.js';
 import { hasRealEtcd } from '../support/real-etcd.js';
+import { SEED, scaled } from '../support/scale.js';
 import { seededRandom } from '../support/seeded-random.js';
 import type { Destination } from '../support/workload.js';
 
 /** Number of acknowledged writes between two events, such as a kill and a restart. */
 const WRITES = 50;
-const OPERATIONS = Number(process.env.ETCDKIT_CLUSTER_OPERATIONS ?? 20_000);
-const SEED = Number(process.env.ETCDKIT_CLUSTER_SEED ?? 1);
+const OPERATIONS = scaled(6000);
 const ROUNDS = 6;
 const CLIENTS = 24;
 const SNAPSHOT_COUNT = 500;

@@ -12,7 +12,6 @@ import {
 import { finishLoad, testCluster, testLoad, untilWritten } from '../support/cluster-test.js';
 import { isRealSince, realMinor } from '../support/real-programs.js';
 
-const TEST_MILLIS = 300_000;
 const CHECKS = 4;
 const CURRENT = `3.${realMinor}`;
 const BEFORE = `3.${realMinor - 1}`;
@@ -103,7 +102,6 @@ describe.skipIf(!isRealSince(6))('etcdkit members and real ones since 3.6', () =
       }
       await requireVersions(cluster, `${CURRENT}.0`, `${CURRENT}.0`);
     },
-    TEST_MILLIS,
   );
 
   it.each(['rro', 'oor'])(
@@ -149,6 +147,5 @@ describe.skipIf(!isRealSince(6))('etcdkit members and real ones since 3.6', () =
         expect(log).not.toMatch(/hashes must match|found hash mismatch|must be less than/);
       }
     },
-    TEST_MILLIS,
   );
 });

@@ -60,7 +60,7 @@ describe.skipIf(!hasRealEtcd)('defrag of the directory of a real etcd', () => {
     const file = join(dataDir, 'member/snap/db');
     // etcd commits every 100 ms. Reading the file during a commit must fail instead of returning a
     // wrong hash.
-    await expect.poll(() => fileHash(dataDir), { timeout: 30_000 }).toMatchObject(before);
+    await expect.poll(() => fileHash(dataDir)).toMatchObject(before);
     const argv = ['defrag', '--data-dir', dataDir, '--timeout=300ms'];
     const refused = await runBinary('etcdutl', argv);
     expect(refused.stderr).toContain(`Failed to defragment etcd data[${dataDir}] (${file}: it is`);
@@ -121,7 +121,7 @@ describe('defrag of an etcdkit directory', () => {
     const first = await startEtcdProcess(data, ['--unsafe-no-fsync']);
     await churn(first.endpoint);
     const before = await hashOf(first.endpoint);
-    await expect.poll(() => fileHash(data), { timeout: 30_000 }).toMatchObject(before);
+    await expect.poll(() => fileHash(data)).toMatchObject(before);
     const refused = await runBinary('etcdutl', ['defrag', '--data-dir', data]);
     expect(refused.stderr).toContain('in use by another server');
     expect(refused.exitCode).toBe(1);

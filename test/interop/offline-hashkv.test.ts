@@ -70,7 +70,7 @@ describe.skipIf(!hasRealEtcd)('hashkv of a directory', () => {
       client.close();
       // Both servers commit their writes after a short delay.
       const latest = { hash: live.get(0) };
-      await expect.poll(() => fileHash(served.data, 0), { timeout: 30_000 }).toMatchObject(latest);
+      await expect.poll(() => fileHash(served.data, 0)).toMatchObject(latest);
       await served.end();
       for (const [at, hash] of live) {
         expect(await fileHash(served.data, at), `revision ${at}`).toMatchObject({ hash });

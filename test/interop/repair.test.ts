@@ -8,9 +8,7 @@ import { tempDir } from '../support/temp-dir.js';
 const SNAPSHOT_ENTRIES = 500;
 
 describeReleases('a damaged member', ['main', 4], (release) => {
-  it('gets the state from etcd, as entries or as a snapshot', {
-    timeout: 300_000,
-  }, async () => {
+  it('gets the state from etcd, as entries or as a snapshot', async () => {
     const flagsOf = (name: string) => [
       `--snapshot-count=${name === 'm2' ? 100 : SNAPSHOT_ENTRIES}`,
     ];

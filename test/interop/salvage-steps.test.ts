@@ -6,14 +6,10 @@ import Doctor from '../../src/commands/doctor.js';
 import PickSurvivor from '../../src/commands/pick-survivor.js';
 import Salvage from '../../src/commands/salvage.js';
 import WalGrep from '../../src/commands/wal/grep.js';
-import {
-  AGED_SERVERS,
-  AGING_MILLIS,
-  agedDirectory,
-  copyAged,
-} from '../support/aged/aged-directory.js';
+import { AGED_SERVERS, agedDirectory, copyAged } from '../support/aged/aged-directory.js';
 import { startAgedMember } from '../support/aged/aged-member.js';
 import { keysAt } from '../support/aged/record.js';
+import { PATIENT_FLAGS } from '../support/patience.js';
 import { startRealEtcd } from '../support/real-etcd.js';
 import { hasRealEtcd, realRelease } from '../support/real-programs.js';
 import { runCommand } from '../support/run-command.js';
@@ -22,8 +18,6 @@ import { Followers } from '../tools/backup/window/followers.js';
 import { writeMember } from '../tools/replay/written-member.js';
 import { hashOfFiles, keysIn, servedKeys } from '../tools/salvage/support.js';
 
-const OPTIONS = { timeout: AGING_MILLIS };
-const PATIENT = ['--command-timeout=60s', '--dial-timeout=60s'];
 const NOBODY = 65534;
 const isRoot = process.geteuid?.() === 0;
 const sh = (command: string) => execFileSync('sh', ['-c', command], { stdio: 'pipe' }).toString();
@@ -32,7 +26,6 @@ const json = async (command: Parameters<typeof runCommand>[0], ...words: string[
 
 it.each(AGED_SERVERS.filter((server) => server !== 'etcdkit'))(
   'the printed step lets %s serve from its old directories, and keeps the original',
-  OPTIONS,
   async (server) => {
     const aged = await copyAged(await agedDirectory(server, 'wal-dir'), await tempDir());
     const { dataDirectory: data, walDirectory: wal } = aged.members[0];
@@ -85,10 +78,10 @@ it('the printed step stops if the old log cannot be moved', async () => {
   expect(await hashOfFiles(wal)).toBe(before);
 });
 
-it.skipIf(!hasRealEtcd)('the store of a follower serves as a backup', OPTIONS, async () => {
+it.skipIf(!hasRealEtcd)('the store of a follower serves as a backup', async () => {
   const etcd = await startRealEtcd();
   onTestFinished(() => etcd.stop());
-  const put = (key: string) => etcd.ctl(['put', key, 'v', ...PATIENT]);
+  const put = (key: string) => etcd.ctl(['put', key, 'v', ...PATIENT_FLAGS]);
   const root = await tempDir();
   const [store, copy] = [join(root, 'store'), join(root, 'copy')];
   const followers = new Followers(store);
@@ -119,11 +112,11 @@ it.skipIf(!hasRealEtcd)('the store of a follower serves as a backup', OPTIONS, a
   expect(await salvage(copy)).toMatchObject({ verdict: 'incomplete', revision: 3, keys: 2 });
 });
 
-it.skipIf(!hasRealEtcd)('a damaged password comes back from the log', OPTIONS, async () => {
-  const etcd = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
+it.skipIf(!hasRealEtcd)('a damaged password comes back from the log', async () => {
+  const etcd = await startRealEtcd();
   onTestFinished(() => etcd.stop());
-  etcd.ctl(['user', 'add', 'root:pw', ...PATIENT]);
-  etcd.ctl(['user', 'add', 'certified', '--no-password', ...PATIENT]);
+  etcd.ctl(['user', 'add', 'root:pw', ...PATIENT_FLAGS]);
+  etcd.ctl(['user', 'add', 'certified', '--no-password', ...PATIENT_FLAGS]);
   await etcd.terminate();
   expect(await json(Doctor, etcd.dataDir)).toMatchObject({ healthy: true });
   const database = (directory: string) => join(directory, 'member', 'snap', 'db');
@@ -148,33 +141,26 @@ it.skipIf(!isRoot)('the doctor finds a database that belongs to another user', a
   expect(await json(Doctor, path)).toMatchObject({ healthy: true });
 });
 
-it.skipIf(!hasRealEtcd)(
-  'the advice of pick-survivor leaves a directory for etcd',
-  OPTIONS,
-  async () => {
-    const { path } = await writeMember(['put /a a', 'put /b b'], { voters: 3, commit: 11 });
-    const { command } = await json(PickSurvivor, path);
-    expect(command).toBe(`etcdkit salvage ${path} --to ${path}.new`);
-    sh((await json(Salvage, ...command.split(' ').slice(2))).install_command);
-    const etcd = await startRealEtcd({ dataDir: path });
-    onTestFinished(() => etcd.kill());
-    expect([...(await servedKeys(etcd.endpoint, undefined)).keys()]).toEqual(['/a', '/b']);
-  },
-);
+it.skipIf(!hasRealEtcd)('the advice of pick-survivor leaves a directory for etcd', async () => {
+  const { path } = await writeMember(['put /a a', 'put /b b'], { voters: 3, commit: 11 });
+  const { command } = await json(PickSurvivor, path);
+  expect(command).toBe(`etcdkit salvage ${path} --to ${path}.new`);
+  sh((await json(Salvage, ...command.split(' ').slice(2))).install_command);
+  const etcd = await startRealEtcd({ dataDir: path });
+  onTestFinished(() => etcd.kill());
+  expect([...(await servedKeys(etcd.endpoint, undefined)).keys()]).toEqual(['/a', '/b']);
+});
 
 it.skipIf(realRelease(4) === undefined)(
   'a transaction that only old releases permit, and v2 keys, are named',
-  OPTIONS,
   async () => {
     const etcd = await startRealEtcd({
       release: realRelease(4),
-      flags: ['--enable-v2', '--bcrypt-cost=4'],
+      flags: ['--enable-v2'],
     });
     onTestFinished(() => etcd.stop());
     const ctl = (line: string, input?: string) =>
-      etcd
-        .ctl([...line.split(' '), '--command-timeout=60s', '--dial-timeout=60s'], input)
-        .toString();
+      etcd.ctl([...line.split(' '), ...PATIENT_FLAGS], input).toString();
     await fetch(`http://${etcd.endpoint}/v2/keys/network?value=overlay`, { method: 'PUT' });
     const [, lease] = ctl('lease grant 3600').split(' ');
     ctl(`put /jobs/owner x --lease=${lease}`);

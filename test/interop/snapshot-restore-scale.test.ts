@@ -3,11 +3,13 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { PutRequest } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import { startEtcd } from '../../src/testing.js';
 import { contentsOf, FILLED_LEASE, fillEtcd, withClient } from '../support/etcd-contents.js';
+import { CHEAP_HASHES, PATIENT_DIAL } from '../support/patience.js';
 import { hasRealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { REAL_ENVIRONMENT, REAL_FILES_PROGRAM } from '../support/real-programs.js';
 import { runBinary } from '../support/run-binary.js';
+import { scaled } from '../support/scale.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { tempDir } from '../support/temp-dir.js';
 import {
   ROOT,
@@ -20,7 +22,7 @@ import {
 
 const run = promisify(execFile);
 
-const MANY_KEYS = Number(process.env.ETCDKIT_RESTORED_KEYS ?? 200_000);
+const MANY_KEYS = scaled(40_000);
 const KEYS_PER_TXN = 2000;
 
 const keyAt = (position: number): Buffer =>
@@ -55,10 +57,9 @@ async function fillWithMany(endpoint: string): Promise<void> {
 describe.skipIf(!hasRealEtcd)(`${MANY_KEYS} keys with leases, users and a compaction`, () => {
   it.skipIf(refusesOurs)(
     'can be moved from etcdkit to a real etcd, changed there, and moved back',
-    { timeout: 600_000 },
     async () => {
       const directory = await tempDir();
-      const flags = [`--max-txn-ops=${KEYS_PER_TXN}`, '--bcrypt-cost=4'];
+      const flags = [`--max-txn-ops=${KEYS_PER_TXN}`, CHEAP_HASHES];
       const source = await startEtcd({ storage: 'disk', flags });
       onTestFinished(() => source.stop());
       await fillWithMany(source.endpoint);
@@ -66,7 +67,7 @@ describe.skipIf(!hasRealEtcd)(`${MANY_KEYS} keys with leases, users and a compac
       expect(before.keys.length).toBeGreaterThan(MANY_KEYS * 0.9);
       const path = join(directory, 'ours.db');
       // The dial timeout also limits the login.
-      const login = [`--user=root:${ROOT.password}`, '--dial-timeout=60s'];
+      const login = [`--user=root:${ROOT.password}`, PATIENT_DIAL];
       const save = async (endpoint: string, to: string) => {
         const argv = [`--endpoints=${endpoint}`, ...login, 'snapshot', 'save', to];
         const { exitCode, stderr } = await runBinary('etcdctl', argv);

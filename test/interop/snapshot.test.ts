@@ -7,7 +7,7 @@ import { nodeFs } from '../../src/base/platform/files/node-fs.js';
 import { Client } from '../../src/client/client.js';
 import { Permission_Type as PermissionType } from '../../src/protocol/proto/gen/authpb/auth.js';
 import { KeyValue } from '../../src/protocol/proto/gen/mvccpb/kv.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import {
   snapshotStatus,
   summaryBefore36,
@@ -17,6 +17,7 @@ import { freePort } from '../support/loopback.js';
 import { type RealEtcd, startRealEtcd } from '../support/real-etcd.js';
 import { REAL_ENVIRONMENT, type RealRelease } from '../support/real-programs.js';
 import { runBinary } from '../support/run-binary.js';
+import { startEtcd } from '../support/start-etcd.js';
 import { makeTempDir, type TempDir, tempDir } from '../support/temp-dir.js';
 
 const run = promisify(execFile);

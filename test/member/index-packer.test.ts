@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { onFullCollection } from '../../src/base/platform/process/collections.js';
 import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { IndexPacker } from '../../src/member/index-packer.js';
+import { PATIENCE_MILLIS } from '../support/patience.js';
 
 /** Starts a packer whose passes have three steps. */
 function startPacker() {
@@ -63,5 +64,5 @@ it('makes a pass after a real garbage collection', async () => {
   packer.start();
   onTestFinished(() => packer.stop());
   runInNewContext('gc')();
-  await vi.waitFor(() => expect(packIdleKeys).toHaveBeenCalled(), { timeout: 10_000 });
+  await vi.waitFor(() => expect(packIdleKeys).toHaveBeenCalled(), { timeout: PATIENCE_MILLIS });
 });

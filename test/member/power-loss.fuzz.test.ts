@@ -10,12 +10,13 @@ import { isWalFault } from '../../src/storage/wal/wal-error.js';
 import { CrashHistory } from '../support/crash-history.js';
 import { openInMemory } from '../support/in-memory-member.js';
 import { memberDestination, memberInspection } from '../support/member-inspection.js';
+import { scaled } from '../support/scale.js';
 import { seededRandom } from '../support/seeded-random.js';
 import type { CrashMode } from '../support/simulated-file.js';
 import { SimulatedFs } from '../support/simulated-fs.js';
 
 const SEEDS = [1, 2];
-const LOSSES = Number(process.env.ETCDKIT_POWER_LOSSES ?? 50);
+const LOSSES = scaled(50);
 const CLIENTS = 8;
 /** Maximum number of file system operations between the start of the writes and a power loss. */
 const MAX_OPERATIONS = 160;

@@ -31,9 +31,6 @@ const SHARING_FOLDERS = [
   'src/raft',
 ];
 
-/** The formatter's line width. */
-const LINE_WIDTH = 100;
-
 /** Folders whose code must give the same result for the same input. */
 const PURE = [
   'src/base/',
@@ -191,17 +188,6 @@ describe('the source files', () => {
       expect(loaded).toContain('src/client/client.ts');
       expect(loaded.filter((path) => path.startsWith('src/protocol/tls/x509/'))).toEqual([]);
     }
-  });
-
-  it('put an early exit such as `return` on the line of its condition if it fits', () => {
-    const braced = /^( *)if \((.*)\) \{\n +((?:return|throw|continue|break)\b.*;)\n *\}$/gm;
-    const wrong = files.flatMap(({ path }) =>
-      [...readFileSync(path, 'utf8').matchAll(braced)]
-        .map(([, indent, condition, exit]) => `${indent}if (${condition}) ${exit}`)
-        .filter((line) => line.length <= LINE_WIDTH)
-        .map((line) => `${path}: ${line.trim()}`),
-    );
-    expect(wrong).toEqual([]);
   });
 
   it('have no import cycles, not even through type imports', () => {

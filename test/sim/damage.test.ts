@@ -1,10 +1,9 @@
 import { expect, it } from 'vitest';
+import { SEED, scaled } from '../support/scale.js';
 import type { Profile } from './profile.js';
 import { runSeed } from './simulation.js';
 
-const SEEDS = Math.ceil(Number(process.env.ETCDKIT_SIM_SEEDS ?? 20) / 5);
-/** Maximum average duration of a seed on a busy machine, in ms. */
-const SEED_MILLIS = 10_000;
+const SEEDS = scaled(40);
 
 it.each([false, true])(
   'damaged members are repaired amid crashes and partitions (members behave like etcd: %s)',
@@ -16,10 +15,10 @@ it.each([false, true])(
       ignoresStateRequests,
     };
     let repairs = 0;
-    for (let seed = 1; seed <= SEEDS; seed++) repairs += (await runSeed(seed, { profile })).repairs;
+    for (let seed = SEED; seed < SEED + SEEDS; seed++)
+      repairs += (await runSeed(seed, { profile })).repairs;
     expect(repairs).toBeGreaterThanOrEqual(SEEDS);
   },
-  30_000 + SEEDS * SEED_MILLIS,
 );
 
 it.each([3, 5])(
@@ -32,43 +31,34 @@ it.each([3, 5])(
       thinkMillis: 150,
     };
     let recoveries = 0;
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (let seed = SEED; seed < SEED + SEEDS; seed++) {
       recoveries += (await runSeed(seed, { profile })).recoveries;
     }
     expect(recoveries).toBeGreaterThanOrEqual(SEEDS / 2);
   },
-  30_000 + SEEDS * SEED_MILLIS,
 );
 
-it(
-  'a member recovers if only its leader knows that it has lost entries',
-  async () => {
-    const profile: Partial<Profile> = { members: 3, faults: ['rollback'], thinkMillis: 150 };
-    let recoveries = 0;
-    for (let seed = 1; seed <= SEEDS; seed++) {
-      recoveries += (await runSeed(seed, { profile })).recoveries;
-    }
-    expect(recoveries).toBeGreaterThanOrEqual(SEEDS / 4);
-  },
-  30_000 + SEEDS * SEED_MILLIS,
-);
+it('a member recovers if only its leader knows that it has lost entries', async () => {
+  const profile: Partial<Profile> = { members: 3, faults: ['rollback'], thinkMillis: 150 };
+  let recoveries = 0;
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) {
+    recoveries += (await runSeed(seed, { profile })).recoveries;
+  }
+  expect(recoveries).toBeGreaterThanOrEqual(SEEDS / 4);
+});
 
-it(
-  'a lease that is being renewed survives disks that hang and processes that pause',
-  async () => {
-    const profile: Partial<Profile> = {
-      members: 3,
-      faults: ['hung-disk', 'hung-disk', 'pause', 'slow-disk'],
-      faultMillis: 2500,
-      durationMillis: 15_000,
-      thinkMillis: 150,
-      holdsLease: true,
-    };
-    let heldMillis = 0;
-    for (let seed = 1; seed <= SEEDS; seed++) {
-      heldMillis += (await runSeed(seed, { profile })).heldMillis;
-    }
-    expect(heldMillis).toBeGreaterThan(SEEDS * 5000);
-  },
-  30_000 + SEEDS * SEED_MILLIS,
-);
+it('a lease that is being renewed survives disks that hang and processes that pause', async () => {
+  const profile: Partial<Profile> = {
+    members: 3,
+    faults: ['hung-disk', 'hung-disk', 'pause', 'slow-disk'],
+    faultMillis: 2500,
+    durationMillis: 15_000,
+    thinkMillis: 150,
+    holdsLease: true,
+  };
+  let heldMillis = 0;
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) {
+    heldMillis += (await runSeed(seed, { profile })).heldMillis;
+  }
+  expect(heldMillis).toBeGreaterThan(SEEDS * 5000);
+});

@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { scaledSeeds } from '../support/scale.js';
 import { seededRandom } from '../support/seeded-random.js';
 import { pick } from './profile.js';
 import { onNewCluster } from './scenario.js';
 import { running } from './scene.js';
 
-const SEEDS = Array.from({ length: 12 }, (_, at) => at + 1);
+const SEEDS = scaledSeeds(40);
 const DEFAULT_LIMITS = {};
 /** etcd's batch interval, and the time of a message and a commit on a good disk. */
 const ETCD_WINDOW_MILLIS = 100 + 20;

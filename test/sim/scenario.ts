@@ -1,3 +1,4 @@
+import { IS_ONE_SEED } from '../support/scale.js';
 import type { SimulatedMember } from './member.js';
 import type { Profile } from './profile.js';
 import type { Scene } from './scene.js';
@@ -27,7 +28,7 @@ type Script = (scene: Scene, members: Three) => Promise<void>;
 export async function onNewCluster(script: Script, changes: Partial<Profile> = {}): Promise<void> {
   await runSeed(changes.seed ?? 1, {
     profile: { ...QUIET, ...changes },
-    isVerbose: process.env.ETCDKIT_SIM_SEED !== undefined,
+    isVerbose: IS_ONE_SEED,
     script: (scene) => script(scene, scene.members as Three),
   });
 }

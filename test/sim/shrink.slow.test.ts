@@ -20,7 +20,7 @@ it('finds a simpler profile that still fails, and reports how to reproduce the f
     expect(Object.keys(profile)).not.toEqual([]);
     expect(profile.watchers).toBeUndefined();
     expect(shrunk.message).toContain('watch streams');
-    expect(shrunk.message).toContain(`ETCDKIT_SIM_SEED=${seed} ETCDKIT_SIM_PROFILE='{`);
+    expect(shrunk.message).toContain(`ETCDKIT_SCALE=0 ETCDKIT_SEED=${seed} ETCDKIT_SIM_PROFILE='{`);
     await expect(runSeed(seed, { profile, isVerbose: true })).rejects.toThrow(shrunk.message);
     return;
   }

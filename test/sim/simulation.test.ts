@@ -1,26 +1,19 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { IS_ONE_SEED, SEED, scaled } from '../support/scale.js';
 import type { Profile } from './profile.js';
 import { shrink } from './shrink.js';
 import { runSeed, SimulationError } from './simulation.js';
 
-/** Number of seeds to run; CI runs more. */
-const SEEDS = Number(process.env.ETCDKIT_SIM_SEEDS ?? 20);
-const FIRST = Number(process.env.ETCDKIT_SIM_FIRST_SEED ?? 1);
-/**
- * A single seed to run again, and changes to its profile. If the run fails, the error includes the
- * members' logs.
- */
-const SEED = process.env.ETCDKIT_SIM_SEED;
+const SEEDS = scaled(200);
+/** Changes to the profile of a single seed. The error of a shrunk run prints them. */
 const PROFILE = JSON.parse(process.env.ETCDKIT_SIM_PROFILE ?? '{}') as Partial<Profile>;
 /** Number of seeds to run before yielding to other work in the process. */
 const SEEDS_AT_ONCE = 10;
-/** Maximum average duration of a seed on a busy machine, in ms. */
-const SEED_MILLIS = 3000;
 
 async function runSeeds(): Promise<void> {
   const sums = { answered: 0, revisions: 0, leaderTerms: 0, joined: 0, removed: 0 };
-  for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) {
     const report = await runSeed(seed).catch(async (error: unknown) => {
       if (!(error instanceof SimulationError)) throw error;
       throw (await shrink(seed, error)).error;
@@ -40,17 +33,13 @@ async function runSeeds(): Promise<void> {
 }
 
 async function reproduceSeed(): Promise<void> {
-  console.log(await runSeed(Number(SEED), { isVerbose: true, profile: PROFILE }));
+  console.log(await runSeed(SEED, { isVerbose: true, profile: PROFILE }));
 }
 
-if (SEED === undefined) {
-  it(
-    `clusters keep their guarantees in the simulations of ${SEEDS} seeds`,
-    runSeeds,
-    30_000 + SEEDS * SEED_MILLIS,
-  );
+if (!IS_ONE_SEED) {
+  it(`clusters keep their guarantees in the simulations of ${SEEDS} seeds`, runSeeds);
 } else {
-  it(`the simulation of seed ${SEED}`, reproduceSeed, 60_000);
+  it(`the simulation of seed ${SEED}`, reproduceSeed);
 }
 
 it('a seed always leads to the same run', async () => {

@@ -79,10 +79,10 @@ export interface RunOptions {
 }
 
 function commandOf(seed: number, { profile = {}, script }: RunOptions): string {
-  if (script !== undefined) return `run this test with ETCDKIT_SIM_SEED=${seed}`;
+  if (script !== undefined) return `run this test with ETCDKIT_SCALE=0 ETCDKIT_SEED=${seed}`;
   const isChanged = Object.keys(profile).length > 0;
   const changes = isChanged ? ` ETCDKIT_SIM_PROFILE='${JSON.stringify(profile)}'` : '';
-  return `ETCDKIT_SIM_SEED=${seed}${changes} npx vitest run test/sim/simulation.test.ts`;
+  return `ETCDKIT_SCALE=0 ETCDKIT_SEED=${seed}${changes} npx vitest run test/sim/simulation.test.ts`;
 }
 
 /**

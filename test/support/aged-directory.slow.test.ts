@@ -8,7 +8,6 @@ import { ALL_KEYS } from '../../src/tools/sources/source.js';
 import {
   AGED_SERVERS,
   AGED_SHAPES,
-  AGING_MILLIS,
   agedDirectory,
   copyAged,
   keysAt,
@@ -16,7 +15,7 @@ import {
 } from './aged/aged-directory.js';
 import { tempDir } from './temp-dir.js';
 
-describe.each(AGED_SERVERS)('an aged directory of %s', { timeout: AGING_MILLIS }, (server) => {
+describe.each(AGED_SERVERS)('an aged directory of %s', (server) => {
   it.each(AGED_SHAPES)('has the marks of its life: %s', async (shape) => {
     const { members, record } = await agedDirectory(server, shape);
     const [{ dataDirectory, walDirectory }] = members;

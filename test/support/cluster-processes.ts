@@ -4,6 +4,7 @@ import { promisify } from 'node:util';
 import { expect } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { ClusterMember, type MemberKind, QUESTION_MILLIS } from './cluster-member.js';
+import { CHEAP_HASHES } from './patience.js';
 import { PeerNetwork } from './peer-network.js';
 import { MAIN_RELEASE, REAL_ENVIRONMENT, type RealRelease } from './real-programs.js';
 import { stablePort } from './stable-port.js';
@@ -128,6 +129,7 @@ export class ClusterProcesses {
         `--listen-peer-urls=${listenPeer}`,
         `--initial-advertise-peer-urls=${peerUrl}`,
         ...TIMING,
+        CHEAP_HASHES,
         ...(this.#plan.flags ?? []),
         ...(this.#plan.flagsOf?.(name) ?? []),
       ],

@@ -13,7 +13,7 @@ import { GaveUp, until } from './until.js';
 export { hasKubernetes, kubernetesProgram } from './kubernetes-programs.js';
 
 /** Time limit of a hook that starts a control plane, on a busy machine. */
-export const CONTROL_PLANE_START_MILLIS = 5 * 60 * 1000;
+const CONTROL_PLANE_START_MILLIS = 5 * 60 * 1000;
 const POLL_MILLIS = 250;
 const LOG_TAIL_CHARACTERS = 16_384;
 

@@ -1,5 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { binaryPath } from './binary.js';
+import { CHEAP_HASHES } from './patience.js';
 
 /** The exit code and the output of a server process that has ended. */
 export interface EtcdExit {
@@ -50,6 +51,7 @@ export function spawnEtcd(
       `--listen-client-urls=${ANY_PORT}`,
       `--advertise-client-urls=${ANY_PORT}`,
       `--listen-peer-urls=${ANY_PORT}`,
+      CHEAP_HASHES,
       ...flags,
     ],
     { env: { PATH: process.env.PATH ?? '', ...environment } },

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
+import { IS_EXHAUSTIVE } from './scale.js';
 
-/** With ETCDKIT_FEWER_PROCESSES, about one row in this many starts the built program. */
+/** Except in the full run, about one row in this many starts the built program. */
 const SAMPLE_INTERVAL = 5;
 
 /**
@@ -9,5 +10,5 @@ const SAMPLE_INTERVAL = 5;
  * row that is repeated alone runs in the same way.
  */
 export function mayRunInWorker(title: string): boolean {
-  return Boolean(process.env.ETCDKIT_FEWER_PROCESSES) && crc32(title) % SAMPLE_INTERVAL !== 0;
+  return !IS_EXHAUSTIVE && crc32(title) % SAMPLE_INTERVAL !== 0;
 }

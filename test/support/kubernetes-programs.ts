@@ -3,7 +3,7 @@ import { join } from 'node:path';
 
 const NAMES = ['kube-apiserver', 'kube-controller-manager', 'kubectl', 'kubeadm', 'helm'] as const;
 
-const { ETCDKIT_KUBERNETES_BIN_DIR, ETCDKIT_REQUIRE_KUBERNETES } = process.env;
+const { ETCDKIT_KUBERNETES_BIN_DIR, ETCDKIT_REQUIRE_PROGRAMS } = process.env;
 
 /** Returns the path of a program of Kubernetes. */
 export function kubernetesProgram(name: (typeof NAMES)[number]): string {
@@ -17,12 +17,12 @@ export const missingKubernetesPrograms: readonly string[] = NAMES.map(kubernetes
 
 /**
  * Whether the programs of Kubernetes are installed. Tests that need them are skipped otherwise. If
- * ETCDKIT_REQUIRE_KUBERNETES or ETCDKIT_KUBERNETES_BIN_DIR is set, their absence is an error.
+ * ETCDKIT_REQUIRE_PROGRAMS or ETCDKIT_KUBERNETES_BIN_DIR is set, their absence is an error.
  */
 export const hasKubernetes: boolean = missingKubernetesPrograms.length === 0;
 
-if (!hasKubernetes && (ETCDKIT_REQUIRE_KUBERNETES || ETCDKIT_KUBERNETES_BIN_DIR)) {
+if (!hasKubernetes && (ETCDKIT_REQUIRE_PROGRAMS || ETCDKIT_KUBERNETES_BIN_DIR)) {
   throw new Error(
-    `ETCDKIT_REQUIRE_KUBERNETES or ETCDKIT_KUBERNETES_BIN_DIR is set, but these are missing: ${missingKubernetesPrograms.join(', ')}`,
+    `ETCDKIT_REQUIRE_PROGRAMS or ETCDKIT_KUBERNETES_BIN_DIR is set, but these are missing: ${missingKubernetesPrograms.join(', ')}`,
   );
 }

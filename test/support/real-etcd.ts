@@ -6,11 +6,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { freePort } from './loopback.js';
+import { CHEAP_HASHES, PATIENCE_MILLIS } from './patience.js';
 import { MAIN_RELEASE, REAL_ENVIRONMENT, type RealRelease } from './real-programs.js';
 
-const START_TIMEOUT_MILLIS = 20_000;
-/** Time limit for etcdctl to print the expected output. */
-const CTL_TIMEOUT_MILLIS = 10_000;
 const POLL_MILLIS = 25;
 /** Number of attempts to start etcd. Another process may take a free port before etcd binds it. */
 const START_ATTEMPTS = 3;
@@ -87,6 +85,7 @@ async function startOn(
       `--listen-peer-urls=${peer}`,
       `--initial-advertise-peer-urls=${peer}`,
       `--initial-cluster=real=${peer}`,
+      CHEAP_HASHES,
       ...flags,
     ],
     { stdio: ['ignore', 'ignore', 'pipe'] },
@@ -141,7 +140,7 @@ async function runUntil(etcdctl: string, args: readonly string[], length: number
     encoding: 'buffer',
     stripFinalNewline: false,
     reject: false,
-    timeout: CTL_TIMEOUT_MILLIS,
+    timeout: PATIENCE_MILLIS,
     killSignal: 'SIGKILL',
   });
   let printed = 0;
@@ -158,7 +157,7 @@ async function untilServing(
   address: string,
   log: () => string,
 ): Promise<void> {
-  const end = performance.now() + START_TIMEOUT_MILLIS;
+  const end = performance.now() + PATIENCE_MILLIS;
   while (!(await isHealthy(address))) {
     if (child.exitCode !== null || performance.now() > end) {
       throw new Error(`etcd did not start: ${log()}`);

@@ -26,7 +26,7 @@ export const REAL_ENVIRONMENT: Readonly<Record<string, string>> = {
   ETCDCTL_API: '3',
 };
 
-const { ETCDKIT_REQUIRE_ETCD, ETCDKIT_ETCD_BIN_DIR, XDG_CACHE_HOME, HOME } = process.env;
+const { ETCDKIT_REQUIRE_PROGRAMS, ETCDKIT_ETCD_BIN_DIR, XDG_CACHE_HOME, HOME } = process.env;
 const CACHE = join(XDG_CACHE_HOME || join(HOME || '/tmp', '.cache'), 'etcdkit');
 /** Debian 12 installs etcd 3.4 here. */
 const SYSTEM_DIRECTORY = '/usr/bin';
@@ -73,8 +73,10 @@ export const missingMinors: readonly RealMinor[] = REAL_MINORS.filter(
   (minor) => realRelease(minor) === undefined,
 );
 
-if (ETCDKIT_REQUIRE_ETCD && missingMinors.length > 0) {
-  throw new Error(`ETCDKIT_REQUIRE_ETCD is set, but etcd 3.${missingMinors[0]} is not installed`);
+if (ETCDKIT_REQUIRE_PROGRAMS && missingMinors.length > 0) {
+  throw new Error(
+    `ETCDKIT_REQUIRE_PROGRAMS is set, but etcd 3.${missingMinors[0]} is not installed`,
+  );
 }
 
 /** Whether a real etcd and etcdctl are installed. Tests that need them are skipped otherwise. */

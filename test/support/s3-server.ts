@@ -1,12 +1,4 @@
-import {
-  hasGoServer,
-  preparedServer,
-  SERVER_START_MILLIS,
-  startServerProcess,
-} from './prepared-server.js';
-
-/** Time limit of a hook that starts the server. */
-export const S3_START_MILLIS = SERVER_START_MILLIS;
+import { hasGoServer, preparedServer, startServerProcess } from './prepared-server.js';
 
 /** The access key of a client that may write. */
 export const S3_KEYS = { AWS_ACCESS_KEY_ID: 'writer', AWS_SECRET_ACCESS_KEY: 'writer-secret' };

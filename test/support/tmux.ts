@@ -1,11 +1,9 @@
 import { execFile, spawnSync } from 'node:child_process';
 import { promisify } from 'node:util';
+import { PATIENCE_MILLIS } from './patience.js';
 import { until } from './until.js';
 
 const run = promisify(execFile);
-
-/** How long the expected screen may take to appear on a busy machine, in ms. */
-const PATIENCE_MILLIS = 40_000;
 
 /**
  * Whether the tests that need tmux can run. Always true in CI, so that these tests fail there if

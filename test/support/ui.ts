@@ -1,6 +1,7 @@
 import { onTestFinished } from 'vitest';
 import type { Answers, Failure } from '../../src/cli/ui/page/api.js';
 import { formatQuery, type Query } from '../../src/cli/ui/page/query.js';
+import { PATIENT_COMMAND } from './patience.js';
 import { type RunOptions, type RunResult, startBinary } from './run-binary.js';
 
 /** The built `etcdkit ui`. */
@@ -12,7 +13,7 @@ export interface Ui {
 }
 
 export async function startUi(argv: readonly string[], options?: RunOptions): Promise<Ui> {
-  const patience = argv.some((word) => word.includes('-timeout')) ? [] : ['--command-timeout=60s'];
+  const patience = argv.some((word) => word.includes('-timeout')) ? [] : [PATIENT_COMMAND];
   const { child, done, until } = startBinary('etcdkit', ['ui', ...patience, ...argv], options);
   let printed = '';
   child.stdout.on('data', (chunk) => {

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { PATIENCE_MILLIS } from './patience.js';
 
-/** Default timeout, ms. */
-const PATIENCE_MILLIS = 60_000;
 const POLL_MILLIS = { least: 10, most: 200 };
 /** A pause is up to this many times as long as a check, and this many times shorter than the wait. */
 const PAUSE_FACTOR = 20;

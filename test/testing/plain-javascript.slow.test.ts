@@ -106,7 +106,7 @@ describe('the client', () => {
     expect(warnings).toEqual([]);
 
     connect({ endpoints, tls: {} }).connect();
-    await expect.poll(() => warnings, { timeout: 20_000 }).not.toEqual([]);
+    await expect.poll(() => warnings).not.toEqual([]);
     expect(warnings[0]).toContain(etcd.endpoint.replace('https://', ''));
   });
 });

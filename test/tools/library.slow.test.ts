@@ -16,11 +16,12 @@ import {
   ToolError,
   verifyBackup,
 } from '../../src/tools.js';
+import { PATIENCE_MILLIS } from '../support/patience.js';
 import { tempDir } from '../support/temp-dir.js';
 
 async function setUp(storage?: { directory: string }) {
   const etcd = await startEtcd(storage && { storage });
-  const cluster = { endpoints: [etcd.endpoint], callTimeoutMillis: 60_000 };
+  const cluster = { endpoints: [etcd.endpoint], callTimeoutMillis: PATIENCE_MILLIS };
   const client = new Client(cluster);
   onTestFinished(async () => {
     client.close();

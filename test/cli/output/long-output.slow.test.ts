@@ -10,9 +10,10 @@ import {
   TxnResponse,
 } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { Event, KeyValue } from '../../../src/protocol/proto/gen/mvccpb/kv.js';
+import { IS_EXHAUSTIVE } from '../../support/scale.js';
 
 /** Without it, only the cheaper cases go past the limit of a string. */
-const HAS_ALL = Boolean(process.env.ETCDKIT_BEYOND_STRINGS);
+const HAS_ALL = IS_EXHAUSTIVE;
 const VALUE = Buffer.alloc(1_000_000, 'a');
 const KEY_VALUE = KeyValue.create({
   key: Buffer.from('k'),
@@ -64,28 +65,24 @@ function lengthOf(output: Output): number {
 }
 
 describe.each(CASES)('-w %s', (name, format, results, always) => {
-  it.each(results)(
-    'prints all of a long result of %s, in short parts',
-    { timeout: 600_000 },
-    async (result) => {
-      const outputOf = async (count: number) =>
-        RESULTS[result](
-          await createPrinter(format, name.endsWith('--hex')),
-          Array.from({ length: count }, () => KEY_VALUE),
-        );
-      // From three keys on, a length within protobuf has the same number of bytes.
-      const three = lengthOf(await outputOf(3));
-      const each = lengthOf(await outputOf(4)) - three;
-      expect(each).toBeGreaterThanOrEqual(VALUE.length);
-      const count =
-        HAS_ALL || always.includes(result) ? Math.ceil(constants.MAX_STRING_LENGTH / each) + 1 : 8;
-      let length = 0;
-      for (const part of await outputOf(count)) {
-        if (typeof part === 'string') expect(part.length).toBeLessThan(2 * each);
-        length += lengthOf([part]);
-      }
-      const longerLengths = format === 'protobuf' && result === 'txn' && count > 8 ? 2 : 0;
-      expect(length).toBe(three + (count - 3) * each + longerLengths);
-    },
-  );
+  it.each(results)('prints all of a long result of %s, in short parts', async (result) => {
+    const outputOf = async (count: number) =>
+      RESULTS[result](
+        await createPrinter(format, name.endsWith('--hex')),
+        Array.from({ length: count }, () => KEY_VALUE),
+      );
+    // From three keys on, a length within protobuf has the same number of bytes.
+    const three = lengthOf(await outputOf(3));
+    const each = lengthOf(await outputOf(4)) - three;
+    expect(each).toBeGreaterThanOrEqual(VALUE.length);
+    const count =
+      HAS_ALL || always.includes(result) ? Math.ceil(constants.MAX_STRING_LENGTH / each) + 1 : 8;
+    let length = 0;
+    for (const part of await outputOf(count)) {
+      if (typeof part === 'string') expect(part.length).toBeLessThan(2 * each);
+      length += lengthOf([part]);
+    }
+    const longerLengths = format === 'protobuf' && result === 'txn' && count > 8 ? 2 : 0;
+    expect(length).toBe(three + (count - 3) * each + longerLengths);
+  });
 });

@@ -45,7 +45,7 @@ describe.skipIf(!hasRealEtcd)('printers against the real etcdctl', () => {
   let leaseWithKey: bigint;
 
   beforeAll(async () => {
-    etcd = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
+    etcd = await startRealEtcd();
     client = new Client({ endpoints: [etcd.endpoint] });
     leaseWithKey = (await client.lease.grant({ TTL: 500, ID: 0x7fff_ffff_ffff_fff1n })).ID;
     await client.kv.put({ key: bytes('k/1'), value: bytes('one') });

@@ -9,6 +9,7 @@ import Get from '../../../src/commands/get.js';
 import Import from '../../../src/commands/import.js';
 import { startEtcd, type TestEtcd } from '../../../src/testing.js';
 import { readRecords } from '../../../src/tools/write/import/read-records.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
 
 let etcd: TestEtcd;
@@ -24,7 +25,7 @@ afterAll(async () => {
 });
 
 const ALL = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
-const connection = () => [`--endpoints=${etcd.endpoint}`, '--command-timeout=30s'];
+const connection = () => [`--endpoints=${etcd.endpoint}`, PATIENT_COMMAND];
 const clear = async () => void (await client.kv.deleteRange(ALL));
 const get = async (flags: string) =>
   (await runCommand(Get, [...connection(), '', '--prefix', ...flags.split(' ')])).stdout;

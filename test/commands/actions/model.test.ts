@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { operation } from '../../../src/client/transactions.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { startScene } from './support.js';
 
@@ -8,8 +9,7 @@ import { startScene } from './support.js';
  * a model that runs the same actions without that one.
  */
 
-const SEEDS = Number(process.env.ETCDKIT_ACTION_SEEDS ?? 12);
-const FIRST_SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
+const SEEDS = scaled(12);
 const KEYS = ['a', 'b', 'c', 'd', 'sub/e', 'sub/f'];
 const FIELDS = ['x', 'y', 'z'];
 
@@ -66,56 +66,52 @@ function isEntangled(actions: readonly Action[], chosen: number, key: string): b
   );
 }
 
-it(
-  `takes back one action of plain keys as the model does, for ${SEEDS} seeds`,
-  async () => {
-    const { scene, pause, run, actions: listed } = await startScene();
-    const { client } = scene;
-    let conflicts = 0;
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-      const [prefix, actions] = [`/seed${seed}/`, actionsOf(seed)];
-      const chosen = seededRandom(-seed).integer(actions.length);
-      const [real, oracle]: [Model, Model] = [new Map(), new Map()];
-      const first = (await scene.revision()) + 1;
-      for (const [index, { writes, isTransaction }] of actions.entries()) {
-        const requests = writes.map((write) => {
-          apply(real, write);
-          if (index !== chosen) apply(oracle, write);
-          const [key, fields] = [prefix + write.key, real.get(write.key)];
-          return fields
-            ? operation.put({ key, value: encoded(write.key, fields) })
-            : operation.deleteRange({ key });
-        });
-        for (const success of isTransaction ? [requests] : requests.map((request) => [request])) {
-          await client.kv.txn({ success });
-          // Another program writes in between, and must keep what it has written.
-          await client.put(`/noise${seed}/${await scene.revision()}`, '');
-        }
-        pause();
+it(`takes back one action of plain keys as the model does, for ${SEEDS} seeds`, async () => {
+  const { scene, pause, run, actions: listed } = await startScene();
+  const { client } = scene;
+  let conflicts = 0;
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) {
+    const [prefix, actions] = [`/seed${seed}/`, actionsOf(seed)];
+    const chosen = seededRandom(-seed).integer(actions.length);
+    const [real, oracle]: [Model, Model] = [new Map(), new Map()];
+    const first = (await scene.revision()) + 1;
+    for (const [index, { writes, isTransaction }] of actions.entries()) {
+      const requests = writes.map((write) => {
+        apply(real, write);
+        if (index !== chosen) apply(oracle, write);
+        const [key, fields] = [prefix + write.key, real.get(write.key)];
+        return fields
+          ? operation.put({ key, value: encoded(write.key, fields) })
+          : operation.deleteRange({ key });
+      });
+      for (const success of isTransaction ? [requests] : requests.map((request) => [request])) {
+        await client.kv.txn({ success });
+        // Another program writes in between, and must keep what it has written.
+        await client.put(`/noise${seed}/${await scene.revision()}`, '');
       }
-      const entries = await listed(`${prefix} --prefix --start-rev=${first}`);
-      expect(
-        entries.map(({ changes }) => changes.map(({ key }) => key)),
-        `seed ${seed}`,
-      ).toEqual(actions.map(({ writes }) => writes.map(({ key }) => prefix + key)));
-      const noise = await client.list(`/noise${seed}/`);
-      const { exitCode, stderr } = await run(`${entries[chosen]?.command} --yes`);
-      const named = KEYS.filter((key) => stderr.includes(`! "${prefix}${key}" `));
-      for (const key of KEYS) {
-        const fields = (named.includes(key) ? real : oracle).get(key);
-        const value = (await client.get(prefix + key))?.value.toString();
-        expect(value, `seed ${seed}, ${key}\n${stderr}`).toBe(fields && encoded(key, fields));
-        if (named.includes(key))
-          expect(isEntangled(actions, chosen, key), `seed ${seed}, ${key}`).toBe(true);
-      }
-      expect(exitCode, stderr).toBe(named.length > 0 ? 7 : 0);
-      expect(await client.list(`/noise${seed}/`)).toEqual(noise);
       pause();
-      const again = await listed(`${prefix} --prefix --start-rev=${first}`);
-      expect(again[chosen]?.taken_back, `seed ${seed}`).toBe(exitCode === 0);
-      conflicts += Number(exitCode === 7);
     }
-    expect(conflicts).toBeLessThan(SEEDS);
-  },
-  60_000 + 2000 * SEEDS,
-);
+    const entries = await listed(`${prefix} --prefix --start-rev=${first}`);
+    expect(
+      entries.map(({ changes }) => changes.map(({ key }) => key)),
+      `seed ${seed}`,
+    ).toEqual(actions.map(({ writes }) => writes.map(({ key }) => prefix + key)));
+    const noise = await client.list(`/noise${seed}/`);
+    const { exitCode, stderr } = await run(`${entries[chosen]?.command} --yes`);
+    const named = KEYS.filter((key) => stderr.includes(`! "${prefix}${key}" `));
+    for (const key of KEYS) {
+      const fields = (named.includes(key) ? real : oracle).get(key);
+      const value = (await client.get(prefix + key))?.value.toString();
+      expect(value, `seed ${seed}, ${key}\n${stderr}`).toBe(fields && encoded(key, fields));
+      if (named.includes(key))
+        expect(isEntangled(actions, chosen, key), `seed ${seed}, ${key}`).toBe(true);
+    }
+    expect(exitCode, stderr).toBe(named.length > 0 ? 7 : 0);
+    expect(await client.list(`/noise${seed}/`)).toEqual(noise);
+    pause();
+    const again = await listed(`${prefix} --prefix --start-rev=${first}`);
+    expect(again[chosen]?.taken_back, `seed ${seed}`).toBe(exitCode === 0);
+    conflicts += Number(exitCode === 7);
+  }
+  expect(conflicts).toBeLessThan(SEEDS);
+});

@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import Holders from '../../../src/commands/holders.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { configFlag, encrypted, startRegistry, stored } from './support.js';
@@ -12,8 +13,7 @@ it('holders does not take an encrypted Lease for one that nobody holds', async (
   });
   const lease = stored('Lease', 'kube-system/scheduler', { spec: { holderIdentity: 'node-1' } });
   await put('leases/kube-system/scheduler', encrypted(lease));
-  const holders = (...argv: string[]) =>
-    runCommand(Holders, [endpoints, '--command-timeout=60s', ...argv]);
+  const holders = (...argv: string[]) => runCommand(Holders, [endpoints, PATIENT_COMMAND, ...argv]);
   expect(await holders()).toMatchObject({
     exitCode: 0,
     stdout: '',

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Client } from '../../../src/client/client.js';
 import { type StartEtcdOptions, startEtcd } from '../../../src/testing.js';
 import { jsonObject } from '../../support/kubernetes-objects.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
 
 export const SECRET = Buffer.alloc(32, 7);
@@ -56,7 +57,7 @@ export async function startRegistry(prefix = '/registry/', options: StartEtcdOpt
     remove: async (path: string) =>
       (await client.kv.deleteRange({ key: prefix + path })).header?.revision ?? 0,
     run: (command: Parameters<typeof runCommand>[0], ...argv: string[]) =>
-      runCommand(command, [endpoints, '--command-timeout=60s', ...argv]),
+      runCommand(command, [endpoints, PATIENT_COMMAND, ...argv]),
     async stop() {
       client.close();
       await etcd.stop();

@@ -7,13 +7,7 @@ import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { openStore } from '../../../src/tools/backup/stores/open-store.js';
 import { isolateFromAws, setVariables } from '../../support/aws-isolation.js';
 import { runCommand } from '../../support/run-command.js';
-import {
-  hasS3Server,
-  S3_KEYS,
-  S3_READ_KEYS,
-  S3_START_MILLIS,
-  startS3Server,
-} from '../../support/s3-server.js';
+import { hasS3Server, S3_KEYS, S3_READ_KEYS, startS3Server } from '../../support/s3-server.js';
 import { stopCommands } from '../../support/stop-commands.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { output } from '../time/support.js';
@@ -31,7 +25,7 @@ it.skipIf(!hasS3Server)(
     await writeFile(join(home, 'key'), identity);
     const store = await openStore(location);
     const end = async () => (await readInventory(store)).chains.at(-1)?.end.revision;
-    const stored = (revision: number) => expect.poll(end, { timeout: 60_000 }).toBe(revision);
+    const stored = (revision: number) => expect.poll(end).toBe(revision);
     const first = await cluster.put('/k', 'good');
     const following = runCommand(BackupFollow, [
       cluster.endpoints,
@@ -62,5 +56,4 @@ it.skipIf(!hasS3Server)(
     expect(await output(run('get / --prefix --context=prod'))).toBe('/k\ngood\n/other\nlive\n');
     expect(await readdir(temporary)).toEqual([]);
   },
-  S3_START_MILLIS,
 );

@@ -8,6 +8,7 @@ import { operation } from '../../../src/client/transactions.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { openStore } from '../../../src/tools/backup/stores/open-store.js';
 import { history, openSource } from '../../../src/tools.js';
+import { scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { damageIndexes, indexAll, removeIndexes } from '../../tools/sources/indexes.js';
 import type { BackedUp } from '../sources/support.js';
@@ -16,7 +17,7 @@ import { Knowledge, type ModelChange, type Reach, type State } from './model.js'
 import { openPage } from './page.js';
 import { type Run, restoreAs, startMember, workplace } from './support.js';
 
-const SEEDS = Number(process.env.ETCDKIT_PAST_SEEDS ?? 3);
+const SEEDS = scaled(1);
 const KEYS = ['/a', '/b', '/c', '/d1', '/d2', '/d3', '/e', '/f'];
 /** How a command says that it lacks a revision. */
 const LACKS = /has a gap at|compacted|do not have revision/;
@@ -154,7 +155,7 @@ class Life {
       for (const _round of [1, 2, 3]) {
         await this.write('put');
         await this.goOn();
-        await expect.poll(end, { timeout: 60_000, interval: 20 }).toBe(this.revision);
+        await expect.poll(end, { interval: 20 }).toBe(this.revision);
       }
     });
     await this.#note(store);

@@ -11,6 +11,7 @@ import Ls from '../../../src/commands/ls.js';
 import Revert from '../../../src/commands/revert.js';
 import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import Undelete from '../../../src/commands/undelete.js';
+import { PATIENT_FLAGS } from '../../support/patience.js';
 import { type CommandResult, runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { type BackedUp, startBackedUp } from '../sources/support.js';
@@ -39,7 +40,7 @@ export async function workplace(): Promise<{ home: string; run: Run }> {
       .replace(/^etcdkit /, '')
       .replace(/^context set/, 'context')
       .split(' ');
-    const limit = name === 'context' ? [] : ['--command-timeout=60s', '--dial-timeout=60s'];
+    const limit = name === 'context' ? [] : PATIENT_FLAGS;
     const options = { program: 'etcdkit', environment: { XDG_CONFIG_HOME: home } } as const;
     return runCommand(COMMANDS[name as keyof typeof COMMANDS], [...limit, ...argv], options);
   };

@@ -26,13 +26,7 @@ import Top from '../../../src/commands/top.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { openStore } from '../../../src/tools/backup/stores/open-store.js';
 import { runCommand } from '../../support/run-command.js';
-import {
-  hasS3Server,
-  S3_KEYS,
-  S3_START_MILLIS,
-  type S3Server,
-  startS3Server,
-} from '../../support/s3-server.js';
+import { hasS3Server, S3_KEYS, type S3Server, startS3Server } from '../../support/s3-server.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
 import { ageOf, type BackedUp, startBackedUp, zipOf, zstdOf } from './support.js';
 
@@ -181,7 +175,7 @@ beforeAll(async () => {
     await writeFile(local(`files/${name}`), pack(snapshot));
     await writeFile(local(`files/${name} in age`), await ageOf(pack(snapshot), recipient));
   }
-}, S3_START_MILLIS);
+});
 
 afterAll(async () => {
   await Promise.all([cluster.stop(), root.remove(), scratch.remove()]);
@@ -217,7 +211,7 @@ describe.skipIf(!hasS3Server)('in a bucket,', () => {
         await file.publish();
       }
     }
-  }, S3_START_MILLIS);
+  });
 
   afterAll(async () => {
     vi.unstubAllEnvs();

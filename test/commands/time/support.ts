@@ -6,6 +6,7 @@ import History from '../../../src/commands/history.js';
 import Revert from '../../../src/commands/revert.js';
 import Undelete from '../../../src/commands/undelete.js';
 import WalGrep from '../../../src/commands/wal/grep.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { type CommandOptions, type CommandResult, runCommand } from '../../support/run-command.js';
 
 const COMMANDS = {
@@ -21,7 +22,7 @@ const COMMANDS = {
 export function commandsFor(endpoint: string) {
   return (line: string, options: CommandOptions = {}): Promise<CommandResult> => {
     const [name, ...argv] = line.replace(/^etcdkit /, '').split(' ');
-    const connection = [`--endpoints=${endpoint}`, '--command-timeout=60s'];
+    const connection = [`--endpoints=${endpoint}`, PATIENT_COMMAND];
     const command = COMMANDS[name as keyof typeof COMMANDS];
     const own = line.includes('--endpoints') ? [] : connection;
     return runCommand(command, [...own, ...argv], { program: 'etcdkit', ...options });

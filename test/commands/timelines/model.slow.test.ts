@@ -1,6 +1,7 @@
 import { afterAll, expect, it } from 'vitest';
 import type { Random } from '../../../src/base/platform/random/random.js';
 import type { CommandResult } from '../../support/run-command.js';
+import { IS_EXHAUSTIVE, SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { jsonLines, type ListedAction, Site } from './site.js';
 
@@ -9,8 +10,7 @@ import { jsonLines, type ListedAction, Site } from './site.js';
  * its clients have seen, which a restore cuts off. Every command agrees with it or refuses.
  */
 
-const SEEDS = Number(process.env.ETCDKIT_TIMELINE_SEEDS ?? 4);
-const FIRST_SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
+const SEEDS = scaled(4);
 const RESTORES = 3;
 const KEYS = ['/a', '/b', '/c', '/d', '/e'];
 
@@ -246,7 +246,7 @@ function isSameStep(one: Step, other: Step): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
 }
 
-it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
+it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
   'reads, restores and undos agree with the model or refuse: seed %i',
   async (seed) => {
     const story = new Story(await Site.start(seed % 2 === 0), seededRandom(seed));
@@ -259,7 +259,7 @@ it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
 );
 
 afterAll(() => {
-  if (process.env.ETCDKIT_TIMELINE_SEEDS) process.stdout.write(`${JSON.stringify(tally)}\n`);
+  if (IS_EXHAUSTIVE) process.stdout.write(`${JSON.stringify(tally)}\n`);
   // Refusing everything would agree with any model.
   expect(tally['listed change']?.answered).toBeGreaterThan(tally['listed change']?.refused ?? 0);
 });

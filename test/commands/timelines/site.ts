@@ -22,6 +22,7 @@ import { followBackups } from '../../../src/tools/backup/making/follow-backups.j
 import { OutcomeRecorder } from '../../../src/tools/backup/metrics/outcome-recorder.js';
 import { memberSource } from '../../../src/tools/backup/snapshot-source.js';
 import { openStore } from '../../../src/tools/backup/stores/open-store.js';
+import { PATIENT_FLAGS } from '../../support/patience.js';
 import { isRealSince, REAL_FILES_PROGRAM } from '../../support/real-programs.js';
 import { type CommandOptions, type CommandResult, runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
@@ -86,7 +87,7 @@ export class Site {
       Object.entries(COMMANDS).find(([each]) => text.startsWith(each)) ?? [];
     if (command === undefined) throw new Error(`unknown command: ${line}`);
     const connects = name === 'backup run' || !name.includes(' ');
-    const limits = connects ? ['--command-timeout=60s', '--dial-timeout=60s'] : [];
+    const limits = connects ? PATIENT_FLAGS : [];
     const argv = [...limits, ...text.slice(name.length).split(' ').filter(Boolean)];
     const environment = { XDG_CONFIG_HOME: this.home, XDG_STATE_HOME: this.home };
     return runCommand(command, argv, { program: 'etcdkit', environment, ...options });

@@ -7,7 +7,6 @@ import DumpLogs from '../../../src/commands/dump-logs.js';
 import WalGrep from '../../../src/commands/wal/grep.js';
 import WalStat from '../../../src/commands/wal/stat.js';
 import {
-  AGING_MILLIS,
   type AgedMember,
   agedDirectory,
   copyAged,
@@ -17,6 +16,7 @@ import {
 } from '../../support/aged/aged-directory.js';
 import { recutLog } from '../../support/aged/recut-log.js';
 import { freePort } from '../../support/loopback.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
 import { realRelease } from '../../support/real-programs.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
@@ -43,7 +43,7 @@ const walFiles = async (directory: string) =>
 for (const minor of [5, 6] as const) {
   const server = `etcd-3.${minor}` as const;
 
-  describe.skipIf(realRelease(minor) === undefined)(server, { timeout: AGING_MILLIS }, () => {
+  describe.skipIf(realRelease(minor) === undefined)(server, () => {
     it("the guide's questions about a purged member are answered on one screen", async () => {
       const aged = await copyAged(await agedDirectory(server, 'purged'), await tempDir());
       const { dataDirectory: DIR, walDirectory } = aged.members[0];
@@ -170,7 +170,7 @@ async function failOver(server: 'etcd-3.5' | 'etcd-3.6', root: string) {
     for (const member of some) await running.get(member)?.untilServing();
   };
   const clientOf = (member: AgedMember): Client => {
-    const timeouts = { callTimeoutMillis: 60_000, dialTimeoutMillis: 60_000 };
+    const timeouts = { callTimeoutMillis: PATIENCE_MILLIS, dialTimeoutMillis: PATIENCE_MILLIS };
     const client = new Client({
       endpoints: [running.get(member)?.endpoint ?? ''],
       environment: {},

@@ -6,12 +6,12 @@ import { createServer as createTlsServer } from 'node:tls';
 import { afterAll, beforeAll, describe, type ExpectStatic, expect, it, vi } from 'vitest';
 import { binaryPath } from '../../support/binary.js';
 import { listenOnLoopback } from '../../support/loopback.js';
+import { PATIENT_FLAGS } from '../../support/patience.js';
 import type { CommandResult } from '../../support/run-command.js';
 import {
   hasS3Server,
   S3_BUCKET,
   S3_KEYS,
-  S3_START_MILLIS,
   type S3Server,
   startS3Server,
 } from '../../support/s3-server.js';
@@ -30,9 +30,8 @@ import {
 import { type Row, TABLE } from './table.js';
 
 // Most of the time is spent waiting for keepalives. A command that hangs runs into the time limit.
-vi.setConfig({ maxConcurrency: 10, testTimeout: 240_000 });
+vi.setConfig({ maxConcurrency: 10 });
 
-const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
 const IMPATIENT = ['--dial-timeout=2s', '--command-timeout=2s', '--keepalive-timeout=1s'];
 /** The link of a command that never ends fails after this number of bytes. */
 const ENDLESS_BYTES = 40_000;
@@ -85,7 +84,7 @@ beforeAll(async () => {
   await setModes(locked, 0o000, 0o500);
   untouched = await startSeeded();
   seeded = await untouched.contents();
-}, S3_START_MILLIS);
+});
 
 afterAll(async () => {
   tlsServer.close();
@@ -147,7 +146,7 @@ async function attempt(row: Row, trouble?: RelayOptions | 'refusal'): Promise<Ou
     const { stdout, ...ran } = await run(row.command, [
       ...row.line.split(' ').map(places(relay.endpoint, hasFault ? '&timeout=1s' : '')),
       ...addresses(row, row.peer === 'cluster' ? relay.endpoint : cluster.endpoint),
-      ...(hasFault ? IMPATIENT : PATIENT),
+      ...(hasFault ? IMPATIENT : PATIENT_FLAGS),
       ...(isGuarded ? ['--user=nobody:pw'] : []),
     ]);
     const shown = { ...ran, stdout: stdout.replaceAll(relay.endpoint, 'LINK') };
@@ -252,7 +251,7 @@ describe.concurrent('with files that it may not use', () => {
     const { stdout, stderr, exitCode } = await runUnprivileged([
       ...row.command.split(' '),
       ...(row.command === 'doctor' ? [] : addresses(row, untouched.endpoint)),
-      ...(row.command === 'serve' ? [] : PATIENT),
+      ...(row.command === 'serve' ? [] : PATIENT_FLAGS),
       ...row.line.split(' ').map(place),
     ]);
     expect(stderr + stdout).toMatch(/permission denied/i);

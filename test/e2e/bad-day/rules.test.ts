@@ -7,6 +7,7 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { EXIT_CODES } from '../../../scripts/docs/exit-codes.js';
 import { binaryPath } from '../../support/binary.js';
+import { PATIENT_FLAGS } from '../../support/patience.js';
 import { refusingEndpoint } from '../../support/refusing-endpoint.js';
 import { startBinary } from '../../support/run-binary.js';
 import { sourceDispatcher } from '../../support/run-command.js';
@@ -18,7 +19,6 @@ import { type Cluster, OWN_COMMANDS, output, run, startSeeded, writeInputs } fro
 import { type Row, TABLE } from './table.js';
 
 // The table has a row for each command of the manifest, so these rules hold for new ones too.
-vi.setConfig({ testTimeout: 240_000 });
 
 const { commands } = sourceDispatcher('etcdkit');
 const flagsOf = (words: string) =>
@@ -28,7 +28,6 @@ const ROWS = TABLE.filter(
   ({ command, line }) =>
     OWN_COMMANDS.includes(command) && !/^(serve|exec)$/.test(command) && !line.includes('BUCKET'),
 );
-const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
 const OTHER_USER = 65_534;
 
 let inputs: TempDir;
@@ -42,7 +41,11 @@ beforeAll(async () => {
 
 afterAll(() => Promise.all([cluster.stop(), inputs.remove()]));
 
-async function runRow({ command, line }: Row, places: Record<string, string>, flags = PATIENT) {
+async function runRow(
+  { command, line }: Row,
+  places: Record<string, string>,
+  flags = PATIENT_FLAGS,
+) {
   const all: Record<string, string> = {
     IN: inputs.path,
     OUT: await tempDir(),
@@ -102,7 +105,10 @@ describe('a flag that is given twice', () => {
     ]).done;
     expect(stderr.match(/--[\w-]+(?= is given more than once)/g)).toEqual(['--limits-file']);
     const argv = ['k', '--order=ASCEND', '--order=DESCEND', `--endpoints=${cluster.endpoint}`];
-    expect(await run('get', [...argv, ...PATIENT])).toMatchObject({ stderr: '', exitCode: 0 });
+    expect(await run('get', [...argv, ...PATIENT_FLAGS])).toMatchObject({
+      stderr: '',
+      exitCode: 0,
+    });
   });
 });
 
@@ -160,7 +166,7 @@ describe('a pipe', () => {
       `--to=${backups}`,
       `--recipients-file=${recipients}`,
       `--endpoints=${cluster.endpoint}`,
-      ...PATIENT,
+      ...PATIENT_FLAGS,
     );
     const rows = ROWS.filter(
       ({ command, peer }) =>
@@ -175,7 +181,7 @@ describe('a pipe', () => {
         `--identity=${await pipeOf(identity)}`,
         `--passphrase-file=${await pipeOf('a')}`,
       ];
-      const { exitCode, stderr } = await runRow({ ...row, line }, {}, [...PATIENT, ...keys]);
+      const { exitCode, stderr } = await runRow({ ...row, line }, {}, [...PATIENT_FLAGS, ...keys]);
       expect.soft(exitCode, `${row.command}: ${stderr}`).toBe(0);
     }
   });
@@ -183,7 +189,7 @@ describe('a pipe', () => {
   it('can have contexts that are looked up twice, and an authority', async () => {
     const file = await pipeOf(`contexts: {a: {endpoints: "${cluster.endpoint}"}}`);
     expect(
-      await output('diff', 'context:a', '--context=a', `--contexts-file=${file}`, ...PATIENT),
+      await output('diff', 'context:a', '--context=a', `--contexts-file=${file}`, ...PATIENT_FLAGS),
     ).toBe('');
     const out = await tempDir();
     await output('cluster init', 'a=127.0.0.1', `--to=${out}/a`);
@@ -225,7 +231,7 @@ describe('SIGHUP', () => {
       `--endpoints=${relay.endpoint}`,
       '--keepalive-timeout=60s',
     ];
-    const { child, done } = startBinary('etcdkit', ['backup', 'run', ...argv, ...PATIENT], {
+    const { child, done } = startBinary('etcdkit', ['backup', 'run', ...argv, ...PATIENT_FLAGS], {
       environment: { TMPDIR, HOME },
     });
     await until('the download has begun', () => readdirSync(TMPDIR).length > 0);
@@ -236,13 +242,11 @@ describe('SIGHUP', () => {
 
   it.skipIf(!hasTmux)('lets a command end in order although its terminal is gone', async () => {
     const directory = await tempDir();
-    const follow = `${process.execPath} ${binaryPath('etcdkit')} backup follow --to=backups --endpoints=${cluster.endpoint} ${PATIENT.join(' ')}`;
+    const follow = `${process.execPath} ${binaryPath('etcdkit')} backup follow --to=backups --endpoints=${cluster.endpoint} ${PATIENT_FLAGS.join(' ')}`;
     const script = `${follow} & trap "kill -HUP $!" HUP; wait; wait $!; echo $? > status`;
     const tmux = await Tmux.start(script, { directory, environment: { HOME: directory } });
     await tmux.until(/revision/).finally(() => tmux.stop());
-    await expect
-      .poll(() => readFile(`${directory}/status`, 'utf8'), { timeout: 60_000 })
-      .toBe('0\n');
+    await expect.poll(() => readFile(`${directory}/status`, 'utf8')).toBe('0\n');
   });
 
   it.each(['nohup "$@"', `nohup bash -c '"$@"; exit $?' - "$@"`, 'env nohup "$@" 0>/dev/null'])(
@@ -255,7 +259,7 @@ describe('SIGHUP', () => {
         'lock',
         'a',
         `--endpoints=${cluster.endpoint}`,
-        ...PATIENT,
+        ...PATIENT_FLAGS,
         '--',
         ...job,
       ];

@@ -5,8 +5,10 @@ import { readManifest } from '../../../src/cli/frame/catalog/manifest.js';
 import { Client } from '../../../src/client/client.js';
 import { operation } from '../../../src/client/transactions.js';
 import { Permission, Permission_Type } from '../../../src/protocol/proto/gen/authpb/auth.js';
-import { type StartEtcdOptions, startEtcd } from '../../../src/testing.js';
+import type { StartEtcdOptions } from '../../../src/testing.js';
+import { PATIENT_COMMAND, PATIENT_FLAGS } from '../../support/patience.js';
 import { type CommandResult, runLine } from '../../support/run-command.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { TEST_CERTIFICATE } from '../../support/test-certificate.js';
 import { until } from '../../support/until.js';
 
@@ -84,7 +86,7 @@ export interface ClusterOptions extends StartEtcdOptions {
 /** Starts a member that always has the same keys and the same history. */
 export async function startSeeded(options: ClusterOptions = {}): Promise<Cluster> {
   const { isGuarded, earlier, ...serverOptions } = options;
-  const etcd = await startEtcd({ flags: ['--bcrypt-cost=4'], ...serverOptions });
+  const etcd = await startEtcd({ ...serverOptions });
   const { endpoint } = etcd;
   let client = new Client({ endpoints: [endpoint] });
   const write = (keys: readonly string[], salt = '') =>
@@ -146,7 +148,7 @@ export async function startFollowerOf(
   const etcd = await startEtcd({ flags });
   await until('the member has a copy', async () => (await fetch(`${etcd.url}/health`)).ok);
   if (phase === 'promoted') {
-    const patient = ['--dial-timeout=60s', '--command-timeout=60s', ...login('--user')];
+    const patient = [...PATIENT_FLAGS, ...login('--user')];
     await output('promote', `--endpoints=${etcd.endpoint}`, '--quiet-time=0s', ...patient);
   }
   return etcd;
@@ -159,7 +161,7 @@ export async function startFollowerOf(
  */
 export async function writeInputs(directory: string, stores: readonly string[]): Promise<void> {
   const earlier = async (endpoint: string): Promise<void> => {
-    const flags = [`--endpoints=${endpoint}`, '--command-timeout=60s'];
+    const flags = [`--endpoints=${endpoint}`, PATIENT_COMMAND];
     await output('snapshot save', ...flags, join(directory, 'snapshot.db'));
     for (const to of [join(directory, 'backups'), ...stores]) {
       await output('backup run', ...flags, `--to=${to}`);

@@ -15,14 +15,15 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, describe, type ExpectStatic, expect, it, vi } from 'vitest';
 import { binaryPath } from '../../support/binary.js';
 import { listenOnLoopback } from '../../support/loopback.js';
+import { PATIENT_FLAGS } from '../../support/patience.js';
 import {
   hasS3Server,
   S3_BUCKET,
   S3_KEYS,
-  S3_START_MILLIS,
   type S3Server,
   startS3Server,
 } from '../../support/s3-server.js';
+import { scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
 import { type Cluster, output, run, startFollowerOf, startSeeded, writeInputs } from './scene.js';
@@ -35,10 +36,7 @@ import { canFillDisk, type Ended, runTroubled, type Trouble } from './troubled-p
  * file or, if there was none, no file.
  */
 
-vi.setConfig({ maxConcurrency: 3, testTimeout: 600_000 });
-
-const KILLS = Number(process.env.ETCDKIT_BAD_DAY_KILLS ?? 1);
-const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
+const KILLS = scaled(1);
 const FAILURES = Array.from({ length: 128 }, (_, at) => at + 1);
 const MAX_FREE_BYTES = 20_000;
 const NO_SPACE = /no space left on device|is too full/i;
@@ -94,7 +92,7 @@ beforeAll(async () => {
   await output('cluster init', 'a=127.0.0.1', `--to=${inputs}/cluster`);
   shared = await startSeeded();
   seeded = await shared.contents();
-}, S3_START_MILLIS);
+});
 
 afterAll(async () => {
   fullBucket.close();
@@ -132,7 +130,7 @@ async function sceneOf<T>(row: Row, from: string, work: (scene: Scene) => Promis
   };
   const place = (text: string) => text.replace(/\b[A-Z_]{2,}\b/g, (name) => values[name] ?? name);
   const earlier = async (endpoint: string): Promise<void> => {
-    await output('backup run', `--to=${place(path)}`, `--endpoints=${endpoint}`, ...PATIENT);
+    await output('backup run', `--to=${place(path)}`, `--endpoints=${endpoint}`, ...PATIENT_FLAGS);
   };
   const cluster =
     old === 'earlier backup'
@@ -145,7 +143,7 @@ async function sceneOf<T>(row: Row, from: string, work: (scene: Scene) => Promis
     const { endpoint } = follower ?? cluster;
     values.LINK = endpoint;
     const endpoints = row.peer === 'none' ? [] : [`--endpoints=${endpoint}`];
-    const rest = [...row.line.split(' ').map(place), ...endpoints, ...PATIENT];
+    const rest = [...row.line.split(' ').map(place), ...endpoints, ...PATIENT_FLAGS];
     const runProcess = ({ isBucketFull, ...trouble }: Hardship = {}): Promise<Ended> => {
       const full = bucketAt(fullPort, basename(directory));
       const words = rest.map((word) =>
@@ -350,7 +348,7 @@ it.each([
   'mkfifo pipe; kit snapshot save pipe >/dev/null & kit snapshot status pipe; wait $!; test -p pipe',
   'kit backup run --to=- | kit backup restore - --data-dir=data >/dev/null; kit snapshot status data/member/snap/db',
 ])('a snapshot goes through pipes: %s', async (script) => {
-  const kit = `kit() { "$0" "${binaryPath('etcdkit')}" --endpoints=${shared.endpoint} ${PATIENT.join(' ')} "$@"; }`;
+  const kit = `kit() { "$0" "${binaryPath('etcdkit')}" --endpoints=${shared.endpoint} ${PATIENT_FLAGS.join(' ')} "$@"; }`;
   const cwd = await mkdtemp(join(temporary.path, 'pipes-'));
   const { stdout } = await execa(
     'bash',

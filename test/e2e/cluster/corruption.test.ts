@@ -6,7 +6,6 @@ import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { type ClusterMember, ClusterProcesses } from '../../support/cluster-processes.js';
 import { tempDir } from '../../support/temp-dir.js';
 
-const TEST_MILLIS = 120_000;
 const KEYS = 20;
 const FLAGS = ['--unsafe-no-fsync', '--compact-hash-check-time=300ms'];
 const CHECKED = '--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true';
@@ -47,44 +46,36 @@ async function corrupt({ client }: ClusterMember): Promise<bigint[]> {
   return alarms.filter(({ alarm }) => alarm === AlarmType.CORRUPT).map(({ memberID }) => memberID);
 }
 
-it(
-  'refuses to start a member whose keys were damaged while it was down',
-  async () => {
-    const { members } = await cluster();
-    const [first, second] = members;
-    await second.end('SIGTERM');
-    second.start();
-    await second.untilServing();
-    expect(second.log).toContain('initial corruption checking passed; no corruption');
-    await second.end('SIGTERM');
-    await damage(second);
-    second.start();
-    expect(await second.exit).toBe(1);
-    expect(second.log).toContain('checkInitialHashKV failed');
-    expect(second.log).toContain(`${second.id.toString(16)} found data inconsistency with peers`);
-    expect(await corrupt(first)).toEqual([]);
-  },
-  TEST_MILLIS,
-);
+it('refuses to start a member whose keys were damaged while it was down', async () => {
+  const { members } = await cluster();
+  const [first, second] = members;
+  await second.end('SIGTERM');
+  second.start();
+  await second.untilServing();
+  expect(second.log).toContain('initial corruption checking passed; no corruption');
+  await second.end('SIGTERM');
+  await damage(second);
+  second.start();
+  expect(await second.exit).toBe(1);
+  expect(second.log).toContain('checkInitialHashKV failed');
+  expect(second.log).toContain(`${second.id.toString(16)} found data inconsistency with peers`);
+  expect(await corrupt(first)).toEqual([]);
+});
 
-it(
-  'raises an alarm for a member with damaged keys, and refuses writes',
-  async () => {
-    const { cluster: running, members } = await cluster();
-    const [first, second] = members;
-    await running.moveLeader(first);
-    expect(await corrupt(first)).toEqual([]);
-    await second.end('SIGTERM');
-    await damage(second);
-    // If a flag is given twice, the last value counts.
-    second.start(['--feature-gates=InitialCorruptCheck=false']);
-    await first.until('raises the alarm', async () => (await corrupt(first)).length > 0);
-    expect(await corrupt(first)).toEqual([second.id]);
-    for (const { client, endpoint } of members) {
-      const write = client.kv.put({ key: Buffer.from('k'), value: Buffer.from('v') });
-      await expect(write).rejects.toThrow('etcdserver: corrupt cluster');
-      expect((await fetch(`http://${endpoint}/health`)).status).toBe(503);
-    }
-  },
-  TEST_MILLIS,
-);
+it('raises an alarm for a member with damaged keys, and refuses writes', async () => {
+  const { cluster: running, members } = await cluster();
+  const [first, second] = members;
+  await running.moveLeader(first);
+  expect(await corrupt(first)).toEqual([]);
+  await second.end('SIGTERM');
+  await damage(second);
+  // If a flag is given twice, the last value counts.
+  second.start(['--feature-gates=InitialCorruptCheck=false']);
+  await first.until('raises the alarm', async () => (await corrupt(first)).length > 0);
+  expect(await corrupt(first)).toEqual([second.id]);
+  for (const { client, endpoint } of members) {
+    const write = client.kv.put({ key: Buffer.from('k'), value: Buffer.from('v') });
+    await expect(write).rejects.toThrow('etcdserver: corrupt cluster');
+    expect((await fetch(`http://${endpoint}/health`)).status).toBe(503);
+  }
+});

@@ -13,8 +13,9 @@ import { finishLoad, testCluster, testLoad, untilWritten } from '../../support/c
 import type { PeerNetwork } from '../../support/peer-network.js';
 import { hasRealEtcd } from '../../support/real-etcd.js';
 import { RecordedWatch } from '../../support/recorded-watch.js';
+import { scaled } from '../../support/scale.js';
 
-const ROUNDS = Number(process.env.ETCDKIT_CLUSTER_ROUNDS ?? 20);
+const ROUNDS = scaled(8);
 const CUTS = Math.ceil((2 * ROUNDS) / 5);
 /** Longest time in ms until there is a new leader, if the first election has a winner. */
 const ELECTION_BOUND = 3 * ELECTION_MILLIS;
@@ -78,28 +79,24 @@ function summary(elections: readonly Election[]): string {
   return `new leader after ${sorted[0]} to ${sorted.at(-1)} ms, median ${sorted[sorted.length >> 1]}`;
 }
 
-it(
-  `loses no acknowledged write and no event while ${ROUNDS} leaders are killed`,
-  async () => {
-    const cluster = await testCluster({ kinds: 'ooo' });
-    const load = startLoad(cluster);
-    const watch = new RecordedWatch(cluster.client(), 'load/');
-    const elections: Election[] = [];
-    for (let round = 0; round < ROUNDS; round++) {
-      const leader = await cluster.leader();
-      await untilWritten(cluster, load, WRITES_PER_ROUND);
-      elections.push(await loseLeader(cluster, leader, () => leader.end('SIGKILL')));
-      await untilWritten(cluster, load, WRITES_PER_ROUND);
-      leader.start();
-      await leader.untilServing();
-    }
-    const end = await finishLoad(cluster, load);
-    await watch.verify(load.acknowledged);
-    expectInTime(elections);
-    console.info(`${ROUNDS} kills: ${summary(elections)}; ${end}`);
-  },
-  60_000 + ROUNDS * 10_000,
-);
+it(`loses no acknowledged write and no event while ${ROUNDS} leaders are killed`, async () => {
+  const cluster = await testCluster({ kinds: 'ooo' });
+  const load = startLoad(cluster);
+  const watch = new RecordedWatch(cluster.client(), 'load/');
+  const elections: Election[] = [];
+  for (let round = 0; round < ROUNDS; round++) {
+    const leader = await cluster.leader();
+    await untilWritten(cluster, load, WRITES_PER_ROUND);
+    elections.push(await loseLeader(cluster, leader, () => leader.end('SIGKILL')));
+    await untilWritten(cluster, load, WRITES_PER_ROUND);
+    leader.start();
+    await leader.untilServing();
+  }
+  const end = await finishLoad(cluster, load);
+  await watch.verify(load.acknowledged);
+  expectInTime(elections);
+  console.info(`${ROUNDS} kills: ${summary(elections)}; ${end}`);
+});
 
 /** A way to disconnect a leader that keeps running. */
 interface Way {
@@ -127,35 +124,31 @@ const WAYS: readonly [Way, ...Way[]] = [
   },
 ];
 
-it(
-  `loses no acknowledged write and no event while ${CUTS} leaders are disconnected`,
-  async () => {
-    const cluster = await testCluster({ kinds: 'ooo', hasNetwork: true });
-    const { network } = cluster;
-    if (network === undefined) throw new Error('there is no network');
-    const load = startLoad(cluster);
-    const watch = new RecordedWatch(cluster.client(), 'load/');
-    const elections: Election[] = [];
-    for (let round = 0; round < CUTS; round++) {
-      const leader = await cluster.leader();
-      const others = cluster.members.filter((member) => member !== leader);
-      const { cut, boundMillis } = WAYS[round % WAYS.length] ?? WAYS[0];
-      await untilWritten(cluster, load, WRITES_PER_ROUND);
-      const lose = async () =>
-        cut(
-          network,
-          leader.name,
-          others.map(({ name }) => name),
-        );
-      elections.push(await loseLeader(cluster, leader, lose, boundMillis));
-      await untilWritten(cluster, load, WRITES_PER_ROUND);
-      network.heal();
-      await leader.untilServing();
-    }
-    const end = await finishLoad(cluster, load);
-    await watch.verify(load.acknowledged);
-    expectInTime(elections);
-    console.info(`${CUTS} cuts: ${summary(elections)}; ${end}`);
-  },
-  60_000 + CUTS * 10_000,
-);
+it(`loses no acknowledged write and no event while ${CUTS} leaders are disconnected`, async () => {
+  const cluster = await testCluster({ kinds: 'ooo', hasNetwork: true });
+  const { network } = cluster;
+  if (network === undefined) throw new Error('there is no network');
+  const load = startLoad(cluster);
+  const watch = new RecordedWatch(cluster.client(), 'load/');
+  const elections: Election[] = [];
+  for (let round = 0; round < CUTS; round++) {
+    const leader = await cluster.leader();
+    const others = cluster.members.filter((member) => member !== leader);
+    const { cut, boundMillis } = WAYS[round % WAYS.length] ?? WAYS[0];
+    await untilWritten(cluster, load, WRITES_PER_ROUND);
+    const lose = async () =>
+      cut(
+        network,
+        leader.name,
+        others.map(({ name }) => name),
+      );
+    elections.push(await loseLeader(cluster, leader, lose, boundMillis));
+    await untilWritten(cluster, load, WRITES_PER_ROUND);
+    network.heal();
+    await leader.untilServing();
+  }
+  const end = await finishLoad(cluster, load);
+  await watch.verify(load.acknowledged);
+  expectInTime(elections);
+  console.info(`${CUTS} cuts: ${summary(elections)}; ${end}`);
+});

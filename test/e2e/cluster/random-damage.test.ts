@@ -4,12 +4,12 @@ import { expect, it, onTestFinished } from 'vitest';
 import type { Random } from '../../../src/base/platform/random/random.js';
 import { type ClusterMember, ClusterProcesses } from '../../support/cluster-processes.js';
 import { databaseOf, overwrite, REPAIRED, timesLogged } from '../../support/damaged-member.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 
-const FAULTS = Number(process.env.ETCDKIT_DAMAGED_MEMBERS ?? 6);
-const SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
+const FAULTS = scaled(6);
 const FAULT_MILLIS = 90_000;
 const PAGE = 4096;
 const KEYS = 300;
@@ -83,9 +83,7 @@ class Model {
   }
 }
 
-it(`${FAULTS} random faults in the database of a member cause no wrong answer, and are repaired`, {
-  timeout: (FAULTS + 1) * FAULT_MILLIS,
-}, async () => {
+it(`${FAULTS} random faults in the database of a member cause no wrong answer, and are repaired`, async () => {
   const random = seededRandom(SEED);
   const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'ooo', flags: FLAGS });
   onTestFinished(() => cluster.stop());

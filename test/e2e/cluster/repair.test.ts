@@ -9,7 +9,6 @@ import { runCommand } from '../../support/run-command.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 
-const timeout = 180_000;
 const FLAGS = ['--unsafe-no-fsync', '--snapshot-count=10'];
 
 function put({ client }: ClusterMember, key: string, value: string) {
@@ -36,7 +35,7 @@ async function untilRepaired(member: ClusterMember, times: number): Promise<void
 }
 
 // The tests use up the repairs of one member, so they depend on their order.
-describe('a member of three whose database is damaged', { timeout }, () => {
+describe('a member of three whose database is damaged', () => {
   let directory: TempDir;
   let cluster: ClusterProcesses;
   let victim: ClusterMember;
@@ -48,7 +47,7 @@ describe('a member of three whose database is damaged', { timeout }, () => {
     cluster = await ClusterProcesses.start(directory.path, { kinds: 'ooo', flags: FLAGS });
     [victim, second, third] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     for (let n = 0; n < 30; n++) await put(second, `key-${n}`, 'value');
-  }, timeout);
+  });
 
   afterAll(async () => {
     await cluster.stop();
@@ -120,9 +119,7 @@ describe('a member of three whose database is damaged', { timeout }, () => {
   });
 });
 
-it('a member that is alone names the damaged keys and the way to restore', {
-  timeout,
-}, async () => {
+it('a member that is alone names the damaged keys and the way to restore', async () => {
   const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'o', flags: FLAGS });
   onTestFinished(() => cluster.stop());
   const member = cluster.members[0] as ClusterMember;
@@ -139,7 +136,7 @@ it('a member that is alone names the damaged keys and the way to restore', {
   expect(existsSync(`${databaseOf(member)}.damaged`)).toBe(false);
 });
 
-it('reports the crash at the next start if its database is cut off', { timeout }, async () => {
+it('reports the crash at the next start if its database is cut off', async () => {
   const cluster = await ClusterProcesses.start(await tempDir(), { kinds: 'o', flags: FLAGS });
   onTestFinished(() => cluster.stop());
   const member = cluster.members[0] as ClusterMember;

@@ -18,7 +18,6 @@ const LOCK_TTL_SECONDS = 15;
 
 it.skipIf(!hasEarlierCommit()).each([EARLIER_COMMIT, 'c77abb3e', 'd5539fe8'])(
   'a cluster is upgraded from %s member by member under writes and a lock, and one goes back',
-  { timeout: 240_000 },
   async (commit) => {
     const earlier = await buildEarlierServer(await tempDir(), commit);
     // A member that was down needs a snapshot.

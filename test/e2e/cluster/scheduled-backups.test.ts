@@ -14,7 +14,7 @@ import type { ClusterProcesses } from '../../support/cluster-processes.js';
 import { finishLoad, testCluster, testLoad } from '../../support/cluster-test.js';
 import { logLines } from '../../support/etcd-process.js';
 import { runCommand } from '../../support/run-command.js';
-import { hasS3Server, S3_KEYS, S3_START_MILLIS, startS3Server } from '../../support/s3-server.js';
+import { hasS3Server, S3_KEYS, startS3Server } from '../../support/s3-server.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 import { expiredBackups } from '../../tools/backup/support.js';
@@ -22,7 +22,7 @@ import { expiredBackups } from '../../tools/backup/support.js';
 /**
  * How long the test keeps killing leaders, in seconds. Set the variable to 300 for a thorough run.
  */
-const SECONDS = Number(process.env.ETCDKIT_BACKUP_SECONDS ?? 2);
+const SECONDS = 2;
 /** Time between two backups, in seconds. */
 const INTERVAL = SECONDS < 60 ? 2 : 5;
 /**
@@ -167,5 +167,4 @@ it.skipIf(!hasS3Server)(
     }
     console.info(`${kills} leaders killed; ${summary}`);
   },
-  (SECONDS + 120) * 1000 + S3_START_MILLIS,
 );

@@ -7,7 +7,6 @@ import { testCluster } from '../../support/cluster-test.js';
 import { databaseOf, flipText, REPAIRED } from '../../support/damaged-member.js';
 import { tempDir } from '../../support/temp-dir.js';
 
-const TEST_MILLIS = 120_000;
 const MARK = 'a value that only the snapshot has';
 /**
  * The leader's scrub reads one large value every 4 s, oldest first. With this many before the mark,
@@ -64,21 +63,16 @@ it.each(['http', 'https'] as const)(
     await cluster.requireEqualHashes();
     expect(behind.log).not.toContain(REPAIRED);
   },
-  TEST_MILLIS,
 );
 
-it(
-  'a follower refuses a damaged copy, and the leader then finds its damage',
-  async () => {
-    const { cluster, leader, behind } = await withFollowerBehind('http', VALUES_BEFORE_DAMAGE);
-    await leader.until('the value is in the file', () => flipText(leader, MARK));
-    behind.start();
-    await leader.until('it has repaired itself', () => leader.log.includes(REPAIRED));
-    await behind.untilServing();
-    await leader.untilServing();
-    await cluster.requireEqualHashes();
-    expect(behind.log).toMatch(/failed to save incoming database snapshot.*checksum/);
-    expect(behind.log).not.toContain(REPAIRED);
-  },
-  TEST_MILLIS,
-);
+it('a follower refuses a damaged copy, and the leader then finds its damage', async () => {
+  const { cluster, leader, behind } = await withFollowerBehind('http', VALUES_BEFORE_DAMAGE);
+  await leader.until('the value is in the file', () => flipText(leader, MARK));
+  behind.start();
+  await leader.until('it has repaired itself', () => leader.log.includes(REPAIRED));
+  await behind.untilServing();
+  await leader.untilServing();
+  await cluster.requireEqualHashes();
+  expect(behind.log).toMatch(/failed to save incoming database snapshot.*checksum/);
+  expect(behind.log).not.toContain(REPAIRED);
+});

@@ -1,9 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import {
-  CONTROL_PLANE_START_MILLIS,
-  hasKubernetes,
-  startControlPlane,
-} from '../../support/control-plane.js';
+import { hasKubernetes, startControlPlane } from '../../support/control-plane.js';
 import { hasRealEtcd } from '../../support/real-etcd.js';
 import { until } from '../../support/until.js';
 import { command, promote, startFollower, startSource } from './scene.js';
@@ -63,5 +59,4 @@ it.skipIf(!hasKubernetes)(
     await follower.clock.advance('62m');
     await until('the events expire', async () => (await moved.api.list(EVENTS)).length === 0);
   },
-  2 * CONTROL_PLANE_START_MILLIS,
 );

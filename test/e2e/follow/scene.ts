@@ -1,7 +1,9 @@
 import { onTestFinished } from 'vitest';
 import { Client, type ClientOptions } from '../../../src/client/client.js';
-import { type StartEtcdOptions, startEtcd } from '../../../src/testing.js';
+import type { StartEtcdOptions } from '../../../src/testing.js';
+import { PATIENCE_MILLIS, PATIENT_FLAGS } from '../../support/patience.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { until } from '../../support/until.js';
 import { run } from '../bad-day/scene.js';
 
@@ -9,21 +11,21 @@ export const ALL = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
 export const SOURCES = hasRealEtcd ? ['etcdkit', 'etcd'] : ['etcdkit'];
 
 export function clientOf(endpoints: string, options: Partial<ClientOptions> = {}): Client {
-  const client = new Client({ endpoints, callTimeoutMillis: 60_000, ...options });
+  const client = new Client({ endpoints, callTimeoutMillis: PATIENCE_MILLIS, ...options });
   onTestFinished(() => client.close());
   return client;
 }
 
 /** Starts a server in this process for the running test. */
 export async function startOurs(flags: readonly string[] = [], options: StartEtcdOptions = {}) {
-  const etcd = await startEtcd({ flags: ['--bcrypt-cost=4', ...flags], ...options });
+  const etcd = await startEtcd({ flags, ...options });
   onTestFinished(() => etcd.stop());
   return { ...etcd, client: clientOf(etcd.endpoint) };
 }
 
 export async function startSource(kind = 'etcdkit') {
   if (kind === 'etcdkit') return startOurs(['--initial-cluster-token=source']);
-  const etcd = await startRealEtcd({ flags: ['--bcrypt-cost=4'] });
+  const etcd = await startRealEtcd();
   onTestFinished(() => etcd.stop());
   return { endpoint: etcd.endpoint, client: clientOf(etcd.endpoint) };
 }
@@ -61,7 +63,7 @@ export function untilError(client: Client, pattern: RegExp): Promise<void> {
 
 /** Runs a command of etcdkit against an endpoint. */
 export function command(endpoint: string, words: string, ...argv: string[]) {
-  const patient = ['--dial-timeout=60s', '--command-timeout=60s'];
+  const patient = PATIENT_FLAGS;
   return run(words, [`--endpoints=${endpoint}`, ...patient, ...argv]);
 }
 

@@ -11,21 +11,20 @@ import {
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { startEtcd } from '../../../src/testing.js';
 import { readDocument } from '../../docs/markdown.js';
 import { runBlocks } from '../../docs/run-blocks.js';
 import { parseBlocks, unmarkedBlocks } from '../../docs/shell-blocks.js';
 import { binaryPath } from '../../support/binary.js';
 import { LOOPBACK_ONLY } from '../../support/cloud-servers.js';
+import { PATIENT_COMMAND, PATIENT_DIAL, PATIENT_FLAGS } from '../../support/patience.js';
 import { S3_KEYS } from '../../support/s3-server.js';
 import { stablePort } from '../../support/stable-port.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { makeTempDir, type TempDir, tempDir } from '../../support/temp-dir.js';
 import { TraceCollector } from '../../support/trace-collector.js';
 import { until } from '../../support/until.js';
 import { mockBucket, mockService } from '../../tools/backup/s3/mock-bucket.js';
 
-/** npm installs from the registry, and the program is built once more. */
-const PATIENCE_MILLIS = 15 * 60 * 1000;
 const MAX_MEGABYTES = 80;
 const ROOT = join(import.meta.dirname, '../../..');
 const NOT_IN_CLONE = /^(\.git|node_modules|dist|test|bench|coverage|oclif\.manifest\.json)$/;
@@ -87,7 +86,7 @@ async function emptyBuckets() {
 
 const LISTED = { stderr: expect.stringMatching(/^Warning: there are no backups in/), exitCode: 0 };
 
-describe('npm install -g from a git URL', { timeout: PATIENCE_MILLIS }, () => {
+describe('npm install -g from a git URL', () => {
   beforeAll(async () => {
     binaryPath('etcdkit');
     directory = await makeTempDir();
@@ -106,8 +105,8 @@ describe('npm install -g from a git URL', { timeout: PATIENCE_MILLIS }, () => {
       /npm install -g [^`]*git\+URL/.exec(readDocument('docs/installing.md')) ?? [];
     expect(readDocument('docs/testing.md')).toContain(`run: ${command}\n`);
     warnings = (await shell(command.replace('URL', `file://${clone}`))).stderr;
-  }, PATIENCE_MILLIS);
-  afterAll(() => directory?.remove(), PATIENCE_MILLIS);
+  });
+  afterAll(() => directory?.remove());
 
   it('unpacks without a warning, and lacks no package', async () => {
     expect(warnings).not.toMatch(/\btar\b|TAR_ENTRY_ERROR/);
@@ -150,7 +149,7 @@ describe('npm install -g from a git URL', { timeout: PATIENCE_MILLIS }, () => {
       npm_config_ignore_scripts: 'true',
     });
     const program = join(other, 'bin/etcdkit');
-    const put = `${program} put a 1 --dial-timeout=60s --command-timeout=60s`;
+    const put = `${program} put a 1 ${PATIENT_DIAL} ${PATIENT_COMMAND}`;
     expect((await shell(`${program} exec --auth -- ${put}`)).stdout).toBe('OK');
   });
 
@@ -183,7 +182,7 @@ describe('npm install -g from a git URL', { timeout: PATIENCE_MILLIS }, () => {
     ]);
     try {
       await until('the server is ready', async () => (await fetch(`${url}/readyz`)).ok);
-      const patient = [`--endpoints=${url}`, '--dial-timeout=60s', '--command-timeout=60s'];
+      const patient = [`--endpoints=${url}`, ...PATIENT_FLAGS];
       expect(await etcdkit([...patient, 'user', 'add', 'a:b'])).toMatchObject({ exitCode: 0 });
       await until('a span has arrived', () => collector.spans.length > 0);
     } finally {
@@ -195,7 +194,7 @@ describe('npm install -g from a git URL', { timeout: PATIENCE_MILLIS }, () => {
   it('makes a backup in S3 at once', async () => {
     const [bucket, etcd] = await Promise.all([mockBucket(), startEtcd()]);
     onTestFinished(() => etcd.stop());
-    const flags = [`--endpoints=${etcd.endpoint}`, '--dial-timeout=60s', `--to=${bucket.location}`];
+    const flags = [`--endpoints=${etcd.endpoint}`, PATIENT_DIAL, `--to=${bucket.location}`];
     expect(await etcdkit(['backup', 'run', ...flags], S3_KEYS)).toMatchObject({ exitCode: 0 });
     expect([...bucket.objects.keys()].filter((name) => name.endsWith('.json'))).toHaveLength(1);
   });

@@ -15,8 +15,6 @@ import { ImageStore } from './image-store.js';
 import { kubeadmPod } from './kubeadm.js';
 import { materials, npmUrl, script } from './scripts.js';
 
-/** Hundreds of megabytes are copied several times. */
-const PATIENT = { timeout: 10 * 60 * 1000 };
 const hasContainers = canRunContainers();
 const hasMicromamba = spawnSync('micromamba', ['--version']).error === undefined;
 /** Node.js, and a package of each kind: installed, bundled into dist, and bundled into an SDK. */
@@ -42,43 +40,40 @@ it('the archive script overwrites nothing, and writes only what the name says', 
   expect(readdirSync(directory)).toEqual(['a.tar']);
 });
 
-it.skipIf(!hasContainers)(
-  'the archive serves and makes a backup without Node.js',
-  PATIENT,
-  async () => {
-    const directory = await tempDir();
-    const store = new ImageStore(directory);
-    const unpacked = join(directory, 'opt');
-    mkdirSync(unpacked);
-    const { stderr } = await archive(`--to=${directory}/etcdkit.tar`);
-    await execa('tar', ['-xf', `${directory}/etcdkit.tar`, '-C', unpacked]);
-    const name = `etcdkit-${PACKAGE_VERSION}-linux-${process.arch}`;
-    expect(readdirSync(unpacked)).toEqual([name]);
-    const home = `/opt/a b/${name}`;
-    expect(readdirSync(join(unpacked, name))).toEqual(expect.arrayContaining([...DROP_IN_NAMES]));
-    expect(existsSync(join(unpacked, name, 'node_modules/vitest'))).toBe(false);
-    expect(await materials('archive', `${directory}/etcdkit.tar`)).toEqual(
-      expect.arrayContaining(CONTENTS),
+it.skipIf(!hasContainers)('the archive serves and makes a backup without Node.js', async () => {
+  const directory = await tempDir();
+  const store = new ImageStore(directory);
+  const unpacked = join(directory, 'opt');
+  mkdirSync(unpacked);
+  const { stderr } = await archive(`--to=${directory}/etcdkit.tar`);
+  await execa('tar', ['-xf', `${directory}/etcdkit.tar`, '-C', unpacked]);
+  const name = `etcdkit-${PACKAGE_VERSION}-linux-${process.arch}`;
+  expect(readdirSync(unpacked)).toEqual([name]);
+  const home = `/opt/a b/${name}`;
+  expect(readdirSync(join(unpacked, name))).toEqual(expect.arrayContaining([...DROP_IN_NAMES]));
+  expect(existsSync(join(unpacked, name, 'node_modules/vitest'))).toBe(false);
+  expect(await materials('archive', `${directory}/etcdkit.tar`)).toEqual(
+    expect.arrayContaining(CONTENTS),
+  );
+  if (hasMicromamba) {
+    expect(stderr).not.toContain('warning');
+    const modules = readdirSync(unpacked, { recursive: true, encoding: 'utf8' }).filter((path) =>
+      path.endsWith('.node'),
     );
-    if (hasMicromamba) {
-      expect(stderr).not.toContain('warning');
-      const modules = readdirSync(unpacked, { recursive: true, encoding: 'utf8' }).filter((path) =>
-        path.endsWith('.node'),
-      );
-      const { stdout } = await execa('readelf', ['-VW', ...modules], { cwd: unpacked });
-      const needed = [...stdout.matchAll(/GLIBC_2\.(\d+)/g)].map(([, minor]) => Number(minor));
-      expect(needed).not.toEqual([]);
-      expect(Math.max(...needed)).toBeLessThanOrEqual(28);
-    }
+    const { stdout } = await execa('readelf', ['-VW', ...modules], { cwd: unpacked });
+    const needed = [...stdout.matchAll(/GLIBC_2\.(\d+)/g)].map(([, minor]) => Number(minor));
+    expect(needed).not.toEqual([]);
+    expect(Math.max(...needed)).toBeLessThanOrEqual(28);
+  }
 
-    await store.makeBase('machine', ['/bin/sh', '/usr/bin/readlink']);
-    const container = await store.from('machine');
-    const inside = [`--volume=${unpacked}:/opt/a b:ro`, '--user=1234:1234', container, '--'];
-    const { flags, url } = await loopbackMember();
-    const server = [`${home}/etcd`, '--data-dir=/tmp/data', ...flags];
-    const withPid = ['/bin/sh', '-c', 'echo $$ >/tmp/pid; exec "$0" "$@"', ...server];
-    const finalLog = await store.serve([...inside, ...withPid], `${url}/readyz`);
-    const script = `
+  await store.makeBase('machine', ['/bin/sh', '/usr/bin/readlink']);
+  const container = await store.from('machine');
+  const inside = [`--volume=${unpacked}:/opt/a b:ro`, '--user=1234:1234', container, '--'];
+  const { flags, url } = await loopbackMember();
+  const server = [`${home}/etcd`, '--data-dir=/tmp/data', ...flags];
+  const withPid = ['/bin/sh', '-c', 'echo $$ >/tmp/pid; exec "$0" "$@"', ...server];
+  const finalLog = await store.serve([...inside, ...withPid], `${url}/readyz`);
+  const script = `
     if command -v node; then exit 1; fi
     "$0/etcdkit" link --dir /tmp
     export ETCDCTL_ENDPOINTS=$1
@@ -88,11 +83,10 @@ it.skipIf(!hasContainers)(
     "$0/etcdkit" backup verify /tmp/backups
     read pid </tmp/pid
     kill "$pid"`;
-    const printed = await store.buildah('run', ...inside, '/bin/sh', '-ec', script, home, url);
-    expect(printed).toMatch(/^OK\nUser somebody created\n.*sound/ms);
-    expect(await finalLog()).toContain('closed etcd server');
-  },
-);
+  const printed = await store.buildah('run', ...inside, '/bin/sh', '-ec', script, home, url);
+  expect(printed).toMatch(/^OK\nUser somebody created\n.*sound/ms);
+  expect(await finalLog()).toContain('closed etcd server');
+});
 
 describe.skipIf(!hasContainers)('the image', () => {
   let directory: TempDir;
@@ -108,8 +102,8 @@ describe.skipIf(!hasContainers)('the image', () => {
     await script('image', '--no-build', `--to=${file}`);
     await store.buildah('pull', `docker-archive:${file}`);
     container = await store.from(image);
-  }, PATIENT.timeout);
-  afterAll(() => directory.remove(), PATIENT.timeout);
+  });
+  afterAll(() => directory.remove());
 
   it("has the command, ports and programs of etcd's image", async () => {
     const { config } = JSON.parse(await store.buildah('inspect', '--type=image', image)).OCIv1;
@@ -124,13 +118,13 @@ describe.skipIf(!hasContainers)('the image', () => {
     expect(existsSync(join(root, 'bin/sh'))).toBe(false);
   });
 
-  it("has its base's libraries in its bill of materials", PATIENT, async () => {
+  it("has its base's libraries in its bill of materials", async () => {
     const { stdout } = await execa('getconf', ['GNU_LIBC_VERSION']);
     const libc = expect.stringMatching(`^pkg:deb/\\w+/libc6@${stdout.split(' ')[1]}-`);
     expect(await materials('image', file)).toEqual(expect.arrayContaining([...CONTENTS, libc]));
   });
 
-  it('serves and makes a backup without root', PATIENT, async () => {
+  it('serves and makes a backup without root', async () => {
     const inside = ['--user=65532:65532', '--cap-drop=all', container, '--'];
     const { flags, url } = await loopbackMember();
     await store.serve([...inside, '/usr/local/bin/etcd', ...flags], `${url}/readyz`);
@@ -138,7 +132,7 @@ describe.skipIf(!hasContainers)('the image', () => {
     expect(await store.buildah('run', ...inside, ...backup)).toContain('/var/etcd/backups');
   });
 
-  it.skipIf(!hasKubernetes)("runs kubeadm's command line", PATIENT, async () => {
+  it.skipIf(!hasKubernetes)("runs kubeadm's command line", async () => {
     const root = await tempDir();
     const pod = await kubeadmPod(root);
     const inside = [...pod.volumes, container, '--'];

@@ -2,12 +2,10 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, inject, it } from 'vitest';
+import { PATIENT_FLAGS } from '../../support/patience.js';
 import { tempDir } from '../../support/temp-dir.js';
 
-/** Yarn and the dependencies come from npm's registry. */
-const INSTALLING = { timeout: 10 * 60 * 1000 };
-
-it("the command and the library work under Yarn's Plug'n'Play", INSTALLING, async () => {
+it("the command and the library work under Yarn's Plug'n'Play", async () => {
   expect(inject('buildFailure')).toBe('');
   const [tools, cwd] = [await tempDir(), await tempDir()];
   const npm = async (...argv: string[]) =>
@@ -32,7 +30,7 @@ it("the command and the library work under Yarn's Plug'n'Play", INSTALLING, asyn
   writeFileSync(join(cwd, 'yarn.lock'), '');
   await yarn('add', `etcdkit@file:./${filename}`);
   expect(existsSync(join(cwd, '.pnp.cjs'))).toBe(true);
-  const put = ['etcdkit', 'put', 'a', '1', '--dial-timeout=60s', '--command-timeout=60s'];
+  const put = ['etcdkit', 'put', 'a', '1', ...PATIENT_FLAGS];
   expect(await yarn('etcdkit', 'exec', '--auth', '--tls', ...put)).toBe('OK');
   await yarn(
     'node',

@@ -8,9 +8,7 @@ import { binaryPath } from '../../support/binary.js';
 import { hasKubernetes, kubernetesProgram } from '../../support/kubernetes-programs.js';
 import { tempDir } from '../../support/temp-dir.js';
 
-/** The first run compiles Kubernetes' client libraries. */
-const COMPILING = { timeout: 20 * 60 * 1000 };
-const isRequired = process.env.ETCDKIT_REQUIRE_ETCD === '1';
+const isRequired = process.env.ETCDKIT_REQUIRE_PROGRAMS === '1';
 const hasGo =
   isRequired || / go1\.(2[6-9]|[3-9]\d)/.test(String(spawnSync('go', ['version']).stdout));
 const hasPytest = isRequired || spawnSync('pytest-3', ['--version']).error === undefined;
@@ -48,7 +46,7 @@ async function project(files: Record<string, string>, copied?: string) {
   return async (script: string) => (await execa('sh', ['-ec', script], { cwd, env })).stdout;
 }
 
-it.skipIf(!hasGo)("Go tests with etcd's client and a fault pass", COMPILING, async () => {
+it.skipIf(!hasGo)("Go tests with etcd's client and a fault pass", async () => {
   const imports =
     '("io"; "net/http"; "os"; "strings"; "testing"; clientv3 "go.etcd.io/etcd/client/v3")';
   const source = `package client\nimport ${imports}\n${recipe('go')}${recipe('go-fault')}`;
@@ -57,7 +55,7 @@ it.skipIf(!hasGo)("Go tests with etcd's client and a fault pass", COMPILING, asy
   expect(await shell(run)).toMatch(/^ok\s+recipes\/client/);
 });
 
-it.skipIf(!hasGo || !hasKubernetes)('an envtest suite passes', COMPILING, async () => {
+it.skipIf(!hasGo || !hasKubernetes)('an envtest suite passes', async () => {
   const shell = await project({}, 'controller');
   expect(await shell(recipe('envtest'))).toMatch(/^ok\s+recipes\/controller/m);
 });

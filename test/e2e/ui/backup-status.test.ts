@@ -6,6 +6,7 @@ import ContextSet from '../../../src/commands/context/set.js';
 import Doctor from '../../../src/commands/doctor.js';
 import { backupStatus } from '../../../src/tools/doctor/backup-status.js';
 import { backedUpMember } from '../../commands/backup-scene.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { uiForTest } from '../../support/ui.js';
@@ -29,7 +30,7 @@ it("doctor and the Health view show the recoverable period and last drill of a c
   expect(await status('abc')).toMatch(/but this cluster has abc\nNo drill/);
   await runCommand(BackupVerify, [store, '--drill']);
   const drilled = /are recoverable as of \S+ \(\w+ ago\)\.?\n.*last recorded drill, .* passed/;
-  const flags = [contexts, '--context=prod', '--command-timeout=60s'];
+  const flags = [contexts, '--context=prod', PATIENT_COMMAND];
   expect((await runCommand(Doctor, flags, options)).stdout).toMatch(drilled);
   const ui = await uiForTest(...flags);
   expect((await ui.ask('health')).backups?.join('\n')).toMatch(drilled);

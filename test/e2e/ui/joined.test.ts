@@ -2,14 +2,14 @@ import { writeFile } from 'node:fs/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { hasChromium, startBrowser } from '../../support/browser.js';
 import { jsonObject } from '../../support/kubernetes-objects.js';
+import { PATIENT_FLAGS } from '../../support/patience.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { uiForTest } from '../../support/ui.js';
 import { server } from '../../tools/cluster/mirror/scene.js';
 import { output } from '../bad-day/scene.js';
 
-const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
 const follow = (command = '') =>
-  output(command.replace(/^etcdkit (\w+)/, `$1 --yes ${PATIENT.join(' ')}`));
+  output(command.replace(/^etcdkit (\w+)/, `$1 --yes ${PATIENT_FLAGS.join(' ')}`));
 
 /** A backup has the revisions up to 4, nobody has 5 to 8, and the cluster has 9. */
 async function withGap(...flags: string[]) {
@@ -18,9 +18,9 @@ async function withGap(...flags: string[]) {
   await writeFile(`${directory}/contexts`, JSON.stringify({ contexts }), { mode: 0o600 });
   const file = `--contexts-file=${directory}/contexts`;
   await etcd.change('/a/x=1', '/a/gone=1', '/a/x=2');
-  await output('backup run', `--to=${directory}/backups`, '--context=prod', file, ...PATIENT);
+  await output('backup run', `--to=${directory}/backups`, '--context=prod', file, ...PATIENT_FLAGS);
   await etcd.change('/a/x=3', '/a/x=4', '/a/gone', '/a/new=1', '/a/last=1');
-  await output('compaction 8', '--context=prod', file, ...PATIENT);
+  await output('compaction 8', '--context=prod', file, ...PATIENT_FLAGS);
   return { etcd, ui: await uiForTest('--from=context:prod', file, ...flags) };
 }
 

@@ -11,14 +11,10 @@ import { operation } from '../../../src/client/transactions.js';
 import { Permission } from '../../../src/protocol/proto/gen/authpb/auth.js';
 import { type StartEtcdOptions, startCluster } from '../../../src/testing.js';
 import { startBackedUp } from '../../commands/sources/support.js';
-import {
-  AGED_SERVERS,
-  AGING_MILLIS,
-  agedDirectory,
-  keysAt,
-} from '../../support/aged/aged-directory.js';
+import { AGED_SERVERS, agedDirectory, keysAt } from '../../support/aged/aged-directory.js';
 import { binaryPath } from '../../support/binary.js';
 import { describeReleases } from '../../support/describe-releases.js';
+import { CHEAP_HASHES } from '../../support/patience.js';
 import { startRealEtcd } from '../../support/real-etcd.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { startUi, type Ui, uiForTest } from '../../support/ui.js';
@@ -64,7 +60,7 @@ async function paste(command: string | undefined, variables = {}): Promise<void>
 }
 
 describe.each(AGED_SERVERS)('an aged directory of %s', (server) => {
-  it('shows what its clients were told', { timeout: AGING_MILLIS }, async () => {
+  it('shows what its clients were told', async () => {
     const { members, record } = await agedDirectory(server, 'purged');
     const ui = await uiForTest(members[0]?.dataDirectory ?? '');
     const { revisions, kind, damage } = await ui.ask('overview');
@@ -182,7 +178,7 @@ describe('the command that takes a change back', () => {
 });
 
 it('serves a user who may read only a prefix', async () => {
-  const { client, put, endpoints } = await startServer({ flags: ['--bcrypt-cost=4'] });
+  const { client, put, endpoints } = await startServer({ flags: [CHEAP_HASHES] });
   for (const key of ['/app/a', '/other']) await put(key, 'value');
   const { auth } = client;
   await auth.roleAdd('reader');

@@ -20,18 +20,16 @@ import { type AgedServer, agedDirectory, copyAged } from '../../support/aged/age
 import { setStoredIndex } from '../../support/aged/lives.js';
 import { recutLog } from '../../support/aged/recut-log.js';
 import { ALL_RELEASES, describeReleases } from '../../support/describe-releases.js';
+import { CHEAP_HASHES } from '../../support/patience.js';
 import { hasRealEtcd, type RealRelease } from '../../support/real-programs.js';
 import { runCommand } from '../../support/run-command.js';
+import { scaledSeeds } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { differentKeys, keysIn, type SalvageJson } from '../../tools/salvage/support.js';
 import { Machine, put, putInTxn, readKeys } from './machine.js';
 
-const FIRST_SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
-const SEEDS = Array.from(
-  { length: Number(process.env.ETCDKIT_IMPORTS ?? 4) },
-  (_, at) => FIRST_SEED + at,
-);
+const SEEDS = scaledSeeds(4);
 const OWN = { program: 'etcdkit' } as const;
 const MISMATCH = 'the database does not match the WAL';
 const ROOT = { user: 'root', password: 'secret' };
@@ -77,7 +75,7 @@ class Migration {
       await client.auth.userGrantRole(ROOT.user, 'root');
       await client.auth.enable();
     };
-    await machine.etcd(begin, { flags: ['--snapshot-count=5', '--bcrypt-cost=4'] });
+    await machine.etcd(begin, { flags: ['--snapshot-count=5', CHEAP_HASHES] });
     if (isPurged) await this.#purgeWal();
 
     const path = join(machine.snap, 'db');

@@ -7,15 +7,12 @@ import type { Client } from '../../../src/client/client.js';
 import { DataDirectoryError } from '../../../src/member/bootstrap/directories.js';
 import { pick } from '../../sim/profile.js';
 import { hasRealEtcd, realRelease } from '../../support/real-programs.js';
+import { scaledSeeds } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { Machine, put, putInTxn, type Run, readKeys } from './machine.js';
 
-const { ETCDKIT_DIRECTORY_SEQUENCES = 4, ETCDKIT_PROPERTY_SEED = 1 } = process.env;
-const SEEDS = Array.from(
-  { length: Number(ETCDKIT_DIRECTORY_SEQUENCES) },
-  (_, at) => Number(ETCDKIT_PROPERTY_SEED) + at,
-);
+const SEEDS = scaledSeeds(4);
 /** Each round runs a server, and then does something with the files. */
 const ROUNDS = 4;
 const FILE_STEPS = ['nothing', 'save', 'export', 'replace', 'copy over', 'copy over'] as const;
@@ -127,6 +124,5 @@ class Sequence {
 
 it.skipIf(!hasRealEtcd).each(SEEDS)(
   'each start has the writes of its WAL, or refuses mixed files and changes nothing (seed %i)',
-  { timeout: 180_000 },
   async (seed) => new Sequence(await tempDir(), seed).run(),
 );

@@ -11,9 +11,8 @@ import { makeTempDir } from '../../support/temp-dir.js';
 import { oneMember, threeMembers } from './real-faults.js';
 
 const hasPrograms =
-  process.env.ETCDKIT_REQUIRE_ETCD === '1' ||
+  process.env.ETCDKIT_REQUIRE_PROGRAMS === '1' ||
   (isRealSince(7) && ['go', 'strace'].every((name) => spawnSync(name).error === undefined));
-const COMPILE_MILLIS = 20 * 60 * 1000;
 const RUN_MILLIS = 90_000;
 /** So that a busy machine causes no election. */
 const TIMING = ['--heartbeat-interval=100', '--election-timeout=1500'];
@@ -54,11 +53,10 @@ describe.skipIf(!hasPrograms)("etcd's Go client sees the same as on a real etcd"
     const build = ['build', '-p=1', '-buildvcs=false', '-o', program, './faults'];
     await execa('go', build, { cwd: 'test/e2e/recipes/go', env: { CGO_ENABLED: '0' } });
     return () => directory.remove();
-  }, COMPILE_MILLIS);
+  });
 
   it.concurrent.for(Object.entries(SCENARIOS))(
     '%s',
-    { timeout: 3 * RUN_MILLIS },
     async ([scenario, line], { expect, onTestFinished }) => {
       const cleanups = new CleanupStack();
       onTestFinished(() => cleanups.unwind());

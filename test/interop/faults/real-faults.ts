@@ -4,6 +4,7 @@ import { execa } from 'execa';
 import type { CleanupStack } from '../../../src/base/cleanup-stack.js';
 import type { FaultName } from '../../../src/testing.js';
 import { freePort } from '../../support/loopback.js';
+import { CHEAP_HASHES, PATIENT_FLAGS } from '../../support/patience.js';
 import { type RealEtcd, type RealEtcdOptions, startRealEtcd } from '../../support/real-etcd.js';
 import { REAL_ETCD, REAL_ETCDCTL, REAL_FILES_PROGRAM } from '../../support/real-programs.js';
 import { makeTempDir } from '../../support/temp-dir.js';
@@ -29,14 +30,7 @@ export interface RealScene {
 const ctlOf =
   ({ endpoint }: RealEtcd) =>
   async (...argv: string[]) =>
-    (
-      await execa(REAL_ETCDCTL, [
-        `--endpoints=${endpoint}`,
-        '--dial-timeout=60s',
-        '--command-timeout=60s',
-        ...argv,
-      ])
-    ).stdout;
+    (await execa(REAL_ETCDCTL, [`--endpoints=${endpoint}`, ...PATIENT_FLAGS, ...argv])).stdout;
 
 export async function oneMember(scenario: string, cleanups: CleanupStack): Promise<RealScene> {
   const directory = await makeTempDir();
@@ -45,7 +39,7 @@ export async function oneMember(scenario: string, cleanups: CleanupStack): Promi
   let dataDir = join(directory.path, 'data');
   const log = join(dataDir, 'member/wal/0000000000000000-0000000000000000.wal');
   const options: RealEtcdOptions = {
-    flags: [`--auth-token-ttl=${TOKEN_SECONDS}`, '--bcrypt-cost=4'],
+    flags: [`--auth-token-ttl=${TOKEN_SECONDS}`, CHEAP_HASHES],
     program: scenario.startsWith('slow-disk')
       ? ['strace', ...SLOW_SYNCS, `-P${log}`, REAL_ETCD]
       : [REAL_ETCD],

@@ -11,7 +11,6 @@ import { type StartedGateway, startGateway } from './servers.js';
 
 /** The answers of etcd 3.7.1. `scripts/record-gateway.js` records them again. */
 const RECORD = fixturePath('v3.7.1.gateway.json');
-const PLAY_MILLIS = 120_000;
 
 type Answers = Readonly<Record<string, GatewayAnswer>>;
 
@@ -31,7 +30,7 @@ beforeAll(async () => {
   };
   if (isRealSince(7)) real = await answersOf();
   ours = await answersOf([process.execPath, binaryPath('etcd')]);
-}, PLAY_MILLIS);
+});
 
 afterAll(async () => {
   await Promise.all(started.map(({ etcd }) => etcd.stop()));

@@ -19,7 +19,6 @@ import { parseSegment } from '../../../src/tools/backup/segments/segment.js';
 import { configFlag } from '../../commands/kubernetes/support.js';
 import { output, undoOf } from '../../commands/time/support.js';
 import {
-  CONTROL_PLANE_START_MILLIS,
   type ControlPlane,
   hasKubernetes,
   kubernetesProgram,
@@ -27,6 +26,7 @@ import {
 } from '../../support/control-plane.js';
 import { DEFINITIONS, uidsOf, untilSettled } from '../../support/kubernetes-shop.js';
 import { freePort } from '../../support/loopback.js';
+import { PATIENCE_MILLIS, PATIENT_COMMAND } from '../../support/patience.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
 import { type CommandOptions, runCommand } from '../../support/run-command.js';
 import { stopCommands } from '../../support/stop-commands.js';
@@ -40,7 +40,6 @@ import { CHART, INCIDENTS, type Incident, type Place, pathsOf } from './incident
 
 const WAYS = ['api', 'direct'] as const;
 const CONCURRENT_PLACES = 8;
-const TIMEOUT = { timeout: 10 * 60_000 };
 const LASTING = [
   'configMaps',
   'secrets',
@@ -74,7 +73,7 @@ function kit(
   options: CommandOptions = {},
 ) {
   const connection = /--(context|endpoints)=/.test(line) ? [] : ['--context=prod'];
-  const argv = [...connection, '--command-timeout=60s', ...line.split(' ')];
+  const argv = [...connection, PATIENT_COMMAND, ...line.split(' ')];
   return runCommand(command, argv, {
     program: 'etcdkit',
     ...options,
@@ -135,7 +134,7 @@ async function stateOf({ api, at, namespace }: Place): Promise<unknown> {
   return JSON.parse(text.replaceAll(namespace, '').replace(/kube-api-access-\w+/g, ''));
 }
 
-describe.skipIf(!hasKubernetes || !hasRealEtcd)('on a real control plane', TIMEOUT, () => {
+describe.skipIf(!hasKubernetes || !hasRealEtcd)('on a real control plane', () => {
   beforeAll(async () => {
     const temporary = await makeTempDir();
     cleanup.add(() => temporary.remove());
@@ -191,7 +190,7 @@ describe.skipIf(!hasKubernetes || !hasRealEtcd)('on a real control plane', TIMEO
     await mkdir(join(directory, 'chart', 'templates'), { recursive: true });
     for (const [name, text] of Object.entries(CHART))
       await writeFile(join(directory, 'chart', name), text);
-  }, CONTROL_PLANE_START_MILLIS);
+  });
 
   afterAll(() => cleanup.unwind());
 
@@ -257,7 +256,7 @@ describe.skipIf(!hasKubernetes || !hasRealEtcd)('on a real control plane', TIMEO
     await forEach(scenes, async ({ incident, place, twin, uids = {} }) => {
       const isLikeTwin = async () =>
         expect(await stateOf(place), place.namespace).toEqual(await stateOf(twin));
-      await vi.waitFor(isLikeTwin, { timeout: 60_000, interval: 1000 });
+      await vi.waitFor(isLikeTwin, { timeout: PATIENCE_MILLIS, interval: 1000 });
       expect.soft(await lastingUids(place)).toMatchObject(uids);
       await incident.check?.(place);
     });

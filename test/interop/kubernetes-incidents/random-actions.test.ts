@@ -14,7 +14,9 @@ import {
   startControlPlane,
 } from '../../support/control-plane.js';
 import type { ApiObject } from '../../support/kubernetes-api.js';
+import { PATIENCE_MILLIS, PATIENT_COMMAND } from '../../support/patience.js';
 import { hasRealEtcd, startRealEtcd } from '../../support/real-etcd.js';
+import { scaledSeeds } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { CHART, pathsOf } from './incidents.js';
@@ -25,11 +27,7 @@ import { CHART, pathsOf } from './incidents.js';
  * The command may name a conflict instead, but only for an object that a later action has changed.
  */
 
-const SEED_COUNT = Number(process.env.ETCDKIT_KUBERNETES_SEEDS ?? 3);
-const FIRST_SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
-const SEEDS =
-  process.env.ETCDKIT_KUBERNETES_ONLY_SEEDS?.split(',').map(Number) ??
-  Array.from({ length: SEED_COUNT }, (_, index) => FIRST_SEED + index);
+const SEEDS = scaledSeeds(3);
 const ROUNDS = 5;
 /** A seed spends most of its time in the pauses between its actions, so this many run at once. */
 const CONCURRENT_SEEDS = 16;
@@ -321,7 +319,7 @@ async function play(plane: Plane, seed: number): Promise<Outcome> {
   const chosen = choices[random.integer(choices.length)];
   if (chosen === undefined) return { entryCounts, result: 'nothing to take back' };
 
-  const line = `${entriesOf(chosen)[0]?.command} --kubeconfig=${plane.kubeconfig} --yes --command-timeout=60s`;
+  const line = `${entriesOf(chosen)[0]?.command} --kubeconfig=${plane.kubeconfig} --yes ${PATIENT_COMMAND}`;
   const { exitCode, stdout, stderr } = await plane.kit(line);
   const story = steps.map(
     (step) =>
@@ -332,7 +330,7 @@ async function play(plane: Plane, seed: number): Promise<Outcome> {
     vi.waitFor(
       async () => expect(await plane.stateOf(namespace), message).toEqual(await wanted()),
       {
-        timeout: 60_000,
+        timeout: PATIENCE_MILLIS,
         interval: 1000,
       },
     );
@@ -371,7 +369,6 @@ async function play(plane: Plane, seed: number): Promise<Outcome> {
 
 it.skipIf(!hasKubernetes || !hasRealEtcd)(
   `one of some random actions is taken back on a real control plane, for ${SEEDS.length} seeds`,
-  { timeout: 10 * 60_000 + 60_000 * SEEDS.length },
   async ({ annotate }) => {
     const plane = await startPlane();
     const seeds = SEEDS.values();

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, type TestContext } from 'vitest';
 import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
 import { missingMinors } from '../../support/real-programs.js';
+import { IS_EXHAUSTIVE, SEED } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { makeTempDir } from '../../support/temp-dir.js';
 import { onlyLogs } from '../../tools/doctor/server-logs.js';
@@ -14,14 +15,14 @@ import { record } from './recordings.js';
 import { Site } from './site.js';
 import { OUTAGES } from './table.js';
 
-const { ETCDKIT_OUTAGES = '6', ETCDKIT_PROPERTY_SEED = '1', ETCDKIT_RECORD_OUTAGES } = process.env;
+const { ETCDKIT_RECORD } = process.env;
 /** One harmless event is tried for this many outages. */
 const OUTAGES_PER_EVENT = 3;
 /** How long a recorded incident lasts. etcd logs an unreachable peer only every five seconds. */
 const LOGGING_MILLIS = 12_000;
 
 function sample<T extends Incident>(incidents: readonly T[], count: number): T[] {
-  const random = seededRandom(Number(ETCDKIT_PROPERTY_SEED));
+  const random = seededRandom(SEED);
   return incidents
     .filter(({ needsRoot }) => !needsRoot || process.getuid?.() === 0)
     .map((incident) => ({ incident, place: random.float() }))
@@ -41,11 +42,11 @@ async function stage(
   onTestFinished(() => site.close().then(() => directory.remove()));
   await site.form();
   await incident.happen(site);
-  if (ETCDKIT_RECORD_OUTAGES) await sleep(LOGGING_MILLIS);
+  if (ETCDKIT_RECORD) await sleep(LOGGING_MILLIS);
   const operator = new Operator(site, incident.handwork);
   const usual = usualWords(incident, site, site.machine(incident.askedOn?.[0] ?? 'c'));
   const report = await operator.askDoctor(incident.words?.(site, usual) ?? usual);
-  if (ETCDKIT_RECORD_OUTAGES) record(incident.name, report.facts, site);
+  if (ETCDKIT_RECORD) record(incident.name, report.facts, site);
   await judge(report, site, operator);
 }
 
@@ -74,7 +75,7 @@ async function heal(outage: Outage, first: Report, site: Site, operator: Operato
   }
 }
 
-const count = ETCDKIT_OUTAGES === 'all' ? Number.POSITIVE_INFINITY : Number(ETCDKIT_OUTAGES);
+const count = IS_EXHAUSTIVE ? Number.POSITIVE_INFINITY : 6;
 
 // The members mostly wait, so several clusters run at once.
 describe.skipIf(missingMinors.length > 0).concurrent('doctor', () => {

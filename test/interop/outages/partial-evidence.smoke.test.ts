@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import type { Facts } from '../../../src/tools/doctor/facts.js';
 import { diagnose } from '../../../src/tools/doctor/rules/diagnose.js';
 import type { Step } from '../../../src/tools/doctor/verdict.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { logsIn } from '../../tools/doctor/server-logs.js';
 import { HARMLESS_EVENTS } from './harmless-events.js';
@@ -11,9 +12,9 @@ import type { Incident, Outage } from './outage.js';
 import { recordedLogs, recordedText } from './recordings.js';
 import { OUTAGES } from './table.js';
 
-const { ETCDKIT_EVIDENCE_SEEDS = '10', ETCDKIT_PROPERTY_SEED = '1' } = process.env;
+const SEEDS = scaled(10, 10);
 /** Parsing costs more than judging, so the seeds share this many variants of each log. */
-const LOG_VARIANTS = Math.ceil(Number(ETCDKIT_EVIDENCE_SEEDS) / 20);
+const LOG_VARIANTS = Math.ceil(SEEDS / 20);
 
 const STRAY_ERRORS = [
   'EOF',
@@ -120,13 +121,13 @@ function isJustified(
 it.each([...OUTAGES, ...HARMLESS_EVENTS])(
   'doctor advises no harm to a healthy member with part of the evidence of $name',
   (incident) => {
-    const source = seededRandom(Number(ETCDKIT_PROPERTY_SEED) + 1000 * incident.name.length);
+    const source = seededRandom(SEED + 1000 * incident.name.length);
     const random = (): number => source.float();
     const all: Facts = JSON.parse(recordedText(incident.name));
     const variants = Object.values(recordedLogs(incident.name)).map((log) =>
       Array.from({ length: LOG_VARIANTS }, () => logsIn(disturbed(log, random))),
     );
-    for (let seed = 0; seed < Number(ETCDKIT_EVIDENCE_SEEDS); seed++) {
+    for (let seed = 0; seed < SEEDS; seed++) {
       const logs = variants.flatMap((ofMember) => (random() < 0.4 ? [] : pick(ofMember, random)));
       const given = { ...withFewerSources(all, random), logs };
       const unjustified = diagnose(given).flatMap(({ title, next }) =>

@@ -1,5 +1,6 @@
 import { describe, it } from 'vitest';
 import { hasRealEtcd, realRelease } from '../../support/real-programs.js';
+import { IS_EXHAUSTIVE } from '../../support/scale.js';
 import { PROCEDURES, type Procedure, type Three } from './procedures.js';
 import { Site } from './site.js';
 
@@ -7,7 +8,7 @@ import { Site } from './site.js';
  * Clusters have one letter for each member: `r` for a real etcd, `o` for etcdkit. The whole table is
  * `rrr,ooo,orr`, which takes minutes. By default a procedure runs on the mixed cluster.
  */
-const CHOSEN = process.env.ETCDKIT_PROCEDURE_CLUSTERS?.split(',');
+const CHOSEN = IS_EXHAUSTIVE ? ['rrr', 'ooo', 'orr'] : undefined;
 
 function clustersOf({ failsOnEtcd, defaultClusters = ['orr'] }: Procedure): readonly string[] {
   if (failsOnEtcd === undefined) return CHOSEN ?? defaultClusters;

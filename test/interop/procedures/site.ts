@@ -5,6 +5,7 @@ import { expect, onTestFinished } from 'vitest';
 import { binaryPath } from '../../support/binary.js';
 import { QUESTION_MILLIS } from '../../support/cluster-member.js';
 import { type ClusterMember, ClusterProcesses } from '../../support/cluster-processes.js';
+import { PATIENT_DIAL } from '../../support/patience.js';
 import { MAIN_RELEASE, REAL_ENVIRONMENT, type RealRelease } from '../../support/real-programs.js';
 import { tempDir } from '../../support/temp-dir.js';
 
@@ -85,7 +86,7 @@ export class Site {
       'there is a version',
       async () => (await member.status()).storageVersion !== '',
     );
-    const flags = [`--endpoints=${endpoint}`, '--dial-timeout=20s'];
+    const flags = [`--endpoints=${endpoint}`, PATIENT_DIAL];
     await execa(MAIN_RELEASE.etcdctl, [...flags, 'snapshot', 'save', this.#snapshot]);
   }
 

@@ -6,13 +6,14 @@ import { describe, expect, it, type TestContext } from 'vitest';
 import { hasKubernetes } from '../../support/kubernetes-programs.js';
 import { missingMinors } from '../../support/real-programs.js';
 import { runBinary } from '../../support/run-binary.js';
+import { IS_EXHAUSTIVE, SEED } from '../../support/scale.js';
 import { makeTempDir } from '../../support/temp-dir.js';
 import { causesIn, FULL_VIEWS, wrongCertainties } from './judge.js';
 import { type Look, type Recording, record } from './recordings.js';
 import { Stage } from './stage.js';
 import { HEALTHY_RUNS, INCIDENTS, type Scenario } from './table.js';
 
-const { ETCDKIT_INCIDENTS, ETCDKIT_PROPERTY_SEED = '1', ETCDKIT_RECORD_INCIDENTS } = process.env;
+const { ETCDKIT_RECORD } = process.env;
 const CALM_MILLIS = 5000;
 
 async function look({ site }: Stage): Promise<Look> {
@@ -41,7 +42,7 @@ async function play(scenario: Scenario, { onTestFinished }: TestContext): Promis
   await stage.heal();
   await sleep(CALM_MILLIS);
   const recording = { live, afterwards: await look(stage) };
-  if (ETCDKIT_RECORD_INCIDENTS) record(scenario.name, recording, directory.path);
+  if (ETCDKIT_RECORD) record(scenario.name, recording, directory.path);
   return recording;
 }
 
@@ -52,9 +53,9 @@ const canStage =
   spawnSync('strace', ['-V']).status === 0;
 
 // Other tests make this machine slow in ways of their own, so only the injected cause is demanded.
-describe.skipIf(!canStage || ETCDKIT_INCIDENTS === 'all')('doctor on a busy machine', () => {
+describe.skipIf(!canStage || IS_EXHAUSTIVE)('doctor on a busy machine', () => {
   const robust = INCIDENTS.filter(({ isRobust }) => isRobust);
-  const turn = Number(ETCDKIT_PROPERTY_SEED) % 2;
+  const turn = SEED % 2;
   for (const scenario of robust.filter((_, at) => at % 2 === turn)) {
     it.concurrent(`finds ${scenario.name}`, async (context) => {
       const recording = await play(scenario, context);
@@ -67,7 +68,7 @@ describe.skipIf(!canStage || ETCDKIT_INCIDENTS === 'all')('doctor on a busy mach
 });
 
 // The rates of the whole table are checked on its recordings, in recorded.smoke.test.ts.
-if (canStage && hasKubernetes && ETCDKIT_INCIDENTS === 'all') {
+if (canStage && hasKubernetes && IS_EXHAUSTIVE) {
   describe('doctor on an idle machine', () => {
     for (const scenario of [...INCIDENTS, ...HEALTHY_RUNS]) {
       it(`is sure of no wrong cause in ${scenario.name}`, async (context) => {

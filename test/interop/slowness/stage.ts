@@ -5,6 +5,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '../../../src/client/client.js';
 import { type ControlPlane, startControlPlane } from '../../support/control-plane.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
 import { stablePort } from '../../support/stable-port.js';
 import type { Machine, Server } from '../outages/machine.js';
 import { Site } from '../outages/site.js';
@@ -72,7 +73,8 @@ export class Stage {
 
   client(name = 'a'): Client {
     const endpoints = [this.site.endpointOf(this.site.machine(name))];
-    const client = this.#clients.get(name) ?? new Client({ endpoints, callTimeoutMillis: 60_000 });
+    const client =
+      this.#clients.get(name) ?? new Client({ endpoints, callTimeoutMillis: PATIENCE_MILLIS });
     this.#clients.set(name, client);
     return client;
   }

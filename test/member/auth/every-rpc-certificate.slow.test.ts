@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { pairFlags, startTls, type TlsServer } from '../../protocol/tls/server/world.js';
 import { AuthCalls } from '../../support/auth-calls.js';
 import { type LeafOptions, TestAuthority } from '../../support/certificates.js';
+import { CHEAP_HASHES } from '../../support/patience.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
 import {
   methodsWithoutRow,
@@ -49,7 +50,7 @@ describe('with authentication on, every RPC with a certificate', () => {
       `--trusted-ca-file=${authority.caFile}`,
       '--client-cert-auth',
       `--auth-token=jwt,sign-method=HS256,priv-key=${secretFile}`,
-      '--bcrypt-cost=4',
+      CHEAP_HASHES,
     ]);
     const connect = (file: string, leaf: LeafOptions = { commonName: file }): AuthCalls => {
       const { key, certificate } = authority.issue(file, leaf);

@@ -1,8 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startEtcd, type TestEtcd } from '../../../src/testing.js';
+import type { TestEtcd } from '../../../src/testing.js';
 import { AuthCalls } from '../../support/auth-calls.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
 import {
   methodsWithoutRow,
@@ -24,7 +25,7 @@ describe('with authentication on, every RPC with a token', () => {
     const secretFile = join(directory.path, 'secret');
     await writeFile(secretFile, SECRET);
     const token = `--auth-token=jwt,sign-method=HS256,priv-key=${secretFile}`;
-    etcd = await startEtcd({ flags: [token, '--bcrypt-cost=4'] });
+    etcd = await startEtcd({ flags: [token] });
     calls = new AuthCalls(etcd.endpoint);
     await setUp(calls);
   });

@@ -11,8 +11,9 @@ import {
   TxnRequest,
 } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../../src/protocol/proto/services.js';
-import { type StartEtcdOptions, startEtcd, type TestEtcd } from '../../../src/testing.js';
+import type { StartEtcdOptions, TestEtcd } from '../../../src/testing.js';
 import { AuthCalls } from '../../support/auth-calls.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const { kv, lease, cluster, maintenance, auth } = SERVICES;
@@ -34,7 +35,7 @@ async function start(
   flags: readonly string[] = [],
   storage: NonNullable<StartEtcdOptions['storage']> = 'memory',
 ): Promise<{ etcd: TestEtcd; calls: AuthCalls }> {
-  const etcd = await startEtcd({ storage, flags: ['--bcrypt-cost=4', ...flags] });
+  const etcd = await startEtcd({ storage, flags });
   const calls = new AuthCalls(etcd.endpoint);
   cleanups.push(async () => {
     calls.close();

@@ -9,6 +9,7 @@ import type { TestEtcd } from '../../../src/testing.js';
 import { contentsOf, expectLeaseWorks, withClient } from '../../support/etcd-contents.js';
 import { spawnEtcd } from '../../support/etcd-process.js';
 import { fixturePath } from '../../support/fixtures.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
 import { tempDir } from '../../support/temp-dir.js';
 import {
   changeDatabase,
@@ -62,7 +63,7 @@ async function nextChange(directory: string): Promise<void> {
     (await nodeFs.stat(path))?.size !== before ||
     (await nodeFs.stat(join(directory, 'member/snap/db.lmdb'))) !== undefined;
   await vi.waitFor(async () => expect(await hasChanged()).toBe(true), {
-    timeout: 30_000,
+    timeout: PATIENCE_MILLIS,
     interval: 2,
   });
 }
@@ -224,7 +225,7 @@ describe('a data directory of a killed etcd', () => {
           const names = await readdir(join(directory, 'member/snap'));
           expect(names).toContain('db.lmdb.new');
         },
-        { timeout: 30_000, interval: 5 },
+        { timeout: PATIENCE_MILLIS, interval: 5 },
       );
       for (let turn = 0; turn < kill; turn++) await nextChange(directory);
       await child.kill('SIGKILL');

@@ -11,7 +11,6 @@ import {
 import { MemoryCluster } from '../../support/memory-cluster.js';
 import { RecordingLogger } from '../../support/peer-member.js';
 
-const TEST_MILLIS = 60_000;
 const NAMES = ['a', 'b', 'c'];
 
 let cluster: MemoryCluster | undefined;
@@ -83,103 +82,87 @@ function blamed(member: LocalMember): bigint[] {
 const idOf = ({ cluster: { localMemberId } }: LocalMember): bigint => localMemberId;
 
 describe('the checks of the leader', () => {
-  it(
-    'find a follower with damaged keys, and stop writes to the cluster',
-    async () => {
-      const { leader, followers, members, checker } = await start();
-      for (let i = 0; i < 20; i++) await put(leader, `k${i}`, 'value');
-      await catchUp(members);
-      await checker.periodicCheck();
-      expect(blamed(leader)).toEqual([]);
-      const bad = followers[1] as LocalMember;
-      damage(bad);
-      await checker.periodicCheck();
-      await catchUp(members);
-      for (const member of members) expect(blamed(member)).toEqual([idOf(bad)]);
-      for (const member of members) {
-        const refused = await put(member, 'k', 'v').catch((error: unknown) => error);
-        expect(isEtcdError(refused, 'Corrupt')).toBe(true);
-      }
-      // A second check must not propose the alarm again.
-      const { committedIndex } = leader;
-      await checker.periodicCheck();
-      expect(leader.committedIndex).toBe(committedIndex);
-    },
-    TEST_MILLIS,
-  );
+  it('find a follower with damaged keys, and stop writes to the cluster', async () => {
+    const { leader, followers, members, checker } = await start();
+    for (let i = 0; i < 20; i++) await put(leader, `k${i}`, 'value');
+    await catchUp(members);
+    await checker.periodicCheck();
+    expect(blamed(leader)).toEqual([]);
+    const bad = followers[1] as LocalMember;
+    damage(bad);
+    await checker.periodicCheck();
+    await catchUp(members);
+    for (const member of members) expect(blamed(member)).toEqual([idOf(bad)]);
+    for (const member of members) {
+      const refused = await put(member, 'k', 'v').catch((error: unknown) => error);
+      expect(isEtcdError(refused, 'Corrupt')).toBe(true);
+    }
+    // A second check must not propose the alarm again.
+    const { committedIndex } = leader;
+    await checker.periodicCheck();
+    expect(leader.committedIndex).toBe(committedIndex);
+  });
 
-  it(
-    'find damaged keys through the hashes of a compaction, even on the leader',
-    async () => {
-      const { leader, members, checker, logger } = await start();
-      for (let i = 0; i < 50; i++) await put(leader, `k${i % 10}`, `value ${i}`);
-      await compact(leader, 20);
-      await catchUp(members);
-      await checker.compactHashCheck();
-      expect(logger.has('successfully checked hash on whole cluster')).toBe(true);
-      expect(logger.has('finished compaction hash check')).toBe(true);
-      damage(leader);
-      await compact(leader, 51);
-      await catchUp(members);
-      await checker.compactHashCheck();
-      await catchUp(members);
-      for (const member of members) expect(blamed(member)).toEqual([idOf(leader)]);
-    },
-    TEST_MILLIS,
-  );
+  it('find damaged keys through the hashes of a compaction, even on the leader', async () => {
+    const { leader, members, checker, logger } = await start();
+    for (let i = 0; i < 50; i++) await put(leader, `k${i % 10}`, `value ${i}`);
+    await compact(leader, 20);
+    await catchUp(members);
+    await checker.compactHashCheck();
+    expect(logger.has('successfully checked hash on whole cluster')).toBe(true);
+    expect(logger.has('finished compaction hash check')).toBe(true);
+    damage(leader);
+    await compact(leader, 51);
+    await catchUp(members);
+    await checker.compactHashCheck();
+    await catchUp(members);
+    for (const member of members) expect(blamed(member)).toEqual([idOf(leader)]);
+  });
 
-  it(
-    'never blame equal members while clients write and compact',
-    async () => {
-      const { leader, members, checker, logger } = await start();
-      let isDone = false;
-      const load = async (member: LocalMember, name: string): Promise<void> => {
-        for (let round = 0; !isDone; round++) {
-          const revision = await put(member, `${name}${round % 7}`, `${round}`);
-          if (round % 5 === 0) await remove(member, `${name}${round % 7}`);
-          if (name === '0' && round % 10 === 9) await compact(member, revision);
-        }
-      };
-      const loads = members.map((member, at) => load(member, String(at)));
-      for (let check = 0; check < 25; check++) {
-        await checker.periodicCheck();
-        await checker.compactHashCheck();
+  it('never blame equal members while clients write and compact', async () => {
+    const { leader, members, checker, logger } = await start();
+    let isDone = false;
+    const load = async (member: LocalMember, name: string): Promise<void> => {
+      for (let round = 0; !isDone; round++) {
+        const revision = await put(member, `${name}${round % 7}`, `${round}`);
+        if (round % 5 === 0) await remove(member, `${name}${round % 7}`);
+        if (name === '0' && round % 10 === 9) await compact(member, revision);
       }
-      isDone = true;
-      await Promise.all(loads);
-      await catchUp(members);
-      // Remove and compact all keys while the checks run.
-      for (let at = 0; at < 3; at++) for (let i = 0; i < 7; i++) await remove(leader, `${at}${i}`);
-      const compaction = compact(leader, leader.store.currentRevision);
-      for (let check = 0; check < 10; check++) await checker.periodicCheck();
-      await compaction;
+    };
+    const loads = members.map((member, at) => load(member, String(at)));
+    for (let check = 0; check < 25; check++) {
       await checker.periodicCheck();
       await checker.compactHashCheck();
-      expect(leader.store.compactRevision).toBeGreaterThan(20);
-      expect(logger.has('successfully checked hash on whole cluster')).toBe(true);
-      for (const member of members) expect(blamed(member)).toEqual([]);
-    },
-    TEST_MILLIS,
-  );
+    }
+    isDone = true;
+    await Promise.all(loads);
+    await catchUp(members);
+    // Remove and compact all keys while the checks run.
+    for (let at = 0; at < 3; at++) for (let i = 0; i < 7; i++) await remove(leader, `${at}${i}`);
+    const compaction = compact(leader, leader.store.currentRevision);
+    for (let check = 0; check < 10; check++) await checker.periodicCheck();
+    await compaction;
+    await checker.periodicCheck();
+    await checker.compactHashCheck();
+    expect(leader.store.compactRevision).toBeGreaterThan(20);
+    expect(logger.has('successfully checked hash on whole cluster')).toBe(true);
+    for (const member of members) expect(blamed(member)).toEqual([]);
+  });
 });
 
 describe('the initial check of a member', () => {
-  it(
-    'refuses to continue only if the keys differ from those of the other members',
-    async () => {
-      const { leader, followers, members } = await start();
-      for (let i = 0; i < 20; i++) await put(leader, `k${i}`, 'value');
-      await catchUp(members);
-      const [one] = followers as [LocalMember, LocalMember];
-      const logger = new RecordingLogger();
-      await new CorruptionChecker(one, logger).initialCheck();
-      expect(logger.has('initial corruption checking passed; no corruption')).toBe(true);
-      damage(one);
-      await expect(new CorruptionChecker(one, logger).initialCheck()).rejects.toThrow(
-        `${idOf(one).toString(16)} found data inconsistency with peers`,
-      );
-      expect(logger.has('found different hash values from remote peer')).toBe(true);
-    },
-    TEST_MILLIS,
-  );
+  it('refuses to continue only if the keys differ from those of the other members', async () => {
+    const { leader, followers, members } = await start();
+    for (let i = 0; i < 20; i++) await put(leader, `k${i}`, 'value');
+    await catchUp(members);
+    const [one] = followers as [LocalMember, LocalMember];
+    const logger = new RecordingLogger();
+    await new CorruptionChecker(one, logger).initialCheck();
+    expect(logger.has('initial corruption checking passed; no corruption')).toBe(true);
+    damage(one);
+    await expect(new CorruptionChecker(one, logger).initialCheck()).rejects.toThrow(
+      `${idOf(one).toString(16)} found data inconsistency with peers`,
+    );
+    expect(logger.has('found different hash values from remote peer')).toBe(true);
+  });
 });

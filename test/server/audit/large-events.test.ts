@@ -26,6 +26,6 @@ it('a watch gets large events while the audit log is on', async () => {
     (await readFile(path, 'utf8'))
       .split('\n')
       .filter((line) => line.includes('"method":"Watch/Watch"') && line.includes('"event":"end"'));
-  await expect.poll(ends, { timeout: 30_000 }).toHaveLength(1);
+  await expect.poll(ends).toHaveLength(1);
   expect(JSON.parse((await ends())[0] ?? '').response_bytes).toBeGreaterThan(value.length);
 });

@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { Permission_Type } from '../../../src/protocol/proto/gen/authpb/auth.js';
 import { SERVICES } from '../../../src/protocol/proto/services.js';
-import { startEtcd } from '../../../src/testing.js';
 import { AuthCalls } from '../../support/auth-calls.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { makeTempDir } from '../../support/temp-dir.js';
 
 const { kv, watch, lease, auth, lock, maintenance, cluster } = SERVICES;
@@ -89,7 +90,7 @@ class Session {
     const answer = await this.call(definition, fields, token);
     if (this.#reads || definition.path !== watch.watch.path) {
       await vi.waitFor(async () => expect(await this.#ends()).toBeGreaterThan(before), {
-        timeout: 30_000,
+        timeout: PATIENCE_MILLIS,
       });
     }
     return answer;
@@ -224,7 +225,7 @@ async function auditedSession(reads: boolean): Promise<string> {
   const path = join(directory.path, 'audit.log');
   const etcd = await startEtcd({
     storage: { directory: join(directory.path, 'data') },
-    flags: [`--audit-log=${path}`, '--bcrypt-cost=4', `--audit-log-reads=${reads}`],
+    flags: [`--audit-log=${path}`, `--audit-log-reads=${reads}`],
   });
   const session = new Session(etcd.endpoint, path, reads);
   try {

@@ -3,6 +3,7 @@ import type { LogFields, Logger } from '../../../src/base/logger.js';
 import { Client, type ClientOptions } from '../../../src/client/client.js';
 import { memoryPlatform, type ServerPlatform } from '../../../src/server/platform.js';
 import type { EtcdServer } from '../../../src/server/server.js';
+import { CHEAP_HASHES } from '../../support/patience.js';
 import { stablePort } from '../../support/stable-port.js';
 import { startMember } from '../../support/start-member.js';
 import { until } from '../../support/until.js';
@@ -49,7 +50,7 @@ export class Host {
         `--initial-advertise-peer-urls=${this.peerUrl}`,
         // Spares the 5 s that a cluster otherwise waits before it adds a member.
         '--strict-reconfig-check=false',
-        '--bcrypt-cost=4',
+        CHEAP_HASHES,
         ...flags,
       ],
     });

@@ -1,10 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { readClientList } from '../../../src/client/client-loads.js';
-import {
-  CONTROL_PLANE_START_MILLIS,
-  hasKubernetes,
-  startControlPlane,
-} from '../../support/control-plane.js';
+import { hasKubernetes, startControlPlane } from '../../support/control-plane.js';
 import { until } from '../../support/until.js';
 import { limitedMember } from './support.js';
 
@@ -65,5 +61,4 @@ it.skipIf(!hasKubernetes)(
       return true;
     });
   },
-  2 * CONTROL_PLANE_START_MILLIS,
 );

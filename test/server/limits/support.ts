@@ -2,7 +2,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { Client, type ClientOptions } from '../../../src/client/client.js';
-import { startEtcd } from '../../../src/testing.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 /** Starts a member whose limits file has these rules. It ends with the test. */
@@ -13,7 +13,7 @@ export async function limitedMember(rules: string, flags: readonly string[] = []
     await rename(`${file}.new`, file);
   };
   await write(rules);
-  const etcd = await startEtcd({ flags: [`--limits-file=${file}`, '--bcrypt-cost=4', ...flags] });
+  const etcd = await startEtcd({ flags: [`--limits-file=${file}`, ...flags] });
   const clients: Client[] = [];
   onTestFinished(async () => {
     for (const client of clients) client.close();

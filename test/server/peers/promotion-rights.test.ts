@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SERVICES } from '../../../src/protocol/proto/services.js';
-import { startEtcd, type TestEtcd } from '../../../src/testing.js';
+import type { TestEtcd } from '../../../src/testing.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { freePort } from '../../support/loopback.js';
+import { startEtcd } from '../../support/start-etcd.js';
 
 const { auth } = SERVICES;
 const UNKNOWN = '10276657743932975437';
@@ -20,7 +21,6 @@ describe('a promotion that another member forwards', () => {
         `--listen-peer-urls=${peerUrl}`,
         `--initial-advertise-peer-urls=${peerUrl}`,
         `--initial-cluster=default=${peerUrl}`,
-        '--bcrypt-cost=4',
       ],
     });
     client = new GrpcClient(etcd.endpoint);

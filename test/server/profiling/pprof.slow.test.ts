@@ -76,7 +76,7 @@ describe('--enable-pprof', () => {
         .reduce((sum, { values }) => sum + (values[1] ?? 0), 0);
     };
     // On a busy machine, V8 takes few samples while the thread works.
-    await expect.poll(measure, { timeout: 20_000 }).toBeGreaterThan(0);
+    await expect.poll(measure).toBeGreaterThan(0);
     // However long the request takes, a function cannot have run for longer.
     const asked = process.hrtime.bigint();
     const nanoseconds = await measure();

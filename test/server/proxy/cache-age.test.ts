@@ -1,14 +1,14 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../../src/client/client.js';
 import { SERVICES } from '../../../src/protocol/proto/services.js';
-import { startEtcd } from '../../../src/testing.js';
 import { startTestProxy } from '../../support/grpc-proxy.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { until } from '../../support/until.js';
 
 const key = Buffer.from('k');
 
 async function start(...flags: readonly string[]) {
-  const etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+  const etcd = await startEtcd();
   const direct = new Client({ endpoints: [etcd.endpoint] });
   const proxy = await startTestProxy(etcd.endpoint, ...flags);
   onTestFinished(async () => {

@@ -4,11 +4,12 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Client } from '../../../src/client/client.js';
 import type { Watcher } from '../../../src/client/watcher.js';
 import { RangeResponse, ResponseHeader } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import { startEtcd, type TestEtcd } from '../../../src/testing.js';
+import type { TestEtcd } from '../../../src/testing.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { answer, startFakeServer } from '../../support/fake-grpc-server.js';
 import { startTestProxy, type TestProxy } from '../../support/grpc-proxy.js';
 import { freePort, refusingAddress } from '../../support/loopback.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { until } from '../../support/until.js';
 

@@ -7,9 +7,10 @@ import {
   type WatchResponse,
 } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../../src/protocol/proto/services.js';
-import { startEtcd } from '../../../src/testing.js';
 import { startTestProxy } from '../../support/grpc-proxy.js';
 import { freePort } from '../../support/loopback.js';
+import { CHEAP_HASHES } from '../../support/patience.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { until } from '../../support/until.js';
 
 const ROOT = { user: 'root', password: 'pw' };
@@ -21,7 +22,7 @@ function connect(endpoint: string, options: Partial<ClientOptions> = {}): Client
 }
 
 async function start() {
-  const flags = [`--listen-client-urls=http://127.0.0.1:${await freePort()}`, '--bcrypt-cost=4'];
+  const flags = [`--listen-client-urls=http://127.0.0.1:${await freePort()}`, CHEAP_HASHES];
   const etcd = await startEtcd({ flags });
   const proxy = await startTestProxy(etcd.endpoint);
   onTestFinished(async () => {

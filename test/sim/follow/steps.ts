@@ -21,7 +21,7 @@ export async function runTraced<Report>(
     const what = error instanceof Error ? error.stack : String(error);
     const { seed } = profile;
     const lines = [...trace.lastLines(), showProfile(profile), `seed ${seed}: ${what}`];
-    const again = `reproduce: ETCDKIT_SIM_SEED=${seed} npx vitest run test/sim/follow`;
+    const again = `reproduce: ETCDKIT_SCALE=0 ETCDKIT_SEED=${seed} npx vitest run test/sim/follow`;
     throw new Error([...lines, again].join('\n'), { cause: error });
   } finally {
     process.off('unhandledRejection', onStray);

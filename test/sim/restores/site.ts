@@ -3,6 +3,7 @@ import type { Random } from '../../../src/base/platform/random/random.js';
 import { type InitialCluster, planCluster } from '../../../src/member/bootstrap/new-member.js';
 import { BUCKETS, type RowBatch } from '../../../src/storage/backend/backend.js';
 import { MEMBER_SETTINGS } from '../../support/in-memory-member.js';
+import { IS_ONE_SEED } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { sendOperation } from '../connection.js';
 import type { DiskImage } from '../disk.js';
@@ -88,7 +89,7 @@ export class Site {
     try {
       await this.scheduler.run(script());
     } catch (error) {
-      const command = `run this test with ETCDKIT_SIM_SEED=${this.profile.seed}`;
+      const command = `run this test with ETCDKIT_SCALE=0 ETCDKIT_SEED=${this.profile.seed}`;
       throw new SimulationError(this.profile, command, error, this.#trace.lastLines());
     } finally {
       process.off('unhandledRejection', onStray);
@@ -249,7 +250,7 @@ export class Site {
   #newContext(): SimulationContext {
     const { heartbeatMillis, electionTicks, preVote, walSegmentBytes } = this.profile;
     const { snapshotCount, snapshotCatchUpEntries } = this.profile;
-    const isVerbose = process.env.ETCDKIT_SIM_SEED !== undefined;
+    const isVerbose = IS_ONE_SEED;
     return {
       scheduler: this.scheduler,
       network: this.network,

@@ -96,15 +96,12 @@ describe('LmdbBackend in a killed process', () => {
     await killRepeatedly(6);
   });
 
-  it('never leaves a partly written batch, even if it was defragmenting', {
-    timeout: 60_000,
-  }, async () => {
+  it('never leaves a partly written batch, even if it was defragmenting', async () => {
     expect(await killRepeatedly(8, 'defragment')).toBeGreaterThan(0);
   });
 
   it.skipIf(process.platform === 'win32')(
     'reports a full disk, stops committing, and keeps the last batch',
-    { timeout: 60_000 },
     async () => {
       const directory = await tempDir();
       // A limit on the file size makes a write fail as on a full disk, but with a different error

@@ -187,9 +187,7 @@ describe('LmdbBackend', () => {
     snapshot.close();
   });
 
-  it('rejects a snapshot beyond the limit without failing the backend', {
-    timeout: 30_000,
-  }, async () => {
+  it('rejects a snapshot beyond the limit without failing the backend', async () => {
     const directory = await tempDir();
     const backend = await LmdbBackend.open({ directory, clock: nodeClock, noSync: true });
     const open: BackendSnapshot[] = [];
@@ -292,29 +290,25 @@ describe('defragmentation', () => {
   it.each([
     ['without a restart', false],
     ['after a restart', true],
-  ])(
-    'lets a later commit free many pages and fill them again, %s',
-    { timeout: 60_000 },
-    async (_when, restarts) => {
-      const rows = 20_000;
-      const directory = await tempDir();
-      const open = () => LmdbBackend.open({ directory, clock: nodeClock, noSync: true });
-      const before = await open();
-      putRows(before, 0, rows);
-      await before.commit();
-      await before.defragment();
-      if (restarts) await before.close();
-      const backend = restarts ? await open() : before;
-      for (let n = 0; n < rows; n += 3) backend.delete('key', rowKey(n));
-      await backend.commit();
-      putRows(backend, 0, rows);
-      await backend.commit();
-      expect([...backend.range('key', rowKey(0))]).toHaveLength(rows);
-      expect([...backend.range('meta', Buffer.alloc(1))]).toEqual([]);
-      await backend.close();
-      await checkLmdbFile(nodeFs, join(directory, LMDB_FILE_NAME), { leaves: true });
-    },
-  );
+  ])('lets a later commit free many pages and fill them again, %s', async (_when, restarts) => {
+    const rows = 20_000;
+    const directory = await tempDir();
+    const open = () => LmdbBackend.open({ directory, clock: nodeClock, noSync: true });
+    const before = await open();
+    putRows(before, 0, rows);
+    await before.commit();
+    await before.defragment();
+    if (restarts) await before.close();
+    const backend = restarts ? await open() : before;
+    for (let n = 0; n < rows; n += 3) backend.delete('key', rowKey(n));
+    await backend.commit();
+    putRows(backend, 0, rows);
+    await backend.commit();
+    expect([...backend.range('key', rowKey(0))]).toHaveLength(rows);
+    expect([...backend.range('meta', Buffer.alloc(1))]).toEqual([]);
+    await backend.close();
+    await checkLmdbFile(nodeFs, join(directory, LMDB_FILE_NAME), { leaves: true });
+  });
 
   it('allows closing while a snapshot of the replaced file is open', async () => {
     const directory = await tempDir();

@@ -52,7 +52,7 @@ async function migrating(directory: string, fs = nodeFs) {
   const options = { directory, fs, logger, clock: nodeClock, noSync: true, checkWholeFile: true };
   const backend = await LmdbBackend.open({ ...options, maintainsFile: true });
   const end = async (): Promise<string | undefined> => {
-    await expect.poll(() => lines.length, { timeout: 60_000 }).toBe(2);
+    await expect.poll(() => lines.length).toBe(2);
     return lines[1];
   };
   return { backend, lines, end };

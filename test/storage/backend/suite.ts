@@ -80,7 +80,7 @@ export function describeBackend(name: string, makeHarness: () => Promise<Backend
       });
     });
 
-    it('agrees with a plain sorted map', { timeout: 60_000 }, async () => {
+    it('agrees with a plain sorted map', async () => {
       const key = fc.integer({ min: 0, max: 40 }).map((n) => String.fromCharCode(1 + n * 6));
       const bucket = fc.constantFrom<Bucket>('key', 'lease');
       const step = fc.oneof(

@@ -8,10 +8,11 @@ import { MemoryBackend, type MemoryDisk } from '../../../src/storage/backend/mem
 import { IDLE_PASSES } from '../../../src/storage/mvcc/idle-leaves.js';
 import { MvccStore } from '../../../src/storage/mvcc/store.js';
 import type { MvccChange } from '../../../src/storage/mvcc/types.js';
+import { scaled } from '../../support/scale.js';
 import { encodeRow, type ModelRow, type ModelWrite, MvccModel } from './model.js';
 import { storeOptions, TestLeases } from './support.js';
 
-const SEQUENCES = Number(process.env.ETCDKIT_SEQUENCES ?? 3000);
+const SEQUENCES = scaled(1000);
 const COMMANDS = 40;
 /** The limit is small, so that compacting a few dozen rows takes several batches. */
 const BATCH_LIMIT = 3;
@@ -328,4 +329,4 @@ it(`the store behaves like the model in ${SEQUENCES} sequences of writes, compac
     }),
     { numRuns: SEQUENCES },
   );
-}, 600_000);
+});

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { binaryPath } from '../binary.js';
 import { freePort } from '../loopback.js';
+import { CHEAP_HASHES } from '../patience.js';
 import { type RealMinor, realRelease } from '../real-programs.js';
 import { GaveUp, until } from '../until.js';
 
@@ -77,7 +78,7 @@ export async function spawnAgedMember(
       `--initial-advertise-peer-urls=${peerUrl}`,
       `--initial-cluster=${members.map((each) => `${each.name}=${each.peerUrl}`).join()}`,
       ...(isAlone ? ['--heartbeat-interval=20', '--election-timeout=100'] : []),
-      '--bcrypt-cost=4',
+      CHEAP_HASHES,
       '--max-wals=0',
       ...flags,
     ],

@@ -7,6 +7,7 @@ import { Client } from '../../../src/client/client.js';
 import { appliedIndexOf } from '../../../src/tools/files/database/applied-index.js';
 import { openDatabase } from '../../../src/tools/files/database/database.js';
 import { refusingAddress } from '../loopback.js';
+import { PATIENCE_MILLIS } from '../patience.js';
 import { REAL_ENVIRONMENT, type RealMinor, realRelease } from '../real-programs.js';
 import { until } from '../until.js';
 import {
@@ -226,7 +227,7 @@ class Life {
     );
     const name = (await readdir(leader.walDirectory)).filter(isSegment).sort().at(-1) ?? '';
     const isWritten = async () => (await readFile(join(leader.walDirectory, name))).includes(value);
-    await until('the leader has written the entry', isWritten, 10_000);
+    await until('the leader has written the entry', isWritten);
     await this.#running.get(leader)?.stop();
     clients.close();
     if ((await answer) !== 'failed') throw new Error('a write without a majority was acknowledged');
@@ -289,8 +290,8 @@ class Life {
       environment: {},
       user: 'root',
       password: PASSWORD,
-      callTimeoutMillis: 30_000,
-      dialTimeoutMillis: 30_000,
+      callTimeoutMillis: PATIENCE_MILLIS,
+      dialTimeoutMillis: PATIENCE_MILLIS,
     });
     try {
       return await work(client);

@@ -14,14 +14,13 @@ import { type Manifest, ManifestError, manifestFile } from '../../../src/tools/b
 import { verifyBackup } from '../../../src/tools/backup/restore/verify-backup.js';
 import { DirectoryStore } from '../../../src/tools/backup/stores/directory-store.js';
 import { putFile } from '../../storage/wal/support.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
-import { SEED } from '../files/damage/budget.js';
 import { damage } from '../files/damage/damage.js';
 import { snapshotImage, sourceOf } from './support.js';
 
 /** Number of damaged backups in each test. */
-const COUNT = Number(process.env.ETCDKIT_DAMAGED_BACKUPS ?? 60);
-const TIMEOUT_MILLIS = 300_000;
+const COUNT = scaled(60);
 /** One in this many files is replaced by another backup's file instead of being damaged. */
 const SWAPPED_ONE_IN = 5;
 const NO_KEYS: DecryptionKeys = { identities: [], passphrase: undefined };
@@ -130,53 +129,43 @@ async function repair(target: string): Promise<void> {
 }
 
 describe(`${COUNT} damaged backups`, () => {
-  it(
-    'are reported as damaged, whether the decryption key is right, wrong or missing',
-    async () => {
-      const unnoticed: string[] = [];
-      for (let count = 0; count < COUNT; count++) {
-        const backup = pick(backups);
-        const isManifest = random.integer(4) === 0;
-        const target = isManifest ? manifestFile(backup.name) : backup.file.name;
-        const what = await spoil(target);
-        const { sha256 } = backup.file;
-        const affected = isManifest
-          ? [backup]
-          : backups.filter(({ file }) => file.sha256 === sha256);
-        for (const each of affected) {
-          const result = await check(each, pick([keys, wrongKeys, NO_KEYS]));
-          const isNamed = result instanceof BackupDamage || result instanceof ManifestError;
-          if (!isNamed) unnoticed.push(`${what} in ${each.name}: ${result}`);
-        }
-        await repair(target);
+  it('are reported as damaged, whether the decryption key is right, wrong or missing', async () => {
+    const unnoticed: string[] = [];
+    for (let count = 0; count < COUNT; count++) {
+      const backup = pick(backups);
+      const isManifest = random.integer(4) === 0;
+      const target = isManifest ? manifestFile(backup.name) : backup.file.name;
+      const what = await spoil(target);
+      const { sha256 } = backup.file;
+      const affected = isManifest ? [backup] : backups.filter(({ file }) => file.sha256 === sha256);
+      for (const each of affected) {
+        const result = await check(each, pick([keys, wrongKeys, NO_KEYS]));
+        const isNamed = result instanceof BackupDamage || result instanceof ManifestError;
+        if (!isNamed) unnoticed.push(`${what} in ${each.name}: ${result}`);
       }
-      expect(unnoticed).toEqual([]);
-    },
-    TIMEOUT_MILLIS,
-  );
+      await repair(target);
+    }
+    expect(unnoticed).toEqual([]);
+  });
 
-  it(
-    'without a manifest are refused, or give the right snapshot',
-    async () => {
-      const snapshots = new Map<string, unknown>();
-      for (const backup of backups) snapshots.set(backup.name, await check(backup, keys));
-      const unnoticed: string[] = [];
-      for (let count = 0; count < COUNT; count++) {
-        const backup = pick(backups);
-        const original = originals.get(backup.file.name) ?? Buffer.alloc(0);
-        const { kind, bytes } = damage(original, random);
-        await putFile(fs, store.locate(backup.file.name), bytes);
-        const result = await check(backup, keys, false);
-        const isRefused = result instanceof BackupDamage || result instanceof BackupKeyError;
-        const isRight =
-          Buffer.isBuffer(result) && result.equals(snapshots.get(backup.name) as Buffer);
-        if (!isRefused && !isRight) unnoticed.push(`${kind} in ${backup.file.name}: ${result}`);
-        await repair(backup.file.name);
-      }
-      expect(unnoticed).toEqual([]);
-    },
-    TIMEOUT_MILLIS,
-  );
+  it('without a manifest are refused, or give the right snapshot', async () => {
+    const snapshots = new Map<string, unknown>();
+    for (const backup of backups) snapshots.set(backup.name, await check(backup, keys));
+    const unnoticed: string[] = [];
+    for (let count = 0; count < COUNT; count++) {
+      const backup = pick(backups);
+      const original = originals.get(backup.file.name) ?? Buffer.alloc(0);
+      const { kind, bytes } = damage(original, random);
+      await putFile(fs, store.locate(backup.file.name), bytes);
+      const result = await check(backup, keys, false);
+      const isRefused = result instanceof BackupDamage || result instanceof BackupKeyError;
+      const isRight =
+        Buffer.isBuffer(result) && result.equals(snapshots.get(backup.name) as Buffer);
+      if (!isRefused && !isRight) unnoticed.push(`${kind} in ${backup.file.name}: ${result}`);
+      await repair(backup.file.name);
+    }
+    expect(unnoticed).toEqual([]);
+  });
 });
 
 it('distinguishes a wrong or missing key from damage', async () => {

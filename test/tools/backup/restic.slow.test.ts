@@ -3,15 +3,12 @@ import type { Random } from '../../../src/base/platform/random/random.js';
 import { KEEP_FLAGS, retentionOf } from '../../../src/cli/backup/keep-flags.js';
 import { parseArguments } from '../../../src/cli/frame/args/flag-set.js';
 import { judgeBackups } from '../../../src/tools/backup/retention/retention.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { hasRestic, resticRepository } from './restic-repository.js';
 import { backup, type Listed, listing } from './window/listing.js';
 
-const FIRST_SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
-const SEEDS = Array.from(
-  { length: Number(process.env.ETCDKIT_RESTIC_SEEDS ?? 1) },
-  (_, at) => FIRST_SEED + at,
-);
+const SEEDS = Array.from({ length: scaled(1) }, (_, at) => SEED + at);
 const STORES = 40;
 const RULES = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly'];
 /** In days. Their multiples often fall exactly on the start of an hour or a day. */

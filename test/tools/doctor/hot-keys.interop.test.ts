@@ -7,6 +7,7 @@ import Doctor from '../../../src/commands/doctor.js';
 import History from '../../../src/commands/history.js';
 import type { Verdict } from '../../../src/tools/doctor/verdict.js';
 import { describeReleases } from '../../support/describe-releases.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { startRealEtcd } from '../../support/real-etcd.js';
 import { runCommand } from '../../support/run-command.js';
 
@@ -41,7 +42,7 @@ describeReleases('doctor and hot keys', [6], (release) => {
     const ask = async (...flags: string[]): Promise<{ verdicts: Verdict[]; notes?: string[] }> => {
       const { stdout } = await runCommand(Doctor, [
         etcd.endpoint,
-        '--command-timeout=30s',
+        PATIENT_COMMAND,
         '-w=json',
         ...flags,
       ]);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import Doctor from '../../../src/commands/doctor.js';
 import type { Verdict } from '../../../src/tools/doctor/verdict.js';
 import { freePort } from '../../support/loopback.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
 import { tempDir } from '../../support/temp-dir.js';
 
@@ -55,7 +56,7 @@ export async function stoppedMember() {
     return join(root, name);
   };
   const run = (argv: readonly string[], stdin = '') =>
-    runCommand(Doctor, [`--endpoints=${client}`, '--command-timeout=30s', ...argv], { stdin });
+    runCommand(Doctor, [`--endpoints=${client}`, PATIENT_COMMAND, ...argv], { stdin });
   const doctor = async (argv: readonly string[], stdin = '') => {
     const bundle = join(root, 'bundle.json');
     const { stdout, stderr } = await run([...argv, '-w=json', `--bundle=${bundle}`], stdin);

@@ -11,10 +11,10 @@ import {
   unitFilesOf,
 } from '../../../src/tools/doctor/collect/settings/unit-files.js';
 import { systemdVariables } from '../../../src/tools/doctor/collect/settings/variable-files.js';
+import { SEED } from '../../support/scale.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const hasSystemd = !spawnSync('systemd-analyze', ['--version']).error;
-const SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
 const DIRECTORIES = ['etc', 'run', 'usr/lib'].map((top) => `${top}/systemd/system`);
 /** Reads files with the parser of `EnvironmentFile=`, and prints their variables. */
 const GENERATOR = '/usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator';

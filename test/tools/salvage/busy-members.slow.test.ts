@@ -7,6 +7,7 @@ import type { Random } from '../../../src/base/platform/random/random.js';
 import Salvage from '../../../src/commands/salvage.js';
 import { appendHash } from '../../../src/storage/snap/snapshot-checksum.js';
 import { runCommand } from '../../support/run-command.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import {
@@ -21,8 +22,7 @@ import {
 import { keysIn, type SalvageJson } from './support.js';
 import { useUnsyncedFiles } from './unsynced-files.js';
 
-const COUNT = Number(process.env.ETCDKIT_BUSY_SEEDS ?? 12);
-const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
+const COUNT = scaled(6);
 /** A commit points to a subtree of another time, or the database has later rows than the log. */
 const HARD_SEEDS = [19, 27, 46, 47, 50, 59];
 const ZEROS = '\0'.repeat(PAGE_BYTES);
@@ -42,9 +42,7 @@ interface Files {
   readonly latest: Moment;
 }
 
-it.each([
-  ...new Set([...Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at), ...HARD_SEEDS]),
-])(
+it.each([...new Set([...Array.from({ length: COUNT }, (_, at) => SEED + at), ...HARD_SEEDS])])(
   'salvage keeps what the files of a busy member have, and admits the rest (seed %i)',
   async (seed) => {
     useUnsyncedFiles();

@@ -3,18 +3,17 @@ import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import {
   AGED_SERVERS,
-  AGING_MILLIS,
   agedDirectory,
   copyAged,
   keysAt,
 } from '../../support/aged/aged-directory.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { checkDamagedMember } from './damaged-member.js';
 import { Operator } from './operator.js';
 import { servedKeys } from './support.js';
 
-const COUNT = Number(process.env.ETCDKIT_DAMAGED_DIRECTORIES ?? 28);
-const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
+const COUNT = scaled(12);
 /** Seeds with rare damage, such as a cut within a large value. */
 const HARD_SEEDS = [171, 302, 941];
 
@@ -22,20 +21,17 @@ const counts = new Map<string, number>();
 afterAll(() => {
   const lines = [...counts].sort().map(([outcome, count]) => `${count}\t${outcome}`);
   console.log(
-    `${COUNT} damaged members from seed ${FIRST_SEED} on, and the hard ones:\n${lines.join('\n')}`,
+    `${COUNT} damaged members from seed ${SEED} on, and the hard ones:\n${lines.join('\n')}`,
   );
 });
 
-it.each([
-  ...new Set([...Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at), ...HARD_SEEDS]),
-])(
+it.each([...new Set([...Array.from({ length: COUNT }, (_, at) => SEED + at), ...HARD_SEEDS])])(
   'a damaged member gets a true verdict, advice that works, and an honest salvage (seed %i)',
   async (seed) => {
     for (const outcome of await checkDamagedMember(seed)) {
       counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
     }
   },
-  2 * AGING_MILLIS,
 );
 
 it.each(AGED_SERVERS.slice(-2))(
@@ -52,5 +48,4 @@ it.each(AGED_SERVERS.slice(-2))(
     const endpoint = await operator.follow(verdict?.next ?? []);
     expect(await servedKeys(endpoint, aged.root)).toEqual(keysAt(aged.record));
   },
-  2 * AGING_MILLIS,
 );

@@ -7,10 +7,10 @@ import MemberRemove from '../../../src/commands/member/remove.js';
 import { startEtcd } from '../../../src/testing.js';
 import type { Step, Verdict } from '../../../src/tools/doctor/verdict.js';
 import { type Aged, spawnAgedMember } from '../../support/aged/aged-directory.js';
+import { PATIENT_FLAGS } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
 import { until } from '../../support/until.js';
 
-const TIMEOUTS = ['--command-timeout=60s', '--dial-timeout=60s'];
 /** Members refuse a change of the cluster until they have been connected for five seconds. */
 const CLUSTER_FLAGS = ['--strict-reconfig-check=false'];
 
@@ -142,7 +142,7 @@ export class Operator {
       ...kept,
       `--endpoints=${this.#peers.join()}`,
       `--user=${name}:${password}`,
-      ...TIMEOUTS,
+      ...PATIENT_FLAGS,
     ];
   }
 }

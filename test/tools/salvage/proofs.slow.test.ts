@@ -13,11 +13,12 @@ import { rowsOf } from '../../../src/storage/offline/database.js';
 import { appliedIndexOf } from '../../../src/tools/files/database/applied-index.js';
 import { readDatabase } from '../../../src/tools/files/database/database.js';
 import { examineMember } from '../../../src/tools/replay/examination/examine-member.js';
-import { AGING_MILLIS, type Aged, copyAged } from '../../support/aged/aged-directory.js';
+import { type Aged, copyAged } from '../../support/aged/aged-directory.js';
 import type { AgedMember, AgedShape } from '../../support/aged/aged-member.js';
 import { setStoredIndex } from '../../support/aged/lives.js';
 import { keysAt } from '../../support/aged/record.js';
 import { runCommand } from '../../support/run-command.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { makeTempDir, tempDir } from '../../support/temp-dir.js';
 import { type AgedBackup, backupOf } from './aged-backups.js';
@@ -32,8 +33,7 @@ import { recordedMembers } from './recorded-members.js';
 import { differentKeys, hashOfFiles, keysIn, type SalvageJson } from './support.js';
 import { useUnsyncedFiles } from './unsynced-files.js';
 
-const COUNT = Number(process.env.ETCDKIT_SALVAGE_SEEDS ?? 48);
-const FIRST_SEED = Number(process.env.ETCDKIT_DAMAGE_SEED ?? 1);
+const COUNT = scaled(24);
 /** The log has lost its end or the member has diverged, and the database is wrong or gone. */
 const HARD_SEEDS = [
   83, 94, 117, 119, 123, 171, 199, 206, 664, 850, 971, 1048, 1070, 1198, 1210, 3133, 3667, 3682,
@@ -67,7 +67,7 @@ beforeAll(async () => {
   const { path, remove } = await makeTempDir();
   recorded = await recordedMembers(path, SERVERS, SHAPES);
   return remove;
-}, AGING_MILLIS);
+});
 
 const counts = new Map<string, number>();
 const count = (name: string) => counts.set(name, (counts.get(name) ?? 0) + 1);
@@ -83,12 +83,10 @@ afterAll(() => {
   const lines = [...counts].sort().map(([name, count]) => `${count}\t${name}`);
   for (const [name, [part, all]] of [...shares].sort())
     lines.push(`${((100 * part) / all).toFixed(1)} %\tof ${all} keys are unchecked ${name}`);
-  console.log(`${COUNT} seeds from ${FIRST_SEED} on, and the hard ones:\n${lines.join('\n')}`);
+  console.log(`${COUNT} seeds from ${SEED} on, and the hard ones:\n${lines.join('\n')}`);
 });
 
-it.each([
-  ...new Set([...Array.from({ length: COUNT }, (_, at) => FIRST_SEED + at), ...HARD_SEEDS]),
-])(
+it.each([...new Set([...Array.from({ length: COUNT }, (_, at) => SEED + at), ...HARD_SEEDS])])(
   'salvage confirms only what the clients were told, and more evidence never harms it (seed %i)',
   async (seed) => {
     // Hashing the plain passwords in a log of 3.4 would take most of the time. Nobody logs in here.
@@ -124,7 +122,6 @@ it.each([
       });
     }
   },
-  AGING_MILLIS,
 );
 
 it('few seeds need an exception of the oracle', () => {

@@ -8,6 +8,7 @@ import { isTombstoneKey } from '../../../src/storage/mvcc/revision-key.js';
 import { findBucket } from '../../../src/storage/offline/database.js';
 import { readDatabase } from '../../../src/tools/files/database/database.js';
 import type { Aged } from '../../support/aged/aged-directory.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
 
 /** What `salvage -w json` checksums. */
 export interface SalvageJson {
@@ -53,7 +54,7 @@ export async function servedKeys(
   root: Aged['root'] | undefined,
 ): Promise<Map<string, string>> {
   const login = root && { user: root.name, password: root.password };
-  const timeouts = { callTimeoutMillis: 60_000, dialTimeoutMillis: 60_000 };
+  const timeouts = { callTimeoutMillis: PATIENCE_MILLIS, dialTimeoutMillis: PATIENCE_MILLIS };
   const client = new Client({ endpoints: [endpoint], environment: {}, ...login, ...timeouts });
   try {
     const { kvs } = await client.kv.range({ key: '\0', rangeEnd: '\0' });

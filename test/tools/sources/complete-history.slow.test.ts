@@ -1,4 +1,4 @@
-import { startEtcd } from '../../../src/testing.js';
+import { startEtcd } from '../../support/start-etcd.js';
 import { testCompleteHistory } from './complete-history.js';
 
-testCompleteHistory(() => startEtcd({ flags: ['--bcrypt-cost=4'] }));
+testCompleteHistory(() => startEtcd());

@@ -57,7 +57,7 @@ export function testCompleteHistory(start: () => Promise<Server>): void {
     await root.put('more/gone', '');
     await root.delete('more/gone');
     await putMany('other', 150);
-  }, 60_000);
+  });
 
   afterAll(async () => {
     root?.close();

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { encodeRecord } from '../../../src/cli/output/key-records.js';
 import {
   bulkWrite,
@@ -13,11 +13,11 @@ import { sourceDifferences } from '../../../src/tools/sources/source-diff.js';
 import { applyPlan } from '../../../src/tools/write/apply-plan.js';
 import { decodeRecord } from '../../../src/tools/write/import/json-records.js';
 import { KeyPlan } from '../../../src/tools/write/key-restore-plan.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { anyHistory, World } from './world.js';
 
-/** Number of random histories. `ETCDKIT_HISTORIES` overrides it. */
-const HISTORIES = Number(process.env.ETCDKIT_HISTORIES ?? 25);
-const SEED = Number(process.env.ETCDKIT_HISTORIES_SEED ?? 1);
+/** Number of random histories. */
+const HISTORIES = scaled(25);
 
 type State = ReadonlyMap<string, KeyValue>;
 
@@ -50,7 +50,6 @@ async function resultsOf(
 
 const OPTIONS = { numRuns: HISTORIES, seed: SEED };
 /** A history takes a few milliseconds on an idle machine. */
-vi.setConfig({ testTimeout: 30_000 + 60 * HISTORIES });
 
 it('history shows every change that no compaction has removed, with its previous value', async () => {
   await fc.assert(

@@ -11,10 +11,10 @@ import { testCompleteHistory } from './complete-history.js';
 
 // 3.4.23 may report progress before it has sent the earlier events.
 describeReleases('the history of a real etcd', ['main', 4], (release) => {
-  testCompleteHistory(() => startRealEtcd({ release, flags: ['--bcrypt-cost=4'] }));
+  testCompleteHistory(() => startRealEtcd({ release }));
 
   it('is proved by other keys if reads would cost too much, or else fails', async () => {
-    const etcd = await startRealEtcd({ release, flags: ['--bcrypt-cost=4', '--max-txn-ops=1000'] });
+    const etcd = await startRealEtcd({ release, flags: ['--max-txn-ops=1000'] });
     const [root, reader] = ['root', 'reader'].map(
       (user) => new Client({ endpoints: [etcd.endpoint], user, password: 'secret' }),
     ) as [Client, Client];

@@ -4,11 +4,12 @@ import { LogReader } from '../../../src/storage/offline/log-reader.js';
 import { inspectLog } from '../../../src/tools/wal/verify-log.js';
 import { WAL } from '../../storage/wal/support.js';
 import { unpackRealEtcd } from '../../support/recorded-directory.js';
+import { scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
 import { diskWith, dump, SEGMENT, usedSegment } from './support.js';
 
-const FLIPS = Number(process.env.ETCDKIT_WAL_FLIPS ?? 1500);
+const FLIPS = scaled(1500);
 /** Unused space after the log, as in a segment that is being written. */
 const TAIL = Buffer.alloc(1024);
 

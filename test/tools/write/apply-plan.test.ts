@@ -12,6 +12,7 @@ import {
 import { planKeyRestore } from '../../../src/tools/write/key-restore-plan.js';
 import { Undo } from '../../../src/tools/write/undo.js';
 import { MAX_NAMED_KEYS, WriteReport } from '../../../src/tools/write/write-report.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { runCommand } from '../../support/run-command.js';
 import { server } from '../cluster/mirror/scene.js';
 
@@ -72,7 +73,7 @@ it('imports all keys that fit a smaller request limit, and names the flag for th
     .map((size, at) => `${JSON.stringify({ key: `n/${at}`, value: 'x '.repeat(size / 2) })}\n`)
     .join('');
   const load = (...flags: string[]) =>
-    runCommand(Import, [`--endpoints=${endpoint}`, '-', '--command-timeout=60s', ...flags], {
+    runCommand(Import, [`--endpoints=${endpoint}`, '-', PATIENT_COMMAND, ...flags], {
       stdin,
     });
   expect((await load('--dry-run')).stderr).toContain('! "n/1" is too large for the server\n');

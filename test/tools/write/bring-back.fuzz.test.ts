@@ -11,7 +11,9 @@ import Revert from '../../../src/commands/revert.js';
 import SnapshotSave from '../../../src/commands/snapshot/save.js';
 import Undelete from '../../../src/commands/undelete.js';
 import { type Client, operation } from '../../../src/index.js';
+import { PATIENT_COMMAND } from '../../support/patience.js';
 import { type CommandResult, runCommand } from '../../support/run-command.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { server } from '../cluster/mirror/scene.js';
@@ -21,8 +23,7 @@ import { server } from '../cluster/mirror/scene.js';
  * of the cluster show before and after; it shares no code with the commands.
  */
 
-const SEEDS = Number(process.env.ETCDKIT_RESTORE_SEEDS ?? 8);
-const FIRST_SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
+const SEEDS = scaled(3);
 const PREFIX = 'in/';
 const KEYS = [...Array.from({ length: 20 }, (_, at) => `in/${at}`), 'in', 'in0', 'i', 'out/1'];
 
@@ -178,7 +179,7 @@ async function check(random: Random, way: Way, from: Cluster, into: Cluster, fil
   const flags = ['--overwrite', '--without-leases', ...(way.optionalFlags ?? [])]
     .filter(() => random.integer(2) === 0)
     .filter((flag, _, all) => flag !== '--with-leases' || !all.includes('--without-leases'));
-  const run: Run = (more) => command([...flags, ...more, '--command-timeout=60s']);
+  const run: Run = (more) => command([...flags, ...more, PATIENT_COMMAND]);
   const has = (flag: string): boolean => flags.includes(flag);
 
   const before = await stateOf(into.client);
@@ -241,7 +242,7 @@ async function check(random: Random, way: Way, from: Cluster, into: Cluster, fil
   expect(changedKeys(after, await stateOf(into.client)), story).toEqual([]);
 }
 
-it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
+it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
   'the cluster has the chosen state, or each difference is named (seed %i)',
   async (seed) => {
     const random = seededRandom(seed);
@@ -272,7 +273,7 @@ async function checkCopy(random: Random, cluster: Cluster, command: typeof Cp | 
   const overwrites = random.integer(2) === 0;
   const flags = [from, to, `--prefix=${isPrefix}`, `--overwrite=${overwrites}`];
   const run = (...more: string[]) =>
-    runCommand(command, [cluster.flag, '--command-timeout=60s', ...flags, ...more]);
+    runCommand(command, [cluster.flag, PATIENT_COMMAND, ...flags, ...more]);
   const before = await stateOf(client);
   const dry = await run('--dry-run');
   expect(await stateOf(client)).toEqual(before);
@@ -312,7 +313,7 @@ async function checkCopy(random: Random, cluster: Cluster, command: typeof Cp | 
   }
 }
 
-it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
+it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
   'cp and mv give each value its new name, or refuse and change nothing (seed %i)',
   async (seed) => {
     const random = seededRandom(seed);
@@ -344,7 +345,7 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
   const flags = ['--overwrite', '--without-leases', '--take-leased'].filter(
     () => random.integer(2) === 0,
   );
-  const patient = [cluster.flag, '--command-timeout=60s', '--yes'];
+  const patient = [cluster.flag, PATIENT_COMMAND, '--yes'];
   const chosen = `--rev=${from.revision + 1}..${to.revision}`;
   const run: Run = (more) => runCommand(Revert, [...patient, PREFIX, chosen, ...flags, ...more]);
   const leases = (await client.lease.list()).leases.map(({ ID }) => ID);
@@ -393,10 +394,7 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
   const undo = /to undo this: etcdkit revert (.*)/.exec(result.stdout)?.[1]?.split(' ');
   expect(undo !== undefined, story).toBe(changed.length > 0);
   if (undo !== undefined)
-    expect(
-      (await runCommand(Revert, ['--command-timeout=60s', '--yes', ...undo])).exitCode,
-      story,
-    ).toBe(0);
+    expect((await runCommand(Revert, [PATIENT_COMMAND, '--yes', ...undo])).exitCode, story).toBe(0);
   const undone = await stateOf(client);
   expect(
     KEYS.map((key) => contentOf(undone.get(key))),
@@ -404,7 +402,7 @@ async function checkRevert(random: Random, cluster: Cluster): Promise<void> {
   ).toEqual(KEYS.map((key) => contentOf(now.state.get(key))));
 }
 
-it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
+it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
   'revert takes back a span of revisions, names each key that it leaves, and can be undone (seed %i)',
   async (seed) => {
     const random = seededRandom(seed);

@@ -14,6 +14,7 @@ import Revert from '../../../src/commands/revert.js';
 import SnapshotSave from '../../../src/commands/snapshot/save.js';
 import Undelete from '../../../src/commands/undelete.js';
 import type { TxnRequest } from '../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
+import { CHEAP_HASHES } from '../../support/patience.js';
 import { type CommandOptions, type CommandResult, runCommand } from '../../support/run-command.js';
 import { server } from '../cluster/mirror/scene.js';
 
@@ -36,7 +37,7 @@ export type Site = Awaited<ReturnType<typeof startSite>>;
 
 /** Starts a member with the leases 7 and 8. Its commands are lines of words without quotes. */
 export async function startSite(flags: readonly string[] = []) {
-  const etcd = await server(['--bcrypt-cost=4', ...flags]);
+  const etcd = await server([CHEAP_HASHES, ...flags]);
   const { lease, auth } = etcd.client;
   for (const ID of [7n, 8n]) await lease.grant({ ID, TTL: 3600 });
   const environment: Record<string, string> = {

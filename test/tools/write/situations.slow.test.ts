@@ -7,6 +7,7 @@ import { fromFile } from '../../../src/cli/ui/take-back.js';
 import { seedKeys } from '../../../src/cli/write/import-file.js';
 import { applyRestore, openSource, planRestore } from '../../../src/tools.js';
 import { objectAt } from '../../commands/kubernetes-restore/scene.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { clientOf, contentsOf } from '../cluster/mirror/scene.js';
 import { interfere, type Site, startSite } from './site.js';
@@ -84,7 +85,7 @@ const WAYS = {
     await site.change(key);
     return async (flag?: string) => {
       const login = site.environment.ETCDCTL_USER ? { user: 'dev', password: 'pw' } : {};
-      const cluster = { endpoints: [site.endpoint], callTimeoutMillis: 60_000, ...login };
+      const cluster = { endpoints: [site.endpoint], callTimeoutMillis: PATIENCE_MILLIS, ...login };
       const options = { prefix: directoryOf(key) };
       const [from, into] = [await openSource(file, options), await openSource(cluster, options)];
       for (const source of [from, into]) onTestFinished(() => source.close());

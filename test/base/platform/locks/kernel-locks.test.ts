@@ -5,6 +5,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { isFileLocked } from '../../../../src/base/platform/locks/kernel-locks.js';
+import { PATIENCE_MILLIS } from '../../../support/patience.js';
 import { tempDir } from '../../../support/temp-dir.js';
 
 const FLOCK = '/usr/bin/flock';
@@ -39,7 +40,7 @@ describe('isFileLocked', () => {
       exclusive.stdin.end();
       await once(exclusive, 'exit');
       await vi.waitFor(async () => expect(await isFileLocked(path)).toBe(false), {
-        timeout: 30_000,
+        timeout: PATIENCE_MILLIS,
       });
     },
   );

@@ -6,13 +6,15 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { runCommandLine } from '../../../../src/cli/frame/program/main.js';
 import type { Terminal } from '../../../../src/cli/frame/terminal/terminal.js';
 import { Client } from '../../../../src/client/client.js';
-import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
+import type { TestEtcd } from '../../../../src/testing.js';
+import { PATIENCE_MILLIS } from '../../../support/patience.js';
 import { sourceDispatcher } from '../../../support/run-command.js';
+import { startEtcd } from '../../../support/start-etcd.js';
 
 let etcd: TestEtcd;
 let directory: string;
 beforeAll(async () => {
-  etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+  etcd = await startEtcd();
   directory = mkdtempSync(join(tmpdir(), 'batch-'));
 });
 afterAll(async () => {
@@ -128,7 +130,7 @@ describe('batch', () => {
   it('prints each output before it waits for the next line', async () => {
     async function* conversation(printed: () => string) {
       yield 'put talk 1\n';
-      await vi.waitUntil(() => printed() === 'OK\n', 20_000);
+      await vi.waitUntil(() => printed() === 'OK\n', PATIENCE_MILLIS);
       yield 'get talk\n';
     }
     expect((await batch(conversation, '--jobs', '4')).stdout).toBe('OK\ntalk\n1\n');
@@ -155,7 +157,7 @@ describe('batch', () => {
   it('ends at shell syntax that arrives after a pause, even with --keep-going', async () => {
     async function* slowly(printed: () => string) {
       yield 'put slow 1\n';
-      await vi.waitUntil(() => printed() === 'OK\n', 20_000);
+      await vi.waitUntil(() => printed() === 'OK\n', PATIENCE_MILLIS);
       yield 'if false\ndel slow\n';
     }
     const { stdout, stderr, exitCode } = await batch(slowly, '--keep-going');
@@ -166,7 +168,7 @@ describe('batch', () => {
   it('answers a refused line like any other to a program that waits for results', async () => {
     async function* conversation(printed: () => string) {
       yield 'del a >x\n';
-      await vi.waitUntil(() => printed() !== '', 20_000);
+      await vi.waitUntil(() => printed() !== '', PATIENCE_MILLIS);
       yield 'put answered 1\n';
     }
     const { stdout } = await batch(conversation, '--results', '--keep-going');

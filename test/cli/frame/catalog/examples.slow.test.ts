@@ -11,10 +11,11 @@ import { programTree } from '../../../../src/cli/frame/catalog/program-tree.js';
 import { PROGRAMS, type ProgramName } from '../../../../src/cli/frame/catalog/programs.js';
 import { serverFlags } from '../../../../src/cli/frame/completion/server-flags.js';
 import { Client } from '../../../../src/client/client.js';
-import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
+import type { TestEtcd } from '../../../../src/testing.js';
 import { readDocument } from '../../../docs/markdown.js';
 import { runBinary } from '../../../support/run-binary.js';
 import { runCommand, runLine } from '../../../support/run-command.js';
+import { startEtcd } from '../../../support/start-etcd.js';
 import { makeTempDir, type TempDir } from '../../../support/temp-dir.js';
 
 const manifest = readManifest(new URL('../../../../oclif.manifest.json', import.meta.url));
@@ -148,7 +149,7 @@ describe('with a server and its files', () => {
     await writer.kv.put({ key });
     writer.close();
     await stopped.stop();
-    etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+    etcd = await startEtcd();
     client = new Client({ endpoints: [etcd.endpoint] });
     await client.lease.grant({ TTL: 600, ID: 0x694d71ddacfda227n });
     await client.auth.userAdd({ name: 'alice', password: 'secret' });

@@ -6,9 +6,10 @@ import { correctionsOf } from '../../../../src/cli/frame/guess/corrections.js';
 import { type Part, parsePhrase } from '../../../../src/cli/frame/guess/phrase.js';
 import { runCommandLine } from '../../../../src/cli/frame/program/main.js';
 import { Client } from '../../../../src/client/client.js';
-import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
+import type { TestEtcd } from '../../../../src/testing.js';
 import { runBinary } from '../../../support/run-binary.js';
 import { sourceDispatcher } from '../../../support/run-command.js';
+import { startEtcd } from '../../../support/start-etcd.js';
 import { makeTempDir, type TempDir } from '../../../support/temp-dir.js';
 
 const dispatcher = sourceDispatcher('etcdkit');
@@ -58,7 +59,7 @@ beforeAll(async () => {
   directory = await makeTempDir();
   process.chdir(directory.path);
   await (await startEtcd({ storage: { directory: 'stopped.etcd' } })).stop();
-  etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+  etcd = await startEtcd();
   client = new Client({ endpoints: [etcd.endpoint] });
   await writeFile('keys.yaml', '/app/size: 3\n');
   await client.put('/registry/configmaps/shop/web', '{"apiVersion":"v1","kind":"ConfigMap"}');

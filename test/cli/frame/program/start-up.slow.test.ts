@@ -4,6 +4,7 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { readManifest } from '../../../../src/cli/frame/catalog/manifest.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
+import { PATIENT_FLAGS } from '../../../support/patience.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { type Installation, install } from './installation.js';
 
@@ -93,7 +94,7 @@ describe('the compile cache', () => {
 
   async function runEachPart(): Promise<void> {
     for (const argv of [
-      ['get', 'a', '--endpoints', etcd.endpoint, '--dial-timeout=60s', '--command-timeout=60s'],
+      ['get', 'a', '--endpoints', etcd.endpoint, ...PATIENT_FLAGS],
       ['version'],
       ['serve', '--version'],
     ]) {
@@ -133,8 +134,7 @@ it('a command loads more code after an update has removed its files', async () =
     'batch',
     '--endpoints',
     etcd.endpoint,
-    '--dial-timeout=60s',
-    '--command-timeout=60s',
+    ...PATIENT_FLAGS,
   ]);
   await Promise.race([batch, new Promise((resolve) => batch.stdout?.once('data', resolve))]);
   renameSync(join(home, 'dist'), join(home, 'replaced'));

@@ -35,7 +35,7 @@ describe('a connection stays open for a client', () => {
     const acks = () =>
       client.frames.filter(({ type, flags }) => type === FrameType.Ping && flags === FLAG_ACK);
     // The last answer is held back for a while.
-    await expect.poll(() => acks().length, { timeout: 30_000 }).toBe(30_000);
+    await expect.poll(() => acks().length).toBe(30_000);
   });
 
   it('that sends a ping with each message of a long stream', async () => {

@@ -20,8 +20,8 @@ import {
   withoutInterruptedRetries,
 } from './world.js';
 
-if (process.env.ETCDKIT_REQUIRE_ETCD && !(hasEtcdctl && hasCurl && hasOpenssl)) {
-  throw new Error('ETCDKIT_REQUIRE_ETCD is set, but etcdctl, curl or openssl is missing');
+if (process.env.ETCDKIT_REQUIRE_PROGRAMS && !(hasEtcdctl && hasCurl && hasOpenssl)) {
+  throw new Error('ETCDKIT_REQUIRE_PROGRAMS is set, but etcdctl, curl or openssl is missing');
 }
 
 /** The installed clients. Each test uses all of them. */

@@ -4,6 +4,7 @@ import { execa } from 'execa';
 import type { LogFields, Logger } from '../../../../src/base/logger.js';
 import { type StartEtcdOptions, startEtcd, type TestEtcd } from '../../../../src/testing.js';
 import type { LeafFiles, TestAuthority } from '../../../support/certificates.js';
+import { PATIENT_FLAGS } from '../../../support/patience.js';
 import { REAL_ETCDCTL } from '../../../support/real-programs.js';
 import { runBinary } from '../../../support/run-binary.js';
 
@@ -139,13 +140,11 @@ async function run(program: string, argv: readonly string[], input = ''): Promis
 
 /** A call that is expected to fail waits for this whole timeout, so the timeout is short. */
 const CTL_TIMEOUT = ['--command-timeout=3s'];
-/** Longer timeouts for calls that should succeed, even on a busy machine. */
-const CTL_PATIENCE = ['--dial-timeout=30s', '--command-timeout=30s'];
 
 function ctlArguments(endpoint: string, { trusts, shows }: Visitor, patient: boolean): string[] {
   return [
     `--endpoints=${endpoint.includes('://') ? endpoint : `https://${endpoint}`}`,
-    ...(patient ? CTL_PATIENCE : CTL_TIMEOUT),
+    ...(patient ? PATIENT_FLAGS : CTL_TIMEOUT),
     ...(trusts === undefined ? [] : [`--cacert=${trusts.caFile}`]),
     ...(shows === undefined ? [] : [`--cert=${shows.certFile}`, `--key=${shows.keyFile}`]),
     'put',

@@ -9,7 +9,6 @@ import {
   S3_BUCKET,
   S3_KEYS,
   S3_READ_KEYS,
-  S3_START_MILLIS,
   type S3Server,
   startS3Server,
 } from '../../../support/s3-server.js';
@@ -56,7 +55,7 @@ describe.skipIf(!hasS3Server)('S3Store', () => {
 
   beforeAll(async () => {
     server = await startS3Server();
-  }, S3_START_MILLIS);
+  });
 
   afterAll(() => server.stop());
 

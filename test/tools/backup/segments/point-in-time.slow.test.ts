@@ -5,8 +5,8 @@ import { Client } from '../../../../src/client/client.js';
 import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
 import { BackupKeyError } from '../../../../src/tools/backup/encryption/encryption-keys.js';
 import { fileHashKv } from '../../../../src/tools/files/keys/file-hash-kv.js';
+import { SEED } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
-import { SEED } from '../../files/damage/budget.js';
 import { Model } from './model.js';
 import { FollowedCluster } from './support.js';
 

@@ -30,7 +30,7 @@ import {
   startAzurite,
   startGcsServer,
 } from '../../../support/cloud-servers.js';
-import { SERVER_START_MILLIS, type ServerProcess } from '../../../support/prepared-server.js';
+import type { ServerProcess } from '../../../support/prepared-server.js';
 import { runCommand } from '../../../support/run-command.js';
 import { hasS3Server, S3_KEYS, startS3Server } from '../../../support/s3-server.js';
 import { seededRandom } from '../../../support/seeded-random.js';
@@ -260,7 +260,7 @@ describe.each(CLOUDS)('$name', (cloud) => {
 
     beforeAll(async () => {
       server = await cloud.start();
-    }, SERVER_START_MILLIS);
+    });
     afterAll(() => server?.stop());
     beforeEach(async () => {
       tests++;

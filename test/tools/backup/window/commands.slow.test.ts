@@ -19,6 +19,7 @@ import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
 import { makeBackup } from '../../../../src/tools/library/backups.js';
 import { isolateFromAws } from '../../../support/aws-isolation.js';
 import { fixturePath } from '../../../support/fixtures.js';
+import { PATIENT_COMMAND, PATIENT_FLAGS } from '../../../support/patience.js';
 import { runCommand } from '../../../support/run-command.js';
 import { S3_KEYS } from '../../../support/s3-server.js';
 import { startSwitchedLink } from '../../../support/switched-link.js';
@@ -39,12 +40,7 @@ async function member(store: string, options?: Parameters<typeof startEtcd>[0]) 
   });
   const put = async () => (await client.kv.put({ key: 'k', value: 'v' })).header?.revision ?? 0;
   const run = (...flags: string[]) =>
-    runCommand(BackupRun, [
-      `--endpoints=${endpoint}`,
-      '--command-timeout=60s',
-      `--to=${store}`,
-      ...flags,
-    ]);
+    runCommand(BackupRun, [`--endpoints=${endpoint}`, PATIENT_COMMAND, `--to=${store}`, ...flags]);
   return { endpoint, client, put, run };
 }
 
@@ -370,8 +366,7 @@ it.each(['49d086c7', 'ff49025a.backups', 'c77abb3e', 'd5539fe8'])(
       await runCommand(AuthDisable, [
         `--endpoints=${endpoint}`,
         '--user=root:rootpw',
-        '--dial-timeout=60s',
-        '--command-timeout=60s',
+        ...PATIENT_FLAGS,
       ]);
     }
     const followers = new Followers(store);
@@ -409,7 +404,7 @@ it.each(
   const inventory = async () => readInventory(await openStore(store));
   const [{ toRevision = 0, untilMillis = 0 } = {}] = (await inventory()).spans;
   const { endpoint, put } = await member(store, { storage: { directory: join(root, 'data') } });
-  const patience = ['--dial-timeout=60s', '--command-timeout=60s'];
+  const patience = PATIENT_FLAGS;
   await runCommand(AuthDisable, [`--endpoints=${endpoint}`, '--user=root:rootpw', ...patience]);
   const followers = new Followers(store);
   followers.clock.skewWall(untilMillis + MINUTE - followers.clock.wallMillis());

@@ -13,7 +13,7 @@ import BackupRun from '../../../../src/commands/backup/run.js';
 import BackupVerify from '../../../../src/commands/backup/verify.js';
 import { KeyValue } from '../../../../src/protocol/proto/gen/mvccpb/kv.js';
 import { findBucket } from '../../../../src/storage/offline/database.js';
-import { startEtcd, type TestEtcd } from '../../../../src/testing.js';
+import type { TestEtcd } from '../../../../src/testing.js';
 import { backupError } from '../../../../src/tools/backup/backup-error.js';
 import type { FollowJob } from '../../../../src/tools/backup/making/follow-backups.js';
 import { DAY, HOUR, MINUTE } from '../../../../src/tools/backup/period.js';
@@ -23,18 +23,19 @@ import { parseRetention } from '../../../../src/tools/backup/retention/policy.js
 import { StoreError } from '../../../../src/tools/backup/store.js';
 import { DirectoryStore } from '../../../../src/tools/backup/stores/directory-store.js';
 import { openDatabase } from '../../../../src/tools/files/database/database.js';
+import { PATIENT_COMMAND } from '../../../support/patience.js';
 import { startRealEtcd } from '../../../support/real-etcd.js';
 import { hasRealEtcd } from '../../../support/real-programs.js';
 import { runCommand } from '../../../support/run-command.js';
+import { SEED, scaled } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
+import { startEtcd } from '../../../support/start-etcd.js';
 import { type SwitchedLink, startSwitchedLink } from '../../../support/switched-link.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { Followers } from './followers.js';
 
-const SEEDS = Number(process.env.ETCDKIT_WINDOW_SEEDS ?? 1);
-const FIRST_SEED = Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1);
+const SEEDS = scaled(1);
 const WINDOW_DAYS = 14;
-const LIFE_MILLIS = 10 * MINUTE;
 
 type Keys = Readonly<Record<string, string>>;
 
@@ -142,12 +143,7 @@ class Life {
     // Members that are restored with one token have the same cluster id, so the first one is restored too.
     const empty = await startEtcd();
     const seed = join(this.#root, 'seed');
-    await output(
-      BackupRun,
-      `--endpoints=${empty.endpoint}`,
-      '--command-timeout=60s',
-      `--to=${seed}`,
-    );
+    await output(BackupRun, `--endpoints=${empty.endpoint}`, PATIENT_COMMAND, `--to=${seed}`);
     await empty.stop();
     await this.#serve(await this.#restored(seed));
     this.#link = await startSwitchedLink(this.#etcd.endpoint);
@@ -218,7 +214,7 @@ class Life {
   async #serve(directory: string): Promise<void> {
     this.#etcd = await startEtcd({
       storage: { directory },
-      flags: ['--unsafe-no-fsync', '--bcrypt-cost=4'],
+      flags: ['--unsafe-no-fsync'],
     });
     this.#client = new Client({ endpoints: [this.#etcd.endpoint] });
   }
@@ -329,7 +325,7 @@ class Life {
   /** The followers' key alone restores what comes after somebody else's backup. */
   async #backUpForOtherKey(): Promise<void> {
     const { recipient } = await this.#newKey();
-    const cluster = [`--endpoints=${this.#etcd.endpoint}`, '--command-timeout=60s'];
+    const cluster = [`--endpoints=${this.#etcd.endpoint}`, PATIENT_COMMAND];
     await output(BackupRun, ...cluster, `--to=${this.#store}`, `--recipient=${recipient}`);
     for (let round = 0; round < 2; round++) {
       await this.#followers.wait(2 * MINUTE);
@@ -590,8 +586,7 @@ class Life {
   }
 }
 
-it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
+it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
   'a store keeps its promises for months (seed %d)',
   async (seed) => new Life(await tempDir(), seed).live(seed % 2 === 0),
-  LIFE_MILLIS,
 );

@@ -7,6 +7,7 @@ import BackupRun from '../../../../src/commands/backup/run.js';
 import { MINUTE } from '../../../../src/tools/backup/period.js';
 import { sizeLimit } from '../../../../src/tools/backup/restore/fit-quota.js';
 import { ALL_RELEASES, describeReleases } from '../../../support/describe-releases.js';
+import { CHEAP_HASHES, PATIENT_COMMAND } from '../../../support/patience.js';
 import { startRealEtcd } from '../../../support/real-etcd.js';
 import { runCommand } from '../../../support/run-command.js';
 import { tempDir } from '../../../support/temp-dir.js';
@@ -17,7 +18,7 @@ const QUOTA = 3 * MIB;
 
 describeReleases('a cluster that is restored from stored changes', ALL_RELEASES, (release) => {
   async function serve(dataDir?: string) {
-    const flags = [`--quota-backend-bytes=${QUOTA}`, '--backend-batch-limit=1', '--bcrypt-cost=4'];
+    const flags = [`--quota-backend-bytes=${QUOTA}`, '--backend-batch-limit=1', CHEAP_HASHES];
     const etcd = await startRealEtcd({ release, flags, ...(dataDir && { dataDir }) });
     const client = new Client({ endpoints: [etcd.endpoint] });
     onTestFinished(async () => {
@@ -44,11 +45,7 @@ describeReleases('a cluster that is restored from stored changes', ALL_RELEASES,
     const { endpoint, client } = await serve();
     await client.put('gone', 'soon');
     const followers = new Followers(store);
-    await runCommand(BackupRun, [
-      `--endpoints=${endpoint}`,
-      '--command-timeout=60s',
-      `--to=${store}`,
-    ]);
+    await runCommand(BackupRun, [`--endpoints=${endpoint}`, PATIENT_COMMAND, `--to=${store}`]);
     await followers.start(endpoint);
     await followers.wait();
     for (let revision = 3; revision < 20; revision++) {

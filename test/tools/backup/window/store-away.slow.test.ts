@@ -10,6 +10,7 @@ import { parseRetention } from '../../../../src/tools/backup/retention/policy.js
 import { writeMark } from '../../../../src/tools/backup/segments/marks.js';
 import { planRecovery } from '../../../../src/tools/backup/segments/recovery-plan.js';
 import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
+import { PATIENT_COMMAND } from '../../../support/patience.js';
 import { runCommand } from '../../../support/run-command.js';
 import { startSwitchedLink } from '../../../support/switched-link.js';
 import { tempDir } from '../../../support/temp-dir.js';
@@ -165,7 +166,7 @@ it("a follower's metrics have the backups of other programs that it extends", as
   const seconds = followers.clock.wallMillis() / 1000;
   await runCommand(BackupRun, [
     `--endpoints=${etcd.endpoint}`,
-    '--command-timeout=60s',
+    PATIENT_COMMAND,
     `--to=${location}`,
   ]);
   await followers.wait(2 * MINUTE);

@@ -90,7 +90,7 @@ describe('cert inspect', () => {
       exitCode: 1,
       stderr: `Error: ${url}: the proxy ${proxy} does not answer (see HTTPS_PROXY and NO_PROXY)\n`,
     });
-  }, 15_000);
+  });
 
   it('reports an endpoint without a TLS server', async () => {
     const endpoint = await refusingEndpoint();

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { AlarmAction, AlarmType, PermissionType } from '../../../../src/client/messages.js';
 import { prefixRange } from '../../../../src/client/request-fields.js';
 import { SERVICES } from '../../../../src/protocol/proto/services.js';
+import { PATIENT_DIAL } from '../../../support/patience.js';
 import { refusingEndpoint } from '../../../support/refusing-endpoint.js';
 import { until } from '../../../support/until.js';
 import { CHECKPOINT, linkTo, makeMirror, SAME_ID, server, startMirror } from './scene.js';
@@ -75,7 +76,7 @@ it('needs permissions only for its keys, and says which side refuses', async () 
     await client.auth.userGrantRole('user', 'copy');
     await client.auth.enable();
   }
-  const users = ['--user=user:p', '--dest-user=user:p', '--dial-timeout=60s', '--with-leases'];
+  const users = ['--user=user:p', '--dest-user=user:p', PATIENT_DIAL, '--with-leases'];
   const run = (...flags: string[]) => makeMirror(from, to, ...users, '--once', ...flags);
   const denied = 'refuses: etcdserver: permission denied';
   expect(await run('--prefix=secret')).toEqual(failure(`the source ${denied}`));

@@ -7,6 +7,7 @@ import { startEtcd } from '../../../../src/testing.js';
 import { KeyMap } from '../../../../src/tools/cluster/mirror/key-map.js';
 import { ResumableMirror } from '../../../../src/tools/cluster/mirror/resumable-mirror.js';
 import { Side } from '../../../../src/tools/cluster/mirror/side.js';
+import { PATIENT_COMMAND } from '../../../support/patience.js';
 import { runCommand } from '../../../support/run-command.js';
 import { startSwitchedLink } from '../../../support/switched-link.js';
 
@@ -66,7 +67,7 @@ export async function linkTo({ endpoint }: Endpoint) {
 
 /** Runs the command for the prefix `a/`, unless the flags name another. */
 export function makeMirror(from: Endpoint, to: Endpoint, ...flags: string[]) {
-  const shared = [`--endpoints=${from.endpoint}`, '--command-timeout=60s', '--prefix=a/'];
+  const shared = [`--endpoints=${from.endpoint}`, PATIENT_COMMAND, '--prefix=a/'];
   return runCommand(MakeMirror, [to.endpoint, ...shared, ...flags]);
 }
 

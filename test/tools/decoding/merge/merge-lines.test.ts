@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { mergeFile } from '../../../../src/tools/decoding/merge/merge-text.js';
+import { SEED } from '../../../support/scale.js';
 
-const RUNS = { seed: Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1), numRuns: 200 };
+const RUNS = { seed: SEED, numRuns: 200 };
 const corefile = (cache: number, forward: string): string =>
   `.:53 {\n    forward . ${forward}\n    errors\n    health\n    ready\n    cache ${cache}\n}\n`;
 

@@ -3,8 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { mergeText } from '../../../../src/tools/decoding/merge/merge-text.js';
 import { mapVersions } from '../../../../src/tools/decoding/merge/merge-values.js';
+import { SEED } from '../../../support/scale.js';
 
-const RUNS = { seed: Number(process.env.ETCDKIT_PROPERTY_SEED ?? 1), numRuns: 40 };
+const RUNS = { seed: SEED, numRuns: 40 };
 
 it.each([
   [

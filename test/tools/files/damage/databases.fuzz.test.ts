@@ -1,6 +1,7 @@
 import { afterAll, describe, expect, it } from 'vitest';
+import { SEED } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
-import { filesFor, SEED } from './budget.js';
+import { filesFor } from './budget.js';
 import { DatabaseJudge, type SoundFile } from './database-judge.js';
 import { DATABASE_OPERATIONS, SNAPSHOT_OPERATIONS } from './database-operations.js';
 import {
@@ -13,7 +14,6 @@ import {
 } from './sound-files.js';
 import { Tally } from './tally.js';
 
-const TIMEOUT = 600_000;
 /** Maximum number of violations to report. */
 const MAX_FINDINGS = 20;
 
@@ -62,22 +62,18 @@ describe.each(CASES)('$name, damaged', ({ name, operations, files, share }) => {
   const tally = new Tally(name);
   afterAll(() => console.log(String(tally)));
 
-  it(
-    'gives the right answer or reports the damage',
-    async () => {
-      const sound = await files();
-      const findings: string[] = [];
-      for (const [number, file] of sound.entries()) {
-        const judge = await DatabaseJudge.create(file, operations, tally);
-        const count = filesFor(share / sound.length);
-        for (let round = 0; round < count && findings.length < MAX_FINDINGS; round++) {
-          const seed = SEED + round * sound.length + number;
-          const found = await judge.tryOne(seededRandom(seed));
-          findings.push(...found.map((text) => `${file.name}, seed ${seed}, ${text}`));
-        }
+  it('gives the right answer or reports the damage', async () => {
+    const sound = await files();
+    const findings: string[] = [];
+    for (const [number, file] of sound.entries()) {
+      const judge = await DatabaseJudge.create(file, operations, tally);
+      const count = filesFor(share / sound.length);
+      for (let round = 0; round < count && findings.length < MAX_FINDINGS; round++) {
+        const seed = SEED + round * sound.length + number;
+        const found = await judge.tryOne(seededRandom(seed));
+        findings.push(...found.map((text) => `${file.name}, seed ${seed}, ${text}`));
       }
-      expect(findings).toEqual([]);
-    },
-    TIMEOUT,
-  );
+    }
+    expect(findings).toEqual([]);
+  });
 });

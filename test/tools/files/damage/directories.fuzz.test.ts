@@ -7,10 +7,11 @@ import { readWal } from '../../../../src/storage/wal/reader.js';
 import { fileHash } from '../../../../src/tools/files/database/file-hash.js';
 import { defragmentDataDirectory } from '../../../../src/tools/files/members/defragment.js';
 import { verifyMember } from '../../../../src/tools/files/members/verify-member.js';
+import { SEED } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import type { Answer } from './answers.js';
-import { filesFor, SEED } from './budget.js';
+import { filesFor } from './budget.js';
 import { damage } from './damage.js';
 import {
   answerFor,
@@ -27,7 +28,6 @@ import { lmdbContent, withContentOf } from './extents.js';
 import { ourDatabase, ourSnapshot } from './sound-files.js';
 import { Tally } from './tally.js';
 
-const TIMEOUT = 600_000;
 const MAX_FINDINGS = 20;
 const DATABASE = `member/snap/${LMDB_FILE_NAME}`;
 
@@ -106,51 +106,47 @@ describe.each(CASES)('$name, damaged', ({ name, operation, damaged, changes, sha
   const tally = new Tally(name);
   afterAll(() => console.log(String(tally)));
 
-  it(
-    'gives the right answer or reports the damage, and does not change other files',
-    async () => {
-      const sound = await rest.files();
-      const parent = await tempDir();
-      const expected = (await answerFor(sound, operation, parent)).answer;
-      expect(expected).toHaveProperty('text');
-      const paths = [...sound.keys()].filter((path) => damaged.test(path));
-      const findings: string[] = [];
-      const count = filesFor(share);
-      for (let round = 0; round < count && findings.length < MAX_FINDINGS; round++) {
-        const random = seededRandom(SEED + round);
-        const path = paths[round % paths.length] ?? '';
-        const original = sound.get(path) ?? Buffer.alloc(0);
-        const { kind, bytes } = damage(original, random);
-        const files = new Map([...sound, [path, bytes]]);
-        const found = await answerFor(files, operation, parent);
-        const place = `seed ${SEED + round}, ${path}, ${kind}`;
-        const isDone = 'text' in found.answer;
-        tally.files++;
-        const mayChange = changes === 'all' && (isDone || path.endsWith('.wal'));
-        const rewritten = changes === 'file' && isDone ? path : undefined;
-        if (!mayChange && !isUntouched(files, found.after, rewritten)) {
-          findings.push(`${place}: changed files`);
-        }
-        if (found.output && !isDone) findings.push(`${place}: it left something`);
-        const verdict = await judge(found.answer);
-        if (verdict === undefined) findings.push(`${place}: ${textOf(found.answer)}`);
-        else tally.count(name, verdict);
-
-        async function judge(given: Answer): Promise<string | undefined> {
-          if ('fault' in given) return undefined;
-          if ('error' in given) return given.error;
-          const isSame = (other: Answer) => 'text' in other && other.text === given.text;
-          if (isSame(expected)) return 'same';
-          const past = await reference(path, original, bytes);
-          if (past === undefined) return undefined;
-          const other = await answerFor(new Map([...sound, [path, past]]), operation, parent);
-          return isSame(other.answer) ? (path.endsWith('.wal') ? 'earlier' : 'content') : undefined;
-        }
+  it('gives the right answer or reports the damage, and does not change other files', async () => {
+    const sound = await rest.files();
+    const parent = await tempDir();
+    const expected = (await answerFor(sound, operation, parent)).answer;
+    expect(expected).toHaveProperty('text');
+    const paths = [...sound.keys()].filter((path) => damaged.test(path));
+    const findings: string[] = [];
+    const count = filesFor(share);
+    for (let round = 0; round < count && findings.length < MAX_FINDINGS; round++) {
+      const random = seededRandom(SEED + round);
+      const path = paths[round % paths.length] ?? '';
+      const original = sound.get(path) ?? Buffer.alloc(0);
+      const { kind, bytes } = damage(original, random);
+      const files = new Map([...sound, [path, bytes]]);
+      const found = await answerFor(files, operation, parent);
+      const place = `seed ${SEED + round}, ${path}, ${kind}`;
+      const isDone = 'text' in found.answer;
+      tally.files++;
+      const mayChange = changes === 'all' && (isDone || path.endsWith('.wal'));
+      const rewritten = changes === 'file' && isDone ? path : undefined;
+      if (!mayChange && !isUntouched(files, found.after, rewritten)) {
+        findings.push(`${place}: changed files`);
       }
-      expect(findings).toEqual([]);
-    },
-    TIMEOUT,
-  );
+      if (found.output && !isDone) findings.push(`${place}: it left something`);
+      const verdict = await judge(found.answer);
+      if (verdict === undefined) findings.push(`${place}: ${textOf(found.answer)}`);
+      else tally.count(name, verdict);
+
+      async function judge(given: Answer): Promise<string | undefined> {
+        if ('fault' in given) return undefined;
+        if ('error' in given) return given.error;
+        const isSame = (other: Answer) => 'text' in other && other.text === given.text;
+        if (isSame(expected)) return 'same';
+        const past = await reference(path, original, bytes);
+        if (past === undefined) return undefined;
+        const other = await answerFor(new Map([...sound, [path, past]]), operation, parent);
+        return isSame(other.answer) ? (path.endsWith('.wal') ? 'earlier' : 'content') : undefined;
+      }
+    }
+    expect(findings).toEqual([]);
+  });
 });
 
 /**

@@ -17,9 +17,10 @@ import {
   VOTERS,
 } from '../../../storage/wal/support.js';
 import { replaceBuiltin } from '../../../support/builtin-functions.js';
+import { SEED } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
 import { type Answer, answerOf } from './answers.js';
-import { filesFor, SEED } from './budget.js';
+import { filesFor } from './budget.js';
 import { damage } from './damage.js';
 import {
   boot,
@@ -36,7 +37,6 @@ import { Tally } from './tally.js';
 // these logs, so skip the wait.
 beforeEach(() => replaceBuiltin('timersPromises', { setTimeout: async () => {} }));
 
-const TIMEOUT = 600_000;
 const MAX_FINDINGS = 20;
 /** Unused space after the records, as etcd leaves it. */
 const TAIL_BYTES = 2048;
@@ -224,46 +224,40 @@ describe.each(CASES)('$name, damaged', ({ name, sound, pasts, operations, share 
   const tally = new Tally(name);
   afterAll(() => console.log(String(tally)));
 
-  it(
-    'gives the right answer or an earlier one, or reports the damage',
-    async () => {
-      const files = await sound();
-      const states = await pasts(files);
-      const expected = new Map<string, { sound: string; earlier: Set<string> }>();
+  it('gives the right answer or an earlier one, or reports the damage', async () => {
+    const files = await sound();
+    const states = await pasts(files);
+    const expected = new Map<string, { sound: string; earlier: Set<string> }>();
+    for (const [operation, run] of Object.entries(operations)) {
+      const [text = ''] = await textsOf(run, [files]);
+      expect(text, operation).not.toBe('');
+      expected.set(operation, { sound: text, earlier: await textsOf(run, states) });
+    }
+    const findings: string[] = [];
+    const paths = [...files.keys()];
+    const count = filesFor(share);
+    for (let round = 0; round < count && findings.length < MAX_FINDINGS; round++) {
+      const seed = SEED + round;
+      const random = seededRandom(seed);
+      const path = paths[random.integer(paths.length)] ?? '';
+      const { kind, bytes } = damage(files.get(path) ?? Buffer.alloc(0), random);
+      const damaged = new Map([...files, [path, bytes]]);
+      tally.files++;
       for (const [operation, run] of Object.entries(operations)) {
-        const [text = ''] = await textsOf(run, [files]);
-        expect(text, operation).not.toBe('');
-        expected.set(operation, { sound: text, earlier: await textsOf(run, states) });
-      }
-      const findings: string[] = [];
-      const paths = [...files.keys()];
-      const count = filesFor(share);
-      for (let round = 0; round < count && findings.length < MAX_FINDINGS; round++) {
-        const seed = SEED + round;
-        const random = seededRandom(seed);
-        const path = paths[random.integer(paths.length)] ?? '';
-        const { kind, bytes } = damage(files.get(path) ?? Buffer.alloc(0), random);
-        const damaged = new Map([...files, [path, bytes]]);
-        tally.files++;
-        for (const [operation, run] of Object.entries(operations)) {
-          const fs = await diskOf(damaged);
-          const answer = await answerOf(() => run(fs));
-          const { sound: text = '', earlier = new Set<string>() } = expected.get(operation) ?? {};
-          const found = verdict(answer, text, earlier);
-          const after = await filesOf(fs);
-          const isKept = isUntouched(damaged, after);
-          const mayRepair = operation.startsWith('serve');
-          if (found !== undefined && (isKept || (mayRepair && isRepaired(damaged, after)))) {
-            tally.count(operation, isKept ? found : `${found} after a repair`);
-          } else {
-            findings.push(
-              `seed ${seed}, ${path}, ${kind}, ${operation}: ${describeFinding(answer)}`,
-            );
-          }
+        const fs = await diskOf(damaged);
+        const answer = await answerOf(() => run(fs));
+        const { sound: text = '', earlier = new Set<string>() } = expected.get(operation) ?? {};
+        const found = verdict(answer, text, earlier);
+        const after = await filesOf(fs);
+        const isKept = isUntouched(damaged, after);
+        const mayRepair = operation.startsWith('serve');
+        if (found !== undefined && (isKept || (mayRepair && isRepaired(damaged, after)))) {
+          tally.count(operation, isKept ? found : `${found} after a repair`);
+        } else {
+          findings.push(`seed ${seed}, ${path}, ${kind}, ${operation}: ${describeFinding(answer)}`);
         }
       }
-      expect(findings).toEqual([]);
-    },
-    TIMEOUT,
-  );
+    }
+    expect(findings).toEqual([]);
+  });
 });

@@ -3,8 +3,9 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { buildChildProgram, type ChildProgram } from '../../../support/child-program.js';
+import { SEED } from '../../../support/scale.js';
 import { tempDir } from '../../../support/temp-dir.js';
-import { filesFor, SEED } from './budget.js';
+import { filesFor } from './budget.js';
 import { ourLmdbDatabase } from './sound-files.js';
 import { Tally } from './tally.js';
 
@@ -56,6 +57,5 @@ describe('an etcdkit database with a damaged leaf page, opened by LMDB', () => {
       for (const line of answers) tally.count(OPERATION, line.slice('answer '.length));
       expect(tally.of(OPERATION, 'LmdbFileError')).toBeGreaterThan(0);
     },
-    TIMEOUT,
   );
 });

@@ -8,10 +8,11 @@ import { verifyMember } from '../../../../src/tools/files/members/verify-member.
 import { inspectLog } from '../../../../src/tools/wal/verify-log.js';
 import { fileBytes, putFile } from '../../../storage/wal/support.js';
 import { hasRealEtcd } from '../../../support/real-etcd.js';
+import { SEED } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { type Answer, answerOf } from './answers.js';
-import { filesFor, SEED } from './budget.js';
+import { filesFor } from './budget.js';
 import { damage } from './damage.js';
 import {
   answerFor,
@@ -27,7 +28,6 @@ import { dumpFrom, factsOf, SNAP_DIRECTORY, WAL_DIRECTORY } from './log-operatio
 import { FIXTURE_VERSIONS } from './sound-files.js';
 import { Tally } from './tally.js';
 
-const TIMEOUT = 600_000;
 const MAX_FINDINGS = 20;
 
 /** An operation on a directory in which the file `name` is damaged. */
@@ -142,49 +142,44 @@ describe.each(CASES)('the snap files of $name, damaged', (given) => {
   const tally = new Tally(`the snap files of ${name}`);
   afterAll(() => console.log(String(tally)));
 
-  it.skipIf(!runs)(
-    'are skipped or reported by every operation on the directory',
-    async () => {
-      const sound = await given.files();
-      const paths = [...sound.keys()].filter((path) => path.endsWith('.snap'));
-      expect(paths.length).toBeGreaterThan(0);
-      const findings: string[] = [];
-      const count = filesFor(share);
-      for (let round = 0; round < count && findings.length < MAX_FINDINGS; round++) {
-        const seed = SEED + round;
-        const path = paths[round % paths.length] ?? '';
-        const original = sound.get(path) ?? Buffer.alloc(0);
-        const { kind, bytes } = damage(original, seededRandom(seed));
-        const isSame = saysSame(original, bytes);
-        const file = path.split('/').at(-1) ?? '';
-        tally.files++;
-        for (const [operation, { run, expects }] of Object.entries(operations)) {
-          const expected = await run(sound, file);
-          const answer = await run(new Map([...sound, [path, bytes]]), file);
-          const others = new Map([...sound].filter(([other]) => other !== path));
-          const verdict = await judge(answer, expected, () => run(others, file));
-          if (verdict !== undefined) tally.count(operation, verdict);
-          else findings.push(`seed ${seed}, ${path}, ${kind}, ${operation}: ${textOf(answer)}`);
+  it.skipIf(!runs)('are skipped or reported by every operation on the directory', async () => {
+    const sound = await given.files();
+    const paths = [...sound.keys()].filter((path) => path.endsWith('.snap'));
+    expect(paths.length).toBeGreaterThan(0);
+    const findings: string[] = [];
+    const count = filesFor(share);
+    for (let round = 0; round < count && findings.length < MAX_FINDINGS; round++) {
+      const seed = SEED + round;
+      const path = paths[round % paths.length] ?? '';
+      const original = sound.get(path) ?? Buffer.alloc(0);
+      const { kind, bytes } = damage(original, seededRandom(seed));
+      const isSame = saysSame(original, bytes);
+      const file = path.split('/').at(-1) ?? '';
+      tally.files++;
+      for (const [operation, { run, expects }] of Object.entries(operations)) {
+        const expected = await run(sound, file);
+        const answer = await run(new Map([...sound, [path, bytes]]), file);
+        const others = new Map([...sound].filter(([other]) => other !== path));
+        const verdict = await judge(answer, expected, () => run(others, file));
+        if (verdict !== undefined) tally.count(operation, verdict);
+        else findings.push(`seed ${seed}, ${path}, ${kind}, ${operation}: ${textOf(answer)}`);
 
-          async function judge(
-            found: Answer,
-            right: Answer,
-            without: () => Promise<Answer>,
-          ): Promise<string | undefined> {
-            if (!('text' in right) || 'fault' in found) return undefined;
-            if ('error' in found) {
-              const isNamed = expects === 'error' && found.message.includes(file);
-              return isNamed && !isSame ? found.error : undefined;
-            }
-            if (found.text === right.text)
-              return isSame || expects !== 'error' ? 'same' : undefined;
-            const other = isSame || expects !== 'without it' ? undefined : await without();
-            return other && 'text' in other && other.text === found.text ? 'earlier' : undefined;
+        async function judge(
+          found: Answer,
+          right: Answer,
+          without: () => Promise<Answer>,
+        ): Promise<string | undefined> {
+          if (!('text' in right) || 'fault' in found) return undefined;
+          if ('error' in found) {
+            const isNamed = expects === 'error' && found.message.includes(file);
+            return isNamed && !isSame ? found.error : undefined;
           }
+          if (found.text === right.text) return isSame || expects !== 'error' ? 'same' : undefined;
+          const other = isSame || expects !== 'without it' ? undefined : await without();
+          return other && 'text' in other && other.text === found.text ? 'earlier' : undefined;
         }
       }
-      expect(findings).toEqual([]);
-    },
-    TIMEOUT,
-  );
+    }
+    expect(findings).toEqual([]);
+  });
 });

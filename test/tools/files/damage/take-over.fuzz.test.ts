@@ -11,10 +11,11 @@ import { listSegments } from '../../../../src/storage/wal/segments.js';
 import { startEtcd } from '../../../../src/testing.js';
 import { contentsOf } from '../../../support/etcd-contents.js';
 import { hasRealEtcd } from '../../../support/real-etcd.js';
+import { SEED } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
 import { tempDir } from '../../../support/temp-dir.js';
 import { type Answer, answerOf } from './answers.js';
-import { filesFor, SEED } from './budget.js';
+import { filesFor } from './budget.js';
 import { damage } from './damage.js';
 import { type Files, filesOf, textOf, writeFiles } from './data-directories.js';
 import { withoutNewestMeta } from './database-judge.js';
@@ -29,7 +30,6 @@ import {
 import { FIXTURE_VERSIONS } from './sound-files.js';
 import { Tally } from './tally.js';
 
-const TIMEOUT = 1_800_000;
 const MAX_FINDINGS = 20;
 /** Time limit for a start and all requests after it, in milliseconds. */
 const MOST_MILLIS = 30_000;
@@ -285,7 +285,6 @@ describe.each(CASES)(
         }
         expect(findings).toEqual([]);
       },
-      TIMEOUT,
     );
   },
 );

@@ -108,9 +108,7 @@ describe('exportDataDirectory', () => {
     await downgrade(etcd.endpoint);
     const status = (endpoint: string) =>
       withClient(endpoint, ({ maintenance }) => maintenance.status({}));
-    await expect
-      .poll(() => status(etcd.endpoint), { timeout: 30_000 })
-      .toMatchObject({ storageVersion: '3.6.0' });
+    await expect.poll(() => status(etcd.endpoint)).toMatchObject({ storageVersion: '3.6.0' });
     await etcd.stop();
     const { versions } = await exportTo(data, output, { target: undefined });
     expect(versions.target).toBe('3.6');

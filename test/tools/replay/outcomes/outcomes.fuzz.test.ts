@@ -13,16 +13,17 @@ import {
   type RequestOp,
   type TxnRequest,
 } from '../../../../src/protocol/proto/gen/etcdserverpb/rpc.js';
-import { startEtcd } from '../../../../src/testing.js';
 import { MemberLog } from '../../../../src/tools/replay/outcomes/member-log.js';
 import { Completeness } from '../../../../src/tools/sources/completeness.js';
 import { withSource } from '../../../../src/tools/sources/open/open-source.js';
 import { ALL_KEYS, keyPages } from '../../../../src/tools/sources/source.js';
 import { recutLog } from '../../../support/aged/recut-log.js';
+import { scaled } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
+import { startEtcd } from '../../../support/start-etcd.js';
 import { tempDir } from '../../../support/temp-dir.js';
 
-const LIVES = Number(process.env.ETCDKIT_LOG_LIVES ?? 3);
+const LIVES = scaled(3);
 const VARIANTS = 12;
 
 type Random = ReturnType<typeof seededRandom>;
@@ -54,7 +55,7 @@ async function live(steps: number, hasUsers: boolean, next: Workload): Promise<L
   const [directory, older] = [join(parent, 'data'), join(parent, 'older')];
   const life: Life = { directory, older, truths: new Map(), states: new Map() };
   for (const isFirst of [true, false]) {
-    const etcd = await startEtcd({ storage: { directory }, flags: ['--bcrypt-cost=4'] });
+    const etcd = await startEtcd({ storage: { directory } });
     const clients = ['root', 'some', 'none'].map(
       (user) =>
         new Client({ endpoints: [etcd.endpoint], ...(hasUsers && { user, password: 'p' }) }),

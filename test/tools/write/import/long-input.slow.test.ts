@@ -1,9 +1,10 @@
 import { constants } from 'node:buffer';
 import { describe, expect, it } from 'vitest';
 import { readRecords } from '../../../../src/tools/write/import/read-records.js';
+import { IS_EXHAUSTIVE } from '../../../support/scale.js';
 
 /** Without it, only the cheaper cases go past the limit of a string. */
-const HAS_ALL = Boolean(process.env.ETCDKIT_BEYOND_STRINGS);
+const HAS_ALL = IS_EXHAUSTIVE;
 const VALUE = 'a b'.repeat(10_000);
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 const ENCODED = base64(VALUE);
@@ -62,7 +63,7 @@ async function* chunksOf(
 }
 
 describe.each(FORMS)('$name', (form) => {
-  it('is read whole, without holding it whole', { timeout: 1_200_000 }, async () => {
+  it('is read whole, without holding it whole', async () => {
     const count =
       HAS_ALL || form.isCheap ? Math.ceil(constants.MAX_STRING_LENGTH / form.item('').length) : 200;
     const value = Buffer.from(VALUE);
