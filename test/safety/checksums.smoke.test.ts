@@ -1,0 +1,86 @@
+/** Nothing is restored from a damaged file. Each damage here is one that only a checksum shows. */
+
+import { existsSync } from 'node:fs';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { expect, it } from 'vitest';
+import { parseSegment } from '../../src/tools/backup/segments/segment.js';
+import { Site } from '../commands/timelines/site.js';
+import { expectRefusal } from './support.js';
+
+type Damage = (bytes: Buffer) => Buffer;
+
+const replacing =
+  (old: string, text: string): Damage =>
+  (bytes) =>
+    Buffer.from(bytes.toString('latin1').replaceAll(old, text), 'latin1');
+const changeValue = replacing('GOOD', 'EVIL');
+
+async function damageFile(path: string, damage: Damage): Promise<void> {
+  await writeFile(path, damage(await readFile(path)));
+}
+
+async function expectNoDirectory(site: Site, line: string, reason: RegExp): Promise<void> {
+  for (const format of ['etcd', 'etcdkit']) {
+    const target = site.newPath();
+    expectRefusal(await site.run(`${line} --data-dir=${target} --format=${format}`), reason);
+    expect(existsSync(target)).toBe(false);
+  }
+}
+
+it.each<[string, Damage, RegExp]>([
+  ['a changed value', changeValue, /sha-?256/i],
+  ['no hash', (bytes) => bytes.subarray(0, -32), /missing hash/],
+])('a snapshot with %s becomes no data directory', async (_, damage, reason) => {
+  const site = await Site.start();
+  const path = site.newPath();
+  await site.member.put('/k', 'GOOD');
+  await site.member.save(path);
+  await damageFile(path, damage);
+  await expectNoDirectory(site, `snapshot restore ${path}`, reason);
+  await expectNoDirectory(site, `backup restore ${path}`, reason);
+});
+
+it('no command copies a key from a snapshot with a changed value', async () => {
+  const site = await Site.start();
+  const path = site.newPath();
+  await site.member.put('/k', 'GOOD');
+  await site.member.del('/k');
+  await site.member.save(path);
+  await site.member.compact();
+  await damageFile(path, changeValue);
+  for (const line of ['undelete /k', 'revert /k --rev=3 --yes', 'cp /k /copy --rev=2']) {
+    expectRefusal(await site.run(`${line} --from=${path} ${site.member.endpoints}`), 'is damaged');
+    expect(await site.revision()).toBe(4);
+  }
+});
+
+it.each<[string, (name: string) => boolean, Damage, RegExp]>([
+  [
+    'manifest',
+    (name) => /^\d.*\.json$/.test(name),
+    replacing('"keys": 1', '"keys": 2'),
+    /manifest is damaged|do not have revision 3/,
+  ],
+  // These bytes of gzip's header are a time, which its own checksum leaves out.
+  ['snapshot', (name) => name.endsWith('.db.gz'), (bytes) => bytes.fill(1, 4, 8), /SHA-256/],
+  [
+    'file of changes',
+    (name) => parseSegment({ name, bytes: 0 }) !== undefined,
+    (bytes) => gzipSync(changeValue(gunzipSync(bytes))),
+    /SHA-256/,
+  ],
+])(
+  'a backup with a changed %s is not restored, and fails its check',
+  async (_, isChosen, damage, reason) => {
+    const site = await Site.start();
+    await site.member.put('/k', 'first');
+    await site.follow(() => site.member.put('/k', 'GOOD'));
+    await site.succeed(`backup restore STORE --rev=3 --data-dir=${site.newPath()}`);
+    for (const name of (await readdir(site.store)).filter(isChosen))
+      await damageFile(join(site.store, name), damage);
+    await expectNoDirectory(site, 'backup restore STORE --rev=3', reason);
+    expect((await site.run('backup verify STORE')).exitCode).not.toBe(0);
+  },
+);
