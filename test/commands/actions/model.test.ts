@@ -6,7 +6,8 @@ import { startScene } from './support.js';
 
 /*
  * Random actions on plain keys. One is taken back with the command that `history` prints. The oracle is
- * a model that runs the same actions without that one.
+ * a model that runs the same actions without that one. The command must take back every key that no
+ * later write is entangled with.
  */
 
 const SEEDS = scaled(12);

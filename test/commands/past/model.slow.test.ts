@@ -200,6 +200,11 @@ class Life {
     return new Knowledge(this.states, reaches);
   }
 
+  /** The running member has recorded the times of all that it has not compacted. */
+  hasTimeOf(pause: Pause): boolean {
+    return pause !== this.pauses[0] && pause.revision > this.compacted;
+  }
+
   async present(): Promise<Record<string, string>> {
     const { kvs } = await this.cluster.client.kv.range(prefixRange(Buffer.from('/')));
     return Object.fromEntries(kvs.map(({ key, value }) => [`${key}`, `${value}`]));
@@ -260,14 +265,16 @@ async function checkState(run: Run, model: Knowledge, revision: number, key: str
   }
 }
 
-/** Returns whether the state at `since` was told. */
+/** Returns whether both the changes of the period and the state at `since` were told. */
 async function checkPeriod(
   run: Run,
   model: Knowledge,
   since: Pause,
   until: Pause,
+  isRequired: boolean,
 ): Promise<boolean> {
   const listed = await run(`history --since=${timeOf(since)} --until=${timeOf(until)} -w=jsonl`);
+  if (isRequired) expect(listed.exitCode, listed.stderr).toBe(0);
   if (listed.exitCode === 0) {
     const records = recordsOf(listed.stdout);
     const { summary } = records.pop();
@@ -297,20 +304,40 @@ async function checkPeriod(
   }
   const { stdout, stderr, exitCode } = await run(`get / --prefix --time=${timeOf(since)}`);
   const values = Object.entries(model.values(Math.min(since.revision, model.last)));
+  if (isRequired) expect(exitCode, stderr).toBe(0);
   if (exitCode === 0) expect(linesOf(stdout), stderr).toEqual(values.sort().flat());
   else if (!LACKS.test(stderr)) expect(stderr).toMatch(LACKS_TIME);
-  return exitCode === 0;
+  return listed.exitCode === 0 && exitCode === 0;
 }
 
 /** Returns how many of the times were found. */
-async function checkTimes({ pauses }: Life, run: Run, model: Knowledge): Promise<number> {
+async function checkTimes(
+  life: Life,
+  run: Run,
+  model: Knowledge,
+  isLive: boolean,
+): Promise<number> {
+  const { pauses } = life;
   let found = 0;
   for (const [at, since] of pauses.entries())
-    found += Number(await checkPeriod(run, model, since, pauses[at + 1] ?? since));
+    found += Number(
+      await checkPeriod(
+        run,
+        model,
+        since,
+        pauses[at + 1] ?? since,
+        isLive && life.hasTimeOf(since),
+      ),
+    );
   return found;
 }
 
-async function checkPage(life: Life, names: readonly string[], model: Knowledge): Promise<void> {
+async function checkPage(
+  life: Life,
+  names: readonly string[],
+  model: Knowledge,
+  isLive: boolean,
+): Promise<void> {
   const ask = await openPage(names, life.cluster.client);
   const shown: Pick<ModelChange, 'key' | 'revision' | 'gap'>[] = [];
   let before: string | undefined;
@@ -344,7 +371,10 @@ async function checkPage(life: Life, names: readonly string[], model: Knowledge)
         expect(revision).toBeLessThanOrEqual(pause.revision);
         expect(latest).toBeGreaterThanOrEqual(pause.revision);
       },
-      (error: Error) => expect(error.message).toMatch(/has no times|has a gap/),
+      (error: Error) => {
+        expect(isLive && life.hasTimeOf(pause), error.message).toBe(false);
+        expect(error.message).toMatch(/has no times|has a gap/);
+      },
     );
   }
 }
@@ -424,8 +454,9 @@ async function checkLife(life: Life, run: Run, stores: readonly string[]): Promi
     if (names.length === 1) continue;
     await checkReads(life, run, fromWords(names), model);
     await checkVersions(run, names, model);
-    if (!isLive) await checkTimes(life, (line) => run(`${line} ${fromWords(names)}`), model);
-    if (life.pauses.length > 0) await checkPage(life, names, model);
+    if (!isLive)
+      await checkTimes(life, (line) => run(`${line} ${fromWords(names)}`), model, isLive);
+    if (life.pauses.length > 0) await checkPage(life, names, model, isLive);
   }
   const directory = [...life.extents.keys()].findLast((name) => name.endsWith('.etcd')) ?? '';
   const flags = stores.map((store) => `--backups=${store}`).join(' ');
@@ -436,11 +467,7 @@ async function checkLife(life: Life, run: Run, stores: readonly string[]): Promi
     for (const store of backups) await prepare(store);
     await checkReads(life, run, '--context=prod', model);
   }
-  const found = await checkTimes(life, (line) => run(`${line} --context=prod`), model);
-  // The member has recorded the times of all that it has not compacted.
-  const recorded = life.pauses.slice(1).filter(({ revision }) => revision > life.compacted);
-  expect(found).toBeGreaterThanOrEqual(recorded.length);
-  return found;
+  return checkTimes(life, (line) => run(`${line} --context=prod`), model, true);
 }
 
 it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(

@@ -7,7 +7,10 @@ import { jsonLines, type ListedAction, Site } from './site.js';
 
 /*
  * A cluster is written to, backed up and restored at random. The model is the list of states that
- * its clients have seen, which a restore cuts off. Every command agrees with it or refuses.
+ * its clients have seen, which a restore cuts off. Every answer agrees with it.
+ *
+ * A command must answer if the cluster has not compacted the state that it needs, or if a backup of
+ * the timeline has that state and no pruning has run since. Otherwise it may refuse.
  */
 
 const SEEDS = scaled(4);
@@ -26,7 +29,8 @@ interface Step {
 /** For each kind of command, how often it has answered and refused. */
 const tally: Record<string, { answered: number; refused: number }> = {};
 
-function isAnswer(kind: string, { exitCode, stderr }: CommandResult): boolean {
+function isAnswer(kind: string, { exitCode, stderr }: CommandResult, isRequired: boolean): boolean {
+  if (isRequired) expect(exitCode, `the ${kind} must answer: ${stderr}`).toBe(0);
   tally[kind] ??= { answered: 0, refused: 0 };
   tally[kind][exitCode === 0 ? 'answered' : 'refused']++;
   if (exitCode !== 0) {
@@ -44,6 +48,11 @@ class Story {
   #steps: Step[] = [{ revision: 1, keys: {} }];
   /** The states of each timeline, by the number that the commands have printed for it. */
   readonly #timelines = new Map<number, readonly Step[]>();
+  /** For each timeline, the revision from which the store must have all its states. */
+  readonly #storedFrom = new Map<number, number>();
+  readonly #compactions = new Set<Step>();
+  /** The timeline that the cluster is on. */
+  #timeline = 0;
   readonly #snapshots: { path: string; steps: readonly Step[] }[] = [];
   /** The undo commands that have been printed so far, with the changes that they stand for. */
   readonly #undos = new Map<string, readonly Step[]>();
@@ -62,6 +71,7 @@ class Story {
     await this.#write(this.#pick([0, 0, 2, 12]));
     if (this.#chance(0.1)) await this.#compact();
     if (this.#chance(0.15)) await site.changeKey();
+    const storedFrom = this.#compacted;
     if (this.#chance(0.75)) await site.follow(() => this.#writeAndSave());
     else {
       await site.backUp();
@@ -72,12 +82,12 @@ class Story {
       await this.#compact();
       await site.backUp();
     }
-    await this.#checkHistory();
+    const printed = await this.#checkHistory();
+    this.#storedFrom.set(this.#timeline, storedFrom);
     if (this.#chance(0.4)) await this.#drill();
-    if (this.#chance(0.25))
-      await site.succeed(`backup prune ${site.store} --keep=100y:1 --keep-within=1s`);
+    if (this.#chance(0.25)) await this.#prune();
     await this.#checkReads();
-    await this.#checkUndo();
+    await this.#checkUndo(printed);
   }
 
   async restore(): Promise<void> {
@@ -89,7 +99,11 @@ class Story {
     const another = { timeline, step: this.#pick(this.#stepsOf(timeline).slice(1)) };
     const choice = (this.#chance(0.3) && this.#lastChoice) || another;
     const state = `--timeline=${choice.timeline} --rev=${choice.step.revision}`;
-    if (this.#chance(0.6) && isAnswer('restore', await site.restore(`${state} ${flags}`))) {
+    const isStored = this.#isStored(choice.timeline, choice.step.revision);
+    if (
+      this.#chance(0.6) &&
+      isAnswer('restore', await site.restore(`${state} ${flags}`), isStored)
+    ) {
       this.#steps = this.#stepsOf(choice.timeline).filter(
         ({ revision }) => revision <= choice.step.revision,
       );
@@ -100,12 +114,24 @@ class Story {
       this.#steps = [...steps];
     }
     expect(await site.keys()).toEqual(this.#now.keys);
-    if (bump) this.#steps.push({ revision: await site.revision(), keys: this.#now.keys });
+    if (bump) {
+      this.#steps.push({ revision: await site.revision(), keys: this.#now.keys });
+      this.#compactions.add(this.#now);
+    }
     expect(await site.revision()).toBe(this.#now.revision);
   }
 
   get #now(): Step {
     return this.#steps.at(-1) as Step;
+  }
+
+  /** The revision from which the cluster itself has all states. */
+  get #compacted(): number {
+    return this.#steps.findLast((step) => this.#compactions.has(step))?.revision ?? 1;
+  }
+
+  #isStored(timeline: number, revision: number): boolean {
+    return revision >= (this.#storedFrom.get(timeline) ?? Infinity);
   }
 
   #stepsOf(timeline: number): readonly Step[] {
@@ -137,17 +163,28 @@ class Story {
   async #compact(): Promise<void> {
     await this.#write(1);
     await this.#site.member.client.kv.compact({ revision: this.#now.revision, physical: true });
+    this.#compactions.add(this.#now);
+  }
+
+  /** What else stays depends on the speed of the machine, so only the latest backup counts. */
+  async #prune(): Promise<void> {
+    await this.#site.succeed(`backup prune ${this.#site.store} --keep=100y:1 --keep-within=1s`);
+    this.#storedFrom.clear();
+    this.#storedFrom.set(this.#timeline, this.#compacted);
   }
 
   async #drill(): Promise<void> {
     const result = await this.#site.run('backup verify STORE --drill');
     expect(result.stdout).toContain('restored and used');
     expect(result.stdout).not.toContain('damaged');
-    expect(isAnswer('drill', result), result.stderr).toBe(true);
+    expect(result.exitCode, result.stderr).toBe(0);
   }
 
-  /** The history has the model's changes and no others, apart from those that it says are lost. */
-  async #checkHistory(): Promise<void> {
+  /**
+   * The history has the model's changes and no others, apart from those that it says are lost.
+   * Returns the actions that it lists.
+   */
+  async #checkHistory(): Promise<ListedAction[]> {
     const { stdout } = await this.#site.succeed('history / --prefix -w=jsonl --context=prod');
     const listed = jsonLines(stdout);
     const { compacted, gaps = [] } = listed.pop().summary;
@@ -179,8 +216,10 @@ class Story {
         ? await this.#timelineOfLatestBackup()
         : /--timeline=(\d+)/.exec(commands)?.[1];
     expect(timeline).toBeDefined();
-    this.#timelines.set(Number(timeline), [...this.#steps]);
+    this.#timeline = Number(timeline);
+    this.#timelines.set(this.#timeline, [...this.#steps]);
     for (const action of actions) this.#remember(action);
+    return actions;
   }
 
   async #timelineOfLatestBackup(): Promise<number | undefined> {
@@ -201,27 +240,38 @@ class Story {
   async #checkReads(): Promise<void> {
     const timeline = this.#pick([...this.#timelines.keys()]);
     const reads = [
-      ['read in the context', '--context=prod', this.#steps],
-      ['read of a timeline', `--from=STORE --timeline=${timeline}`, this.#stepsOf(timeline)],
+      ['read in the context', '--context=prod', this.#timeline],
+      ['read of a timeline', `--from=STORE --timeline=${timeline}`, timeline],
     ] as const;
-    for (const [kind, source, steps] of reads) {
-      const { revision, keys } = this.#pick(steps);
-      const result = await this.#site.run(`get / --prefix --rev=${revision} ${source}`);
-      const lines = Object.entries(keys)
-        .sort()
-        .map(([key, value]) => `${key}\n${value}\n`);
-      if (isAnswer(kind, result))
-        expect(result.stdout, `${source} ${revision}`).toBe(lines.join(''));
+    for (const [kind, source, number] of reads) {
+      const steps = this.#stepsOf(number);
+      const oldestStored = steps
+        .filter(({ revision }) => this.#isStored(number, revision))
+        .slice(0, 1);
+      for (const { revision, keys } of [this.#pick(steps), ...oldestStored]) {
+        const result = await this.#site.run(`get / --prefix --rev=${revision} ${source}`);
+        const lines = Object.entries(keys)
+          .sort()
+          .map(([key, value]) => `${key}\n${value}\n`);
+        if (isAnswer(kind, result, this.#isStored(number, revision)))
+          expect(result.stdout, `${source} ${revision}`).toBe(lines.join(''));
+      }
     }
   }
 
   /** Runs a command that was printed at any time, also before a restore. */
-  async #checkUndo(): Promise<void> {
+  async #checkUndo(justPrinted: readonly ListedAction[]): Promise<void> {
     const [command, own] = this.#pick([...this.#undos]);
     const isInherited = own.every((step) => this.#steps.some((each) => isSameStep(each, step)));
     const result = await this.#site.run(`${command.replace('--merge', '--overwrite')} --yes`);
     const expected = { ...this.#now.keys };
-    if (isAnswer(isInherited ? 'undo' : 'undo of a dropped change', result)) {
+    // An older command may conflict with later writes, and a compaction hides the change before it.
+    const isRequired =
+      justPrinted.some((action) => action.command === command) &&
+      own.every(
+        (step) => this.#isStored(this.#timeline, step.revision - 1) && !this.#compactions.has(step),
+      );
+    if (isAnswer(isInherited ? 'undo' : 'undo of a dropped change', result, isRequired)) {
       expect(isInherited, command).toBe(true);
       for (const { revision, changed = '' } of own.toReversed()) {
         const before = this.#steps.findLast((step) => step.revision < revision)?.keys[changed];
@@ -247,7 +297,7 @@ function isSameStep(one: Step, other: Step): boolean {
 }
 
 it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
-  'reads, restores and undos agree with the model or refuse: seed %i',
+  'reads, restores and undos agree with the model, and refuse only what may be lost: seed %i',
   async (seed) => {
     const story = new Story(await Site.start(seed % 2 === 0), seededRandom(seed));
     await story.live();
