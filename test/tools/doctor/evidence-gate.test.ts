@@ -8,6 +8,11 @@ import { cluster, server } from './facts.js';
 import { commandsOf } from './verdicts.js';
 
 const GUESS: Premise = { basis: 'assumed', claim: 'that it is so', check: { text: 'check' } };
+const REPORT: Premise = {
+  basis: 'reported',
+  claim: 'that a log is right',
+  check: { text: 'check' },
+};
 
 function passed(step: Partial<Step>, ...premises: Premise[]): string[] {
   const next = [{ text: 'step', ...step }, { text: 'rest' }];
@@ -22,11 +27,27 @@ describe('the evidence gate', () => {
     { command: 'mkdir /d/old && mv /d/member /d/old' },
     { command: 'etcdkit snapshot restore b.db' },
     { change: { setting: 'force-new-cluster', value: 'true' } },
+    { command: 'talosctl etcd remove-member a1' },
+    { command: 'etcdkit serve --join=a --replace=b' },
+    { command: 'etcd --force-new-cluster' },
+    { command: 'mv /d /d.old' },
+    { command: 'rm -rf /d' },
+    { command: 'kubectl delete pvc data' },
+    { command: 'docker volume rm data' },
+    { command: 'talosctl -n a reset' },
+    { command: 'etcdkit backup restore backups' },
+    { command: 'etcdkit salvage /d' },
+    { command: 'k3s server --cluster-reset' },
     { action: 'empty' },
     { harm: 'restore' },
   ])('lets %j pass only if every premise holds', (step) => {
     expect(passed(step, OBSERVED, { basis: 'conclusive' })).toEqual(['step', 'rest']);
-    expect(passed(step, OBSERVED, GUESS)).toEqual(['check']);
+    for (const open of [GUESS, REPORT]) {
+      expect(passed(step, open)).toEqual(['check']);
+      expect(passed(step, OBSERVED, open)).toEqual(['check']);
+      expect(passed(step, open, { basis: 'conclusive' })).toEqual(['check']);
+      expect(passed({ ...step, optional: true }, open)).toEqual(['check', 'rest']);
+    }
     expect(passed(step)).not.toContain('step');
   });
 
