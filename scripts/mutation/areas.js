@@ -1,17 +1,26 @@
+import { globSync } from 'tinyglobby';
+
 /** The code that decides what is written, deleted, synced or called sound, and its tests. */
 export const AREAS = {
   deleted: {
-    sources: ['src/tools/backup/{retention,recovery-window,prune,spans}.ts'],
-    tests: ['test/tools/backup/window/{spans,verdicts,prune,guards}.test.ts'],
+    sources: [
+      'src/tools/backup/retention/{policy,retention,recovery-window,prune}.ts',
+      'src/tools/backup/spans.ts',
+    ],
+    tests: [
+      'test/tools/backup/window/{spans,verdicts,prune,guards}.test.ts',
+      'test/tools/backup/{retention,retention-policy}.test.ts',
+      'test/safety/retention.smoke.test.ts',
+    ],
   },
   written: {
     sources: [
-      'src/tools/write/{apply,import,restore,revert}-plan.ts',
+      'src/tools/write/{apply,import,key-restore,revert}-plan.ts',
       'src/tools/write/{apply-revert,copy-keys,last-change,touched-keys,undo,write-report}.ts',
       'src/tools/write/{merge-changes,object-writes}.ts',
     ],
     tests: [
-      'test/tools/write/{apply-plan,*.slow}.test.ts',
+      'test/tools/write/{apply-plan,*.smoke,*.slow}.test.ts',
       'test/commands/{edit,time/revert,time/merge,kubernetes-restore/{plan,existing}}.test.ts',
     ],
   },
@@ -44,3 +53,17 @@ export const AREAS = {
     ],
   },
 };
+
+/** Returns the matching files. Throws if a pattern, or an alternative in braces, matches nothing. */
+export function filesOf(patterns) {
+  const unmatched = patterns.flatMap(alternativesOf).filter((each) => globSync(each).length === 0);
+  if (unmatched.length > 0)
+    throw new Error(`areas.js: nothing matches ${[...new Set(unmatched)].join(', ')}`);
+  return globSync(patterns).sort();
+}
+
+function alternativesOf(pattern) {
+  const [braces, list] = /\{([^{}]*)\}/.exec(pattern) ?? [];
+  if (braces === undefined) return [pattern];
+  return list.split(',').flatMap((each) => alternativesOf(pattern.replace(braces, each)));
+}

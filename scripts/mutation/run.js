@@ -11,8 +11,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { parseArgs, stripVTControlCharacters } from 'node:util';
 import { execa, execaSync } from 'execa';
-import { globSync } from 'tinyglobby';
-import { AREAS } from './areas.js';
+import { AREAS, filesOf } from './areas.js';
 import { instrument, sampleOf } from './mutants.js';
 
 /** A mutant hangs if its tests take this many times as long as without it, and this much more. */
@@ -64,12 +63,6 @@ async function mutate(area, { sources, tests }) {
     if (test) console.log(`    ${test}`);
   }
   console.log(`${area}: caught ${caught} of ${sample.length}, drawn from ${mutants.length}`);
-}
-
-function filesOf(patterns) {
-  const unmatched = patterns.filter((pattern) => globSync(pattern).length === 0);
-  if (unmatched.length > 0) throw new Error(`areas.js: nothing matches ${unmatched.join(', ')}`);
-  return globSync(patterns).sort();
 }
 
 function buildCopy(changed) {
