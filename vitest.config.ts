@@ -1,3 +1,4 @@
+import { type Level, levelOf } from './test/levels.js';
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig, type TestProjectConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
@@ -21,17 +22,23 @@ const IDLE_MACHINE_PROJECT: TestProjectConfiguration = {
   },
 };
 
-function project(name: Tier): TestProjectConfiguration {
+function project(name: Tier, level: Level): TestProjectConfiguration {
   const { include, exclude } = patternsOf(name);
   return {
     extends: true,
     test: {
       name,
       include,
-      exclude: [...configDefaults.exclude, ...exclude, ...ON_IDLE_MACHINE],
+      exclude: [...configDefaults.exclude, ...exclude, ...level.exclude, ...ON_IDLE_MACHINE],
+      env: { ETCDKIT_SCALE: process.env.ETCDKIT_SCALE || String(level.scale) },
       globalSetup: BUILT_TIERS.includes(name) ? [BUILD, PREREQUISITES] : [PREREQUISITES],
     },
   };
+}
+
+function projectsOf(level: Level): TestProjectConfiguration[] {
+  const projects = level.tiers.map((tier) => project(tier, level));
+  return level.tiers === TIERS ? [...projects, IDLE_MACHINE_PROJECT] : projects;
 }
 
 /** Vitest starts large files first. These are small, but take minutes, and would end the run alone. */
@@ -57,7 +64,7 @@ class InOrderOfProjects extends BaseSequencer {
   }
 }
 
-export default defineConfig({
+export default defineConfig(({ mode }) => ({
   test: {
     // Run the tests in processes, not in threads, because of LMDB and child processes.
     pool: 'forks',
@@ -79,9 +86,9 @@ export default defineConfig({
       'test/support/fixed-seed.ts',
       'test/support/fewer-forks.ts',
     ],
-    // More processes than cores, because many tests wait for other processes or for a timeout.
+    // No more workers than cores: a cluster whose members get no CPU time loses its leader.
     // stable-port.ts has ports for 16.
-    maxWorkers: Math.min(2 * availableParallelism(), 16),
+    maxWorkers: Math.min(availableParallelism(), 16),
     // Concurrent tests in one file mostly start servers too.
     maxConcurrency: 3,
     expect: { poll: { timeout: PATIENCE_MILLIS } },
@@ -95,6 +102,6 @@ export default defineConfig({
       reporter: ['text-summary', 'html'],
     },
     sequence: { sequencer: InOrderOfProjects },
-    projects: [...TIERS.map(project), IDLE_MACHINE_PROJECT],
+    projects: projectsOf(levelOf(mode)),
   },
-});
+}));

@@ -3,9 +3,10 @@
  * adds bills of materials and checksums, and tours the files. It publishes nothing, and the
  * directory appears only if everything has passed. See docs/contributing.md.
  *
- *   node scripts/release.js [--to DIRECTORY] [--tag vVERSION]
+ *   node scripts/release.js [--to DIRECTORY] [--tag vVERSION] [--tested]
  *
- * The default is release/VERSION. With --tag it refuses any other version.
+ * The default is release/VERSION. With --tag it refuses any other version. It begins with the full
+ * run of the tests, unless --tested says that this commit has passed it.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -35,8 +36,12 @@ try {
 }
 
 function main() {
-  const options = { to: { type: 'string' }, tag: { type: 'string' } };
-  const { to = join(ROOT, 'release', VERSION), tag = `v${VERSION}` } = parseArgs({
+  const options = { to: { type: 'string' }, tag: { type: 'string' }, tested: { type: 'boolean' } };
+  const {
+    to = join(ROOT, 'release', VERSION),
+    tag = `v${VERSION}`,
+    tested,
+  } = parseArgs({
     options,
   }).values;
   if (tag !== `v${VERSION}`) throw new Error(`the tag is ${tag}, but package.json has ${VERSION}`);
@@ -47,6 +52,10 @@ function main() {
   if (process.platform !== 'linux' || process.arch !== 'x64')
     throw new Error('run this on x86-64 Linux');
   requirePrograms('buildah', 'dpkg-query', 'micromamba');
+  if (!tested) {
+    step('the full run of the tests');
+    execFileSync('.ci/run', ['npm', 'run', 'test:full'], { cwd: ROOT, stdio: 'inherit' });
+  }
   mkdirSync(dirname(target), { recursive: true });
   const work = mkdtempSync(join(dirname(target), '.release-'));
   try {

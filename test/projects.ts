@@ -1,9 +1,9 @@
 /**
  * The tiers of tests. Each is a Vitest project. They run in this order, which puts the shortest
- * tests last. `npm test` runs the last three.
+ * tests last. A tier says what a test needs; `levels.ts` says when it runs.
  */
 export const TIERS = [
-  /** Damaged files and random sequences. Environment variables set how many are tried. */
+  /** Damaged files and random sequences. */
   'fuzz',
   /** Tests with a real etcd, its programs or the npm package `etcd3`. */
   'interop',
@@ -11,7 +11,7 @@ export const TIERS = [
   'e2e',
   /** Other tests that start a program or take more than a few seconds. */
   'slow',
-  /** A few short tests that show that the built program works. */
+  /** Short tests of the built program and of the safety rules. */
   'smoke',
   /** Simulated clusters, and the checkers of the simulator. */
   'simulation',

@@ -38,13 +38,12 @@ jobs:
       - run: npm test
         env:
           ETCDKIT_REQUIRE_ALL: "1"
-          ETCDKIT_SIM_SEEDS: "200"
 
   rest:
-    name: Other tiers
+    name: The rest of .ci/run
     uses: ./.github/workflows/shards.yml
     with:
-      script: test:rest
+      command: npx vitest run --mode=ci
       minutes: 60
 
   package:

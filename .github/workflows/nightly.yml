@@ -14,5 +14,5 @@ jobs:
     name: New seeds and whole tables
     uses: ./.github/workflows/shards.yml
     with:
-      script: test:nightly
+      command: npm run test:full --
       minutes: 300

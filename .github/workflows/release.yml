@@ -9,8 +9,16 @@ permissions:
   contents: read
 
 jobs:
+  tests:
+    name: Full run
+    uses: ./.github/workflows/shards.yml
+    with:
+      command: npm run test:full --
+      minutes: 300
+
   release:
     name: Build and tour
+    needs: tests
     # The image gets the C and C++ libraries of this system.
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -31,7 +39,7 @@ jobs:
           sudo apt-get update -q
           sudo apt-get install -y -q buildah ca-certificates libc6 libgcc-s1 libstdc++6
       - run: npm ci
-      - run: sudo env "PATH=$PATH" npm run release -- --tag "$GITHUB_REF_NAME"
+      - run: sudo env "PATH=$PATH" npm run release -- --tested --tag "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
           name: etcdkit-${{ github.ref_name }}

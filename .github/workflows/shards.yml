@@ -4,8 +4,8 @@ name: Shards
 on:
   workflow_call:
     inputs:
-      script:
-        description: The npm script that starts Vitest
+      command:
+        description: The command that starts Vitest, and takes its --shard
         type: string
         required: true
       minutes:
@@ -50,7 +50,6 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run npm run "$SCRIPT" -- --shard=${{ matrix.shard }}
+      - run: .ci/run ${{ inputs.command }} --shard=${{ matrix.shard }}
         env:
-          SCRIPT: ${{ inputs.script }}
           ETCDKIT_REQUIRE_ALL: "1"

@@ -1,7 +1,8 @@
 /** Runs the files of ETCDKIT_MUTATION_TESTS in their order, in one process and without a build. */
 import { BaseSequencer } from 'vitest/node';
-import base from '../../vitest.config.ts';
+import configOf from '../../vitest.config.ts';
 
+const base = configOf({ mode: 'test' });
 const include = JSON.parse(process.env.ETCDKIT_MUTATION_TESTS ?? '[]');
 const marks = process.env.ETCDKIT_REACHED_MUTANTS ? ['scripts/mutation/mark-tests.js'] : [];
 

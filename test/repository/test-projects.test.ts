@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { globSync } from 'tinyglobby';
 import { expect, it } from 'vitest';
+import { CI, FULL_RUN_ONLY, QUICK } from '../levels.js';
 import { BUILT_TIERS, patternsOf, TIERS, type Tier } from '../projects.js';
 
 const support = (name: string): string => join('test', 'support', `${name}.ts`);
@@ -26,14 +27,6 @@ function filesOf(tier: Tier): string[] {
   return globSync(include, { ignore: exclude });
 }
 
-/** Returns the tiers that a script of package.json runs. */
-function tiersOf(script: string): Tier[] {
-  const words: string[] = JSON.parse(readFileSync('package.json', 'utf8')).scripts[script].split(
-    ' ',
-  );
-  return TIERS.filter((tier) => words.includes(`--project=${tier}`));
-}
-
 it('unit tests start no program', () => {
   const files = filesOf('unit');
   expect(files.length).toBeGreaterThan(100);
@@ -50,12 +43,24 @@ it('only tiers with a build start the built program', () => {
 });
 
 it('the tests of npm test need no S3 server', () => {
-  const files = tiersOf('test').flatMap(filesOf);
+  const files = QUICK.tiers.flatMap(filesOf);
   expect(files.filter((file) => loadedFiles(file).has(support('s3-server')))).toEqual([]);
 });
 
-it('npm test and npm run test:rest together run each tier once', () => {
-  expect([...tiersOf('test'), ...tiersOf('test:rest')].sort()).toEqual([...TIERS].sort());
+it('.ci/run has every tier', () => {
+  expect(new Set([...QUICK.tiers, ...CI.tiers])).toEqual(new Set(TIERS));
+});
+
+it('each pattern for the full run takes some test out of .ci/run', () => {
+  const files = new Set(CI.tiers.flatMap(filesOf));
+  const isUsed = (pattern: string) => globSync(pattern).some((file) => files.has(file));
+  expect(FULL_RUN_ONLY.filter((pattern) => !isUsed(pattern))).toEqual([]);
+});
+
+it('npm test has the tests of the safety rules', () => {
+  expect(QUICK.tiers.flatMap(filesOf)).toEqual(
+    expect.arrayContaining(globSync('test/safety/*.test.ts')),
+  );
 });
 
 it('tests do not mock modules, because test files share the loaded modules', () => {

@@ -1,5 +1,6 @@
 /** Each part of a request needs its permission, wherever it stands and whether or not it runs. */
 
+import { startEtcd } from '../support/start-etcd.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { compare, operation } from '../../src/client/transactions.js';
@@ -9,7 +10,7 @@ import {
   WatchCreateRequest,
 } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../src/protocol/proto/services.js';
-import { startEtcd, type TestEtcd } from '../../src/testing.js';
+import { type TestEtcd } from '../../src/testing.js';
 import { AuthCalls } from '../support/auth-calls.js';
 
 type Txn = Partial<TxnRequest>;
@@ -33,7 +34,7 @@ let calls: AuthCalls;
 let token: string | undefined;
 
 beforeAll(async () => {
-  etcd = await startEtcd({ flags: ['--bcrypt-cost=4'] });
+  etcd = await startEtcd();
   calls = new AuthCalls(etcd.endpoint);
   const client = new Client({ endpoints: [etcd.endpoint] });
   for (const [key, ID] of Object.entries({ r1: READABLE_LEASE, w1: WRITABLE_LEASE })) {

@@ -1,5 +1,6 @@
 /** The guards of writes, apart from those that all plans share (`tools/write/situations`). */
 
+import { PATIENCE_MILLIS } from '../support/patience.js';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -35,7 +36,7 @@ describe('a read-only context', () => {
   });
 
   it('refuses a write in any branch of a transaction', async () => {
-    const options = { callTimeoutMillis: 60_000, guard: new ReadOnlyGuard('prod') };
+    const options = { callTimeoutMillis: PATIENCE_MILLIS, guard: new ReadOnlyGuard('prod') };
     const { kv } = clientOf(await server(), options);
     const read = operation.range({ key: 'k' });
     await kv.txn({ success: [read], failure: [operation.txn({ success: [read] })] });

@@ -8,7 +8,7 @@ import { operation } from '../../../src/client/transactions.js';
 import { readInventory } from '../../../src/tools/backup/inventory.js';
 import { openStore } from '../../../src/tools/backup/stores/open-store.js';
 import { history, openSource } from '../../../src/tools.js';
-import { scaled } from '../../support/scale.js';
+import { SEED, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { damageIndexes, indexAll, removeIndexes } from '../../tools/sources/indexes.js';
 import type { BackedUp } from '../sources/support.js';
@@ -470,7 +470,7 @@ async function checkLife(life: Life, run: Run, stores: readonly string[]): Promi
   return checkTimes(life, (line) => run(`${line} --context=prod`), model, true);
 }
 
-it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
+it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
   'any extents of a history give its answers, or name what they lack: seed %i',
   async (seed) => {
     const random = seededRandom(seed);

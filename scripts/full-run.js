@@ -1,0 +1,49 @@
+/**
+ * Runs all tests, with a new seed, more random cases, whole tables and every release of etcd, and
+ * tours the package on other platforms. It is meant to find new faults, while `.ci/run` always tries
+ * the same cases.
+ *
+ *   npm run test:full                        everything
+ *   npm run test:full -- test/tools/backup   one area; all arguments go to Vitest
+ *   npm run test:full -- --shard=2/4         one part; the first also has the linter and the tours
+ *
+ * ETCDKIT_SEED repeats a run.
+ */
+import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { fileURLToPath } from 'node:url';
+
+/** Tests count upwards from the seed, and multiply it. */
+const MAX_SEED = 1_000_000;
+/** Any scale above 1 also selects the whole tables (`test/support/scale.ts`). */
+const SCALE = '3';
+const TOURED = ['node-20', 'node-newest', 'wine'];
+
+const seed = process.env.ETCDKIT_SEED || String(randomInt(2, MAX_SEED));
+if (!/^\d+$/.test(seed) || Number(seed) > MAX_SEED) {
+  console.error(`test:full: ETCDKIT_SEED must be a whole number up to ${MAX_SEED}`);
+  process.exit(2);
+}
+const args = process.argv.slice(2);
+const tests = ['node', 'node_modules/vitest/vitest.mjs', 'run', ...args];
+const isWholeOrFirstPart = args.every((arg) => arg.startsWith('--shard=1/'));
+const steps = isWholeOrFirstPart
+  ? [['npm', 'run', 'lint'], ['npm', 'run', 'types'], tests, ['node', 'scripts/tour.js', ...TOURED]]
+  : [tests];
+
+const howToRepeat = `Seed ${seed}. To repeat a test: ETCDKIT_SEED=${seed} npm run test:full -- FILE`;
+console.log(howToRepeat);
+const failed = steps.filter((step) => !passes(step));
+for (const step of failed) console.error(`Failed: ${step.join(' ')}`);
+console.log(howToRepeat);
+process.exitCode = failed.length === 0 ? 0 : 1;
+
+function passes([command, ...words]) {
+  const { status, error } = spawnSync(command, words, {
+    cwd: fileURLToPath(new URL('..', import.meta.url)),
+    env: { ...process.env, ETCDKIT_SCALE: process.env.ETCDKIT_SCALE || SCALE, ETCDKIT_SEED: seed },
+    stdio: 'inherit',
+  });
+  if (error !== undefined) throw error;
+  return status === 0;
+}
