@@ -59,7 +59,7 @@ export default class PickSurvivor extends DatabaseCommand<Flags> {
     const options = found.salvageable.length === 0 ? {} : { hint };
     throw new CommandFailure(
       ExitCode.Error,
-      'none of the members can start with its data',
+      'none of the members can start with intact data',
       options,
     );
   }

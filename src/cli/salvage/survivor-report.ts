@@ -97,7 +97,7 @@ function instructions(
       .filter(({ committedIndex }) => committedIndex > best.committedIndex)
       .map(
         ({ path, committedIndex }) =>
-          `${shownKey(argumentBytes(path))} cannot start, but had entries up to ${committedIndex}. \`etcdkit salvage\` may save more from it.`,
+          `${shownKey(argumentBytes(path))} cannot be used, but had entries up to ${committedIndex}. \`etcdkit salvage\` may save more from it.`,
       ),
     'Copy the directory, then continue with this member as a new cluster of one. Add the other flags that it had, such as those for URLs and TLS:',
     `  ${command}`,

@@ -85,9 +85,13 @@ export async function storeImportRecord(backend: Backend, record: ImportRecord):
   await backend.commit();
 }
 
-/** Logs the mismatch that this start or an earlier one has found. */
-export function reportMismatch({ logger, directories }: OpenMemberOptions, backend: Backend): void {
+/** Reports the mismatch that a database records. Call it whenever the member gets a database. */
+export function reportMismatch(
+  { logger, directories, metrics }: OpenMemberOptions,
+  backend: Backend,
+): void {
   const mismatch = decodeImportRecord(backend.get('meta', IMPORT_RECORD_KEY))?.mismatch;
+  metrics?.databaseMismatch.set(mismatch === undefined ? 0 : 1);
   if (mismatch === undefined) return;
   const { data, member, wal } = directories;
   const walFlag = wal === join(member, 'wal') ? '' : ` --wal-dir ${shellWord(wal)}`;

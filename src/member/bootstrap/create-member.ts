@@ -16,6 +16,7 @@ import {
   recordLoss,
 } from '../repair/recovery-record.js';
 import { WatchHub } from '../watch/watch-hub.js';
+import { reportMismatch } from './check-import.js';
 import type { LogSource } from './log-source.js';
 import type { OpeningOptions, OpenMemberOptions } from './open-member-options.js';
 import { otherUrls } from './remote-members.js';
@@ -76,7 +77,14 @@ export function createMember(
     quota: new Quota(settings.quotaBackendBytes, () => backend.size().allocated),
     snapshotIndex: source.start.index,
     snapshotFiles: snapshotFiles(
-      { fs, clock, logger, directory: directories.snap, metrics },
+      {
+        fs,
+        clock,
+        logger,
+        directory: directories.snap,
+        metrics,
+        onInstalled: () => reportMismatch(options, state.backend),
+      },
       { ...state, fs, clock, onReplaced: () => watches.resyncAll() },
     ),
     createTransport: options.createTransport,

@@ -31,6 +31,7 @@ export interface PartMetrics {
   readonly snapshotDatabase: SnapshotDatabaseMetrics;
   readonly snapshotter: SnapshotterMetrics;
   readonly member: MemberMetrics;
+  readonly databaseMismatch: { set(value: number): void };
 }
 
 /** All settings of a member: those of {@link MemberSettings}, and those needed to open it. */

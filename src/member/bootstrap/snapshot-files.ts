@@ -20,6 +20,8 @@ export interface SnapshotFilesOptions {
   readonly logger: Logger;
   /** The snap directory. */
   readonly directory: string;
+  /** Called when the backend has the database of a leader's snapshot. */
+  readonly onInstalled?: () => void;
   readonly metrics:
     | {
         readonly snapshotDatabase: SnapshotDatabaseMetrics;
@@ -30,7 +32,7 @@ export interface SnapshotFilesOptions {
 
 /** Saves and installs the snapshots of a member in its snap directory. */
 export function snapshotFiles(
-  { fs, clock, logger, directory, metrics }: SnapshotFilesOptions,
+  { fs, clock, logger, directory, metrics, onInstalled }: SnapshotFilesOptions,
   parts: ReplaceStateParts & { readonly cluster: Cluster },
 ): SnapshotFiles {
   const { cluster } = parts;
@@ -83,6 +85,7 @@ export function snapshotFiles(
       // without the commit, the next start would need the file again.
       await parts.backend.commit();
       await removeSnapshotDatabasesBefore(fs, directory, snapshot.index + 1);
+      onInstalled?.();
     },
   };
 }

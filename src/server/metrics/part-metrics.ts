@@ -52,6 +52,7 @@ export function partMetrics(metrics: ServerMetrics): PartMetrics {
   const requests = requestHistograms(metrics);
   return {
     wal: metrics.wal,
+    databaseMismatch: metrics.backend.mismatch,
     mvcc: metrics.mvcc,
     lessor: metrics.lease,
     watch: metrics.watch,

@@ -92,6 +92,10 @@ export function backendMetrics(registry: MetricRegistry) {
       'etcd_mvcc_db_open_read_transactions',
       'The number of currently open read transactions',
     ),
+    mismatch: registry.gauge(
+      'etcdkit_database_mismatch',
+      'Whether the database did not match its WAL when it was imported. 1 is a mismatch.',
+    ),
     lastScrubSeconds: registry.gauge(
       'etcdkit_database_last_scrub_timestamp_seconds',
       'When the scrub last finished reading the database without finding damage.',

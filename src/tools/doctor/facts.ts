@@ -285,6 +285,8 @@ export interface DirectoryFacts {
   readonly damage: readonly string[];
   /** Whether the member runs etcdkit, and would repair the damage from another member. */
   readonly isRepairable?: boolean;
+  /** Whether the only damage is a readable database that does not match the WAL. A member serves it. */
+  readonly isMismatched?: boolean;
   /**
    * Whether this is no live data directory, but the copy of its old files that an etcdkit member
    * kept when it recovered its log from the other members.

@@ -117,6 +117,7 @@ const STATES = {
     /exceeded backend quota|database space exceeded|alarm NOSPACE raised|(alarm raised|due to an alarm).*NOSPACE/,
   corrupt:
     /alarm CORRUPT raised|(alarm raised|due to an alarm).*CORRUPT|etcdserver: corrupt cluster|same compact revision then hashes must match|Detected compaction hash mismatch/,
+  'database-mismatch': /the database does not match the WAL/,
   'clock-drift': /prober found high clock drift|clock difference against peer \w+ is too high/,
   stopped: /received signal; shutting down|received (terminated|interrupt) signal/,
 } as const;

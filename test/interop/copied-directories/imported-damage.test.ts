@@ -1,6 +1,6 @@
 import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { nodeFs } from '../../../src/base/platform/files/node-fs.js';
 import type { Random } from '../../../src/base/platform/random/random.js';
 import { nodeClock } from '../../../src/base/platform/time/node-clock.js';
@@ -8,6 +8,7 @@ import { Client } from '../../../src/client/client.js';
 import Doctor from '../../../src/commands/doctor.js';
 import PickSurvivor from '../../../src/commands/pick-survivor.js';
 import Salvage from '../../../src/commands/salvage.js';
+import SnapshotRestore from '../../../src/commands/snapshot/restore.js';
 import Verify from '../../../src/commands/verify.js';
 import { LmdbBackend } from '../../../src/storage/backend/lmdb.js';
 import { IMPORT_RECORD_KEY } from '../../../src/storage/import-record.js';
@@ -20,11 +21,14 @@ import { type AgedServer, agedDirectory, copyAged } from '../../support/aged/age
 import { setStoredIndex } from '../../support/aged/lives.js';
 import { recutLog } from '../../support/aged/recut-log.js';
 import { ALL_RELEASES, describeReleases } from '../../support/describe-releases.js';
-import { CHEAP_HASHES } from '../../support/patience.js';
+import { withClient } from '../../support/etcd-contents.js';
+import { startEtcdProcess } from '../../support/etcd-process.js';
+import { PATIENT_FLAGS } from '../../support/patience.js';
 import { hasRealEtcd, type RealRelease } from '../../support/real-programs.js';
 import { runCommand } from '../../support/run-command.js';
 import { scaledSeeds } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
+import { stablePort } from '../../support/stable-port.js';
 import { tempDir } from '../../support/temp-dir.js';
 import { differentKeys, keysIn, type SalvageJson } from '../../tools/salvage/support.js';
 import { Machine, put, putInTxn, readKeys } from './machine.js';
@@ -75,7 +79,7 @@ class Migration {
       await client.auth.userGrantRole(ROOT.user, 'root');
       await client.auth.enable();
     };
-    await machine.etcd(begin, { flags: ['--snapshot-count=5', CHEAP_HASHES] });
+    await machine.etcd(begin, { flags: ['--snapshot-count=5'] });
     if (isPurged) await this.#purgeWal();
 
     const path = join(machine.snap, 'db');
@@ -293,9 +297,44 @@ describe.skipIf(!hasRealEtcd)('imported damage', () => {
     expect(await exitCodesOf(machine.data)).toEqual([0, 0, 0]);
   });
 
-  it('is named by an export, whose advice gives etcd the right keys', async () => {
+  it('is reported from the endpoint and the server log, also of a member that gets a copy', async () => {
+    const { machine } = await imported();
+    const [firstPeer, secondPeer] = [await stablePort(), await stablePort()].map(
+      (port) => `http://127.0.0.1:${port}`,
+    );
+    const serve = async (data: string, peer = '', ...flags: string[]) => {
+      const urls = [`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`];
+      const server = await startEtcdProcess(data, [...urls, ...flags]);
+      onTestFinished(async () => void (await server.kill('SIGKILL')));
+      return server;
+    };
+    const first = await serve(machine.data, firstPeer, '--name=first');
+    const live = await runCommand(Doctor, [first.endpoint, ...PATIENT_FLAGS], OWN);
+    expect(live.stdout).toContain('does not match its WAL');
+    await withClient(first.endpoint, async ({ cluster }) => {
+      const { members } = await cluster.memberList();
+      await cluster.memberUpdate({ ID: members[0]?.ID ?? 0n, peerURLs: [`${firstPeer}`] });
+      await cluster.memberAdd({ peerURLs: [`${secondPeer}`], isLearner: true });
+    });
+    const second = await serve(
+      await tempDir(),
+      secondPeer,
+      '--name=second',
+      '--initial-cluster-state=existing',
+      `--initial-cluster=first=${firstPeer},second=${secondPeer}`,
+    );
+    for (const server of [second, first]) {
+      const { stderr: stdin } = await server.kill('SIGKILL');
+      const logged = await runCommand(Doctor, ['--log=-', server.endpoint], { ...OWN, stdin });
+      expect(logged.stdout).toContain('does not match its WAL');
+    }
+  });
+
+  it('is named by a restore and an export, whose advice gives etcd the right keys', async () => {
     const { machine } = await imported();
     expect((await machine.export()).stderr).toContain(MISMATCH);
+    const words = [machine.data, `--data-dir=${machine.data}.restored`, '--skip-hash-check'];
+    expect((await runCommand(SnapshotRestore, words, OWN)).stderr).toContain(MISMATCH);
     const to = `${machine.data}.new`;
     await runCommand(Salvage, [machine.data, `--to=${to}`, '--format=etcd'], OWN);
     await machine.replaceWith(to);

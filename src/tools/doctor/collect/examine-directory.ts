@@ -212,7 +212,7 @@ async function factsOfStopped(
   const hasForeignFiles =
     examination.isDatabaseForeign || outline?.damage.some(({ kind }) => kind === 'foreign');
   // Nor if its only fault is a readable database that does not match the WAL.
-  const isServedAsItIs =
+  const isMismatched =
     database?.verdict?.isSound === true &&
     (database.agreement?.fault ?? database.recordedMismatch) !== undefined &&
     fatal.length === 1;
@@ -240,11 +240,8 @@ async function factsOfStopped(
     keyCounts: grades && keyCountsOf(grades),
     keyLines: grades && storedKeyLines(grades),
     isRepairable:
-      program === 'etcdkit' &&
-      !isFailing &&
-      fatal.length > 0 &&
-      !hasForeignFiles &&
-      !isServedAsItIs,
+      program === 'etcdkit' && !isFailing && fatal.length > 0 && !hasForeignFiles && !isMismatched,
+    isMismatched,
     isLogDamaged: !fatal.every(isOfDatabase),
     lacksWalDirectory: !hasWalDirectory && base.walDirectory === undefined,
     lastIndex: lastIndexOf(examination),

@@ -21,6 +21,7 @@ import { fightingWriters } from './hot-keys.js';
 import { emptyDirectories, failedJoin } from './joining.js';
 import { differentKeys } from './keys.js';
 import { loggedTrouble, withLogLine } from './logged-trouble.js';
+import { mismatchedDatabases } from './mismatched-database.js';
 import { stuckNamespaces } from './namespaces.js';
 import { invalidLimits, noisyClient, refusingRules } from './noisy-client.js';
 import { refusedCertificates } from './peer-certificates.js';
@@ -72,6 +73,7 @@ const CLUSTER_CAUSES: readonly Rule[] = [
  * the cluster is slow; a problem is imminent.
  */
 const OTHER_RULES: readonly SymptomRule[] = [
+  mismatchedDatabases,
   differentKeys,
   lateWrites,
   fullDatabase,

@@ -8,6 +8,7 @@ import type { Facts, HashFacts } from '../facts.js';
 import { answering, nameOf } from '../member-state.js';
 import { rejoinSteps } from '../rejoin-steps.js';
 import { OBSERVED, type Premise, type Rule, type Verdict } from '../verdict.js';
+import { mismatchedServers } from './mismatched-database.js';
 
 /** Reports members whose keys differ from the other members' keys. */
 export const differentKeys: Rule = (facts) => {
@@ -44,6 +45,16 @@ export const differentKeys: Rule = (facts) => {
 
 /** Hashes show which members are wrong only if more than half of them agree. */
 function majorityPremise(facts: Facts, deviating: readonly string[]): Premise {
+  if (mismatchedServers(facts).length > 0) {
+    return {
+      basis: 'assumed',
+      claim: 'which side is right: a damaged member may have passed its keys on to a majority',
+      check: {
+        text: 'Stop the members, and let the doctor check their databases against their WALs',
+        command: 'etcdkit doctor DATA_DIR OTHER_DATA_DIR',
+      },
+    };
+  }
   const compared = facts.hashes?.filter(
     (each) => each.compactRevision === facts.hashes?.[0]?.compactRevision,
   );
@@ -77,11 +88,15 @@ function steps(facts: Facts, deviating: readonly string[], hasAlarm: boolean): V
 
 /**
  * Groups the members by hash and returns the members outside the largest group. If two groups are
- * equally large, the group with the leader counts as correct.
+ * equally large, the group with the leader counts as correct. Members that are known to be damaged
+ * have no vote.
  */
 function deviatingMembers(facts: Facts): readonly string[] {
   const compactRevision = facts.hashes?.[0]?.compactRevision;
-  const hashes = (facts.hashes ?? []).filter((each) => each.compactRevision === compactRevision);
+  const damaged = mismatchedServers(facts).map(({ memberId }) => memberId);
+  const hashes = (facts.hashes ?? []).filter(
+    (each) => each.compactRevision === compactRevision && !damaged.includes(each.memberId),
+  );
   const leader = answering(facts).find(({ status }) => status?.leaderId)?.status?.leaderId;
   const groups = new Map<number, HashFacts[]>();
   for (const each of hashes) groups.set(each.hash, [...(groups.get(each.hash) ?? []), each]);

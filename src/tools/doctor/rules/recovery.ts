@@ -42,7 +42,10 @@ export function recovery(
   isRemoved: boolean,
 ): Omit<Verdict, 'id'> {
   const { path, damage, lacksWalDirectory } = directory;
-  const verdict = { title: `No member can start with ${path}`, evidence: damage };
+  const title = directory.isMismatched
+    ? `The database in ${path} does not match its WAL`
+    : `No member can start with ${path}`;
+  const verdict = { title, evidence: damage };
   const found = { ...verdict, ...remedy(facts, directory, isRemoved) };
   const hasSettings = facts.settings?.some((settings) => settings.directory === path);
   if (lacksWalDirectory !== true || hasSettings) return found;
@@ -89,6 +92,12 @@ function remedy(facts: Facts, directory: DirectoryFacts, isRemoved: boolean): Re
   const replace = replacementAmong(facts, directory, own, voters);
   const next =
     donors.state === 'intact' || voters.length === 0 ? replace : [...replace, LAST_RESORT];
+  // Members with such damage go on serving, so one of them may lead, and would send it again.
+  if (directory.isMismatched && all.filter(({ isMismatched }) => isMismatched).length > 1) {
+    const text =
+      'Start the other members. A replaced member gets the data of the leader, so hand the leadership to an intact one with `etcdkit move-leader`';
+    return { next: [{ text }, ...next] };
+  }
   return withSelfRepair(directory, own, voters.length, next);
 }
 
