@@ -83,6 +83,8 @@ export interface StartServerOptions {
   readonly stdout?: (text: string) => void;
   /** The implementation of the gRPC server if `--grpc-transport` is not set. */
   readonly transport?: TransportKind | undefined;
+  /** @deprecated Has no effect: only `--threads` starts connection threads. */
+  readonly cores?: number | undefined;
   /**
    * Set if the server runs on a copy of data that must not change. All writes are then refused with
    * this text as the reason, and leases do not expire.
@@ -345,7 +347,7 @@ function transportKind({ config, transport }: Pick<Setup, 'config' | 'transport'
 async function openConnectionThreads(
   options: ThreadedServer & Pick<Setup, 'transport'>,
 ): Promise<CreateTransport | undefined> {
-  if (options.config.threads === 0 || transportKind(options) !== 'builtin') return undefined;
+  if (!options.config.threads || transportKind(options) !== 'builtin') return undefined;
   const { openClientThreads } = await import('./client-threads.js');
   return openClientThreads(options);
 }
