@@ -156,7 +156,7 @@ async function salvage(options: SalvageOptions): Promise<SalvageReport> {
     const alarms = await storedAlarms(fs, view.path);
     const place = places.find(({ dataDirectory }) => dataDirectory === own?.files.dataDirectory);
     const home = own && place && { ...place, ...(await directoryPlace(fs, own.files)) };
-    await writeResult(options, view.path, scratch, identity.cluster, bump);
+    await writeResult(options, state, scratch, identity.cluster, bump);
     return {
       ...told,
       ...{ member, home, program, peers, alarms },
@@ -306,16 +306,22 @@ function identityOf(
   return { member, own, program, cluster, peers, notes: self === undefined ? [note] : [] };
 }
 
-/** Restores the salvaged database at `path` to the target, with its revision raised by `bump`. */
+/** Restores the salvaged database to the target, with its revision raised by `bump`. */
 async function writeResult(
   options: SalvageOptions,
-  path: string,
+  { view: { path }, losses, grades, confirmers, uncheckedRevision }: SalvagedState,
   scratch: string,
   cluster: RestoredCluster,
   bump: number,
 ): Promise<void> {
   const { fs, to, format, signal } = options;
   const dataDirectory = format === 'snapshot' ? join(scratch, 'restored') : to;
+  const isProved =
+    losses.all.length === 0 &&
+    grades.unchecked.length === 0 &&
+    uncheckedRevision === 0 &&
+    confirmers.authentication !== undefined &&
+    confirmers.leases !== undefined;
   await runStep(`writing ${to}`, options, (onProgress) =>
     restoreSnapshot({
       fs,
@@ -327,6 +333,7 @@ async function writeResult(
       cluster,
       format: format === 'etcdkit' ? 'etcdkit' : 'etcd',
       skipsHashCheck: true,
+      importRecord: isProved ? { provedAfter: 0 } : undefined,
       isDisposable: true,
       bumpRevision: BigInt(bump),
       initialMemoryMapBytes: 0n,

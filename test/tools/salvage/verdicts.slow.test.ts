@@ -353,6 +353,13 @@ describe('a lone member', () => {
     });
   });
 
+  it('that is unchecked stays so in the format of etcdkit', async () => {
+    const member = await writeMember(PUTS, { logFrom: 14 });
+    const first = await salvage([member], '--format=etcdkit');
+    expect(first).toMatchObject({ verdict: 'unchecked' });
+    expect(await salvage([{ ...member, path: first.to }])).toMatchObject({ verdict: 'unchecked' });
+  });
+
   it('gets a changed key back from its log', async () => {
     const member = await writeMember([...PUTS, 'put /key v7', 'put /z v8'], { logFrom: 12 });
     await flip(member.database, '/key');

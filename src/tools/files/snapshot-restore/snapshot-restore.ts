@@ -13,6 +13,7 @@ import { amendBboltFile } from '../../../storage/bbolt/amend-file.js';
 import { BboltFile } from '../../../storage/bbolt/bbolt-file.js';
 import { PageUse } from '../../../storage/bbolt/page-use.js';
 import type { ConfState } from '../../../storage/conf-state.js';
+import type { ImportRecord } from '../../../storage/import-record.js';
 import { withImportRecord } from '../../../storage/mvcc/imported-rows.js';
 import {
   hasTrailingHash,
@@ -76,6 +77,8 @@ export interface SnapshotRestoreOptions {
   readonly format: RestoreFormat;
   /** Whether to ignore a missing or wrong hash at the end of the file. */
   readonly skipsHashCheck: boolean;
+  /** What has confirmed the rows of a file in etcd's format. Default: nothing. */
+  readonly importRecord?: ImportRecord | undefined;
   /**
    * Number to add to the latest revision. All revisions up to the result are marked as compacted. 0
    * changes nothing.
@@ -297,7 +300,7 @@ async function restoreLmdb(
       onUnknownBucket: (name) =>
         logger.warn('skipped a bucket that no version of etcd uses', { name }),
     });
-    await createLmdbDatabase(fs, path, withImportRecord(rows));
+    await createLmdbDatabase(fs, path, withImportRecord(rows, options.importRecord));
   } finally {
     await file.close();
   }

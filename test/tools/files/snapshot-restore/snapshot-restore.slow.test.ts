@@ -10,6 +10,7 @@ import {
 import { ConfChange } from '../../../../src/protocol/proto/gen/raftpb/raft.js';
 import { BUCKETS } from '../../../../src/storage/backend/backend.js';
 import { LmdbFile } from '../../../../src/storage/backend/lmdb-file.js';
+import { isLocalRow } from '../../../../src/storage/import-record.js';
 import { Snapshotter } from '../../../../src/storage/snap/snapshotter.js';
 import { decodeV2Store } from '../../../../src/storage/snap/v2-store-json.js';
 import { readWal, validSnapshots } from '../../../../src/storage/wal/reader.js';
@@ -183,7 +184,9 @@ describe('a restore', () => {
       buckets.push(name.toString());
       const ours: [string, Buffer][] = [];
       for await (const rows of lmdb.rows(tree)) {
-        for (const [key, value] of rows) ours.push([key.toString('latin1'), Buffer.from(value)]);
+        for (const [key, value] of rows) {
+          if (!isLocalRow(key)) ours.push([key.toString('latin1'), Buffer.from(value)]);
+        }
       }
       expect(ours, name.toString()).toEqual(await rowsOf(nodeFs, db, name.toString()));
     }
