@@ -1,7 +1,7 @@
-import { type Level, levelOf } from './test/levels.js';
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig, type TestProjectConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { type Level, levelOf } from './test/levels.js';
 import { BUILT_TIERS, patternsOf, TIERS, type Tier } from './test/projects.js';
 import { PATIENCE_MILLIS, TEST_MILLIS } from './test/support/patience.js';
 import { IS_EXHAUSTIVE } from './test/support/scale.js';
@@ -45,7 +45,6 @@ function projectsOf(level: Level): TestProjectConfiguration[] {
 const STARTED_FIRST = [
   'test/docs/pages.slow.test.ts',
   'test/tools/salvage/damaged-members.slow.test.ts',
-  'test/bench/run.slow.test.ts',
 ];
 
 /**

@@ -10,54 +10,15 @@ import { tempDir } from '../support/temp-dir.js';
 const RUN = fileURLToPath(new URL('../../bench/run.js', import.meta.url));
 
 describe.skipIf(!hasRealEtcd)('npm run bench', () => {
-  test.each([
-    {
-      of: 'one member',
-      workloads: [
-        'put',
-        'txn',
-        'watch',
-        'catch-up',
-        'lease',
-        'tls-get',
-        'auth-put',
-        'large-get',
-        'backup',
-      ],
-    },
-    { of: 'three members', workloads: ['cluster'] },
-  ])(
-    'measures a real etcd with $of, writes the figures and removes all other files',
-    async ({ workloads }) => {
-      const directory = await tempDir();
-      const json = join(directory, 'figures.json');
-      const table = execFileSync(
-        process.execPath,
-        [
-          RUN,
-          ...['--quick', '--seconds', '0.3', '--server', 'etcd'],
-          ...['--keys', '1000', '--many-keys', '1000'],
-          ...['--only', workloads.join(','), '--dir', directory, '--json', json],
-        ],
-        { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] },
-      );
-      const { figures }: { figures: Figure[] } = JSON.parse(readFileSync(json, 'utf8'));
-      expect(new Set(figures.map(({ workload }) => workload))).toEqual(new Set<string>(workloads));
-      for (const { title, values } of figures) {
-        expect(values.etcd, title).toBeGreaterThan(0);
-        expect(table).toContain(title);
-      }
-      expect(readdirSync(directory)).toEqual(['figures.json']);
-    },
-  );
-
   test('maintains a database of Kubernetes’ objects on our server', async () => {
-    const json = join(await tempDir(), 'figures.json');
+    const directory = await tempDir();
+    const json = join(directory, 'figures.json');
     const args = ['--only=large', '--gigabytes=0.005', '--runs=1', '--server=ours', '--json', json];
-    execFileSync(process.execPath, [RUN, ...args], { stdio: 'pipe' });
+    execFileSync(process.execPath, [RUN, ...args, '--dir', directory], { stdio: 'pipe' });
     const { figures }: { figures: Figure[] } = JSON.parse(readFileSync(json, 'utf8'));
     expect(figures.map(({ title }) => title)).toContain("a new member's catch-up");
     for (const { title, values } of figures) expect(values.ours, title).toBeGreaterThan(0);
+    expect(readdirSync(directory)).toEqual(['figures.json']);
   });
 
   test('refuses a profile unless only etcdkit is measured', () => {

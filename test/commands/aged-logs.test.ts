@@ -22,6 +22,7 @@ import {
   keysAt,
 } from '../support/aged/aged-directory.js';
 import { runCommand } from '../support/run-command.js';
+import { sampled } from '../support/scale.js';
 import { tempDir } from '../support/temp-dir.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: the output of a command.
@@ -93,7 +94,7 @@ const CASES = AGED_SERVERS.flatMap((server) =>
   AGED_SHAPES.map((shape) => [server, shape] as const),
 );
 
-describe.each(CASES)('the log of %s (%s)', (server, shape) => {
+describe.each(sampled(CASES, 5))('the log of %s (%s)', (server, shape) => {
   let aged: Aged;
   let requests: AgedRequest[];
   let committed: AgedRequest[];

@@ -14,6 +14,7 @@ import {
 import { mayRunInWorker } from '../support/fewer-processes.js';
 import { fixturePath } from '../support/fixtures.js';
 import { type CommandOptions, runLine } from '../support/run-command.js';
+import { outermost } from '../support/scale.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
 
 /** A command line, and what an earlier release printed for it. */
@@ -146,7 +147,7 @@ function useRelease(name: string) {
 
 const RELEASES = ['49d086c7', '4cc9200d', 'ff49025a', 'c77abb3e', 'd5539fe8'];
 
-describe.each(RELEASES)('release %s:', (name) => {
+describe.each(outermost(RELEASES))('release %s:', (name) => {
   const { answers, path, succeeds, expectSameFields } = useRelease(name);
   const { routes } = JSON.parse(readFileSync(fixturePath(`etcdkit-${name}.json`), 'utf8'));
 

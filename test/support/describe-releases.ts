@@ -6,7 +6,7 @@ import {
   type RealRelease,
   realRelease,
 } from './real-programs.js';
-import { IS_EXHAUSTIVE } from './scale.js';
+import { outermost } from './scale.js';
 
 /** A minor version of etcd, or the release of the tests that name none. */
 export type WantedRelease = RealMinor | 'main';
@@ -22,8 +22,9 @@ export function describeReleases(
   wanted: readonly WantedRelease[],
   define: (release: RealRelease) => void,
 ): void {
-  const taken = wanted.filter((_, at) => IS_EXHAUSTIVE || at === 0 || at === wanted.length - 1);
-  const minors = new Set(taken.map((each) => (each === 'main' ? MAIN_RELEASE.minor : each)));
+  const minors = new Set(
+    outermost(wanted).map((each) => (each === 'main' ? MAIN_RELEASE.minor : each)),
+  );
   for (const minor of minors) {
     const release = minor === MAIN_RELEASE.minor ? MAIN_RELEASE : realRelease(minor as RealMinor);
     describe.skipIf(!hasRealEtcd || release === undefined)(`${title} (etcd 3.${minor})`, () =>

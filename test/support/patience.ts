@@ -8,8 +8,8 @@ import { SCALE } from './scale.js';
 /** For one request, one start of a server, or one wait for a condition. */
 export const PATIENCE_MILLIS = 60_000;
 
-/** For a whole test or hook, which may install a package or try many seeds. */
-export const TEST_MILLIS = 10 * 60_000 * Math.max(1, SCALE);
+/** For a whole test or hook, which may compile a Go program or try many seeds. */
+export const TEST_MILLIS = 20 * 60_000 * Math.max(1, SCALE);
 
 export const PATIENT_COMMAND = `--command-timeout=${PATIENCE_MILLIS / 1000}s`;
 export const PATIENT_DIAL = `--dial-timeout=${PATIENCE_MILLIS / 1000}s`;

@@ -26,3 +26,13 @@ export function scaled(count: number, least = 1): number {
 export function scaledSeeds(count: number): number[] {
   return Array.from({ length: scaled(count) }, (_, at) => SEED + at);
 }
+
+/** Returns every `step`-th row of a table from the first on, or in the full run all rows. */
+export function sampled<Row>(rows: readonly Row[], step: number): Row[] {
+  return rows.filter((_, at) => IS_EXHAUSTIVE || at % step === 0);
+}
+
+/** Returns the first and the last of a list of releases, or in the full run all of them. */
+export function outermost<Release>(releases: readonly Release[]): Release[] {
+  return releases.filter((_, at) => IS_EXHAUSTIVE || at === 0 || at === releases.length - 1);
+}

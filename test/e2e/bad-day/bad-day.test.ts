@@ -15,6 +15,7 @@ import {
   type S3Server,
   startS3Server,
 } from '../../support/s3-server.js';
+import { sampled } from '../../support/scale.js';
 import { type RelayOptions, startRelay } from '../../support/tcp-relay.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
 import { TEST_CERTIFICATE, TEST_KEY } from '../../support/test-certificate.js';
@@ -225,7 +226,12 @@ it("the table has a row for each of etcdkit's own commands", () => {
 });
 
 describe.concurrent('with a link that stalls or is cut, and without permission', () => {
-  it.for(ROWS.filter(([, { peer }]) => peer !== 'files'))('%s', async ([, row], { expect }) => {
+  it.for(
+    sampled(
+      ROWS.filter(([, { peer }]) => peer !== 'files'),
+      4,
+    ),
+  )('%s', async ([, row], { expect }) => {
     const good = row.isEndless ? undefined : await attempt(row);
     expect(good?.exitCode ?? 0, good?.stderr).toBe(row.success ?? 0);
     const middle = good === undefined ? ENDLESS_BYTES : good.linkBytes >> 1;

@@ -23,7 +23,7 @@ import {
   type S3Server,
   startS3Server,
 } from '../../support/s3-server.js';
-import { scaled } from '../../support/scale.js';
+import { sampled, scaled } from '../../support/scale.js';
 import { seededRandom } from '../../support/seeded-random.js';
 import { makeTempDir, type TempDir } from '../../support/temp-dir.js';
 import { type Cluster, output, run, startFollowerOf, startSeeded, writeInputs } from './scene.js';
@@ -222,7 +222,7 @@ async function judge(
 }
 
 describe.concurrent('a command that writes', () => {
-  it.for(ROWS)('%s', async ([title, row], { expect }) => {
+  it.for(sampled(ROWS, 4))('%s', async ([title, row], { expect }) => {
     const { writes, success = 0 } = row;
     // A command that locks a data directory would keep out those of the other rows.
     const from = row.line.includes('IN/data') ? await mkdtemp(join(temporary.path, 'in-')) : inputs;

@@ -11,12 +11,13 @@ import {
   EARLIER_COMMIT,
   hasEarlierCommit,
 } from '../../support/earlier-build.js';
+import { sampled } from '../../support/scale.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 const KEY = Buffer.from('leased');
 const LOCK_TTL_SECONDS = 15;
 
-it.skipIf(!hasEarlierCommit()).each([EARLIER_COMMIT, 'c77abb3e', 'd5539fe8'])(
+it.skipIf(!hasEarlierCommit()).each(sampled(['d5539fe8', 'c77abb3e', EARLIER_COMMIT], 3))(
   'a cluster is upgraded from %s member by member under writes and a lock, and one goes back',
   async (commit) => {
     const earlier = await buildEarlierServer(await tempDir(), commit);

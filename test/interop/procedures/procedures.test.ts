@@ -1,12 +1,12 @@
 import { describe, it } from 'vitest';
 import { hasRealEtcd, realRelease } from '../../support/real-programs.js';
-import { IS_EXHAUSTIVE } from '../../support/scale.js';
+import { IS_EXHAUSTIVE, sampled } from '../../support/scale.js';
 import { PROCEDURES, type Procedure, type Three } from './procedures.js';
 import { Site } from './site.js';
 
 /**
  * Clusters have one letter for each member: `r` for a real etcd, `o` for etcdkit. The whole table is
- * `rrr,ooo,orr`, which takes minutes. By default a procedure runs on the mixed cluster.
+ * `rrr,ooo,orr`, which takes minutes. Except in the full run, some procedures run on the mixed one.
  */
 const CHOSEN = IS_EXHAUSTIVE ? ['rrr', 'ooo', 'orr'] : undefined;
 
@@ -16,7 +16,7 @@ function clustersOf({ failsOnEtcd, defaultClusters = ['orr'] }: Procedure): read
 }
 
 describe.skipIf(!hasRealEtcd)('all members serve the right data after', () => {
-  for (const procedure of PROCEDURES) {
+  for (const procedure of sampled(PROCEDURES, 4)) {
     const { title, needs = [], run } = procedure;
     const lacksTool = needs.some((minor) => realRelease(minor) === undefined);
     for (const kinds of clustersOf(procedure)) {

@@ -33,6 +33,7 @@ import {
 import type { ServerProcess } from '../../../support/prepared-server.js';
 import { runCommand } from '../../../support/run-command.js';
 import { hasS3Server, S3_KEYS, startS3Server } from '../../../support/s3-server.js';
+import { IS_EXHAUSTIVE } from '../../../support/scale.js';
 import { seededRandom } from '../../../support/seeded-random.js';
 import { stopCommands } from '../../../support/stop-commands.js';
 import { tempDir } from '../../../support/temp-dir.js';
@@ -249,7 +250,7 @@ describe('a directory', () => {
   );
 });
 
-describe.each(CLOUDS)('$name', (cloud) => {
+describe.each(IS_EXHAUSTIVE ? CLOUDS : CLOUDS.slice(0, 1))('$name', (cloud) => {
   describe.skipIf(!cloud.isAvailable)('on loopback', () => {
     let server: ServerProcess;
     let gateway: Gateway;
