@@ -1,6 +1,5 @@
 /** Each part of a request needs its permission, wherever it stands and whether or not it runs. */
 
-import { startEtcd } from '../support/start-etcd.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { compare, operation } from '../../src/client/transactions.js';
@@ -10,8 +9,9 @@ import {
   WatchCreateRequest,
 } from '../../src/protocol/proto/gen/etcdserverpb/rpc.js';
 import { SERVICES } from '../../src/protocol/proto/services.js';
-import { type TestEtcd } from '../../src/testing.js';
+import type { TestEtcd } from '../../src/testing.js';
 import { AuthCalls } from '../support/auth-calls.js';
+import { startEtcd } from '../support/start-etcd.js';
 
 type Txn = Partial<TxnRequest>;
 

@@ -1,6 +1,5 @@
 /** The guards of writes, apart from those that all plans share (`tools/write/situations`). */
 
-import { PATIENCE_MILLIS } from '../support/patience.js';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -11,6 +10,7 @@ import { METHODS_BY_PATH } from '../../src/protocol/proto/services.js';
 import { objectAt } from '../commands/kubernetes-restore/scene.js';
 import { Site } from '../commands/timelines/site.js';
 import { AuthCalls } from '../support/auth-calls.js';
+import { PATIENCE_MILLIS } from '../support/patience.js';
 import { until } from '../support/until.js';
 import { CHECKPOINT, clientOf, makeMirror, server } from '../tools/cluster/mirror/scene.js';
 import { interfere } from '../tools/write/site.js';
