@@ -54,7 +54,10 @@ function main() {
   requirePrograms('buildah', 'dpkg-query', 'micromamba');
   if (!tested) {
     step('the full run of the tests');
-    execFileSync('.ci/run', ['npm', 'run', 'test:full'], { cwd: ROOT, stdio: 'inherit' });
+    execFileSync(join(ROOT, '.ci/run'), ['npm', 'run', 'test:full'], {
+      cwd: ROOT,
+      stdio: 'inherit',
+    });
   }
   mkdirSync(dirname(target), { recursive: true });
   const work = mkdtempSync(join(dirname(target), '.release-'));

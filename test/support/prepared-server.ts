@@ -7,9 +7,6 @@ import { promisify } from 'node:util';
 
 type ServerName = 's3-server' | 'gcs-server' | 'azurite';
 
-/** Time limit of a hook that starts a server. On a new machine, it is built first. */
-export const SERVER_START_MILLIS = 10 * 60 * 1000;
-
 const isCi = process.env.ETCDKIT_REQUIRE_PROGRAMS === '1';
 
 function pathOf(name: ServerName): string {
