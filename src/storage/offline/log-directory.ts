@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { FileHandle, Fs } from '../../base/platform/files/fs.js';
+import { sleep } from '../../base/platform/time/real-timers.js';
 import { SnapError } from '../snap/snap-error.js';
 import { decodeSnapshotFile, type RaftSnapshot } from '../snap/snapshot-file.js';
 import type { SegmentFiles } from '../wal/record-reader.js';
