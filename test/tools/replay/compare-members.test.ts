@@ -155,11 +155,15 @@ it('a database that cannot be read has no entry and no revision', () => {
 });
 
 describe('a difference at revision 5', () => {
-  const unchecked = (uncheckedRevision: number) => ({ agreement: { uncheckedRevision } });
+  const unchecked = (uncheckedRevision: number, checksumsProveAfter = Infinity) => ({
+    agreement: { uncheckedRevision },
+    checksumsProveAfter,
+  });
   it.each([
     ['nothing decides it', unchecked(5), unchecked(5), undefined, [1, 1]],
     ['one log confirms that revision', unchecked(4), unchecked(5), undefined, [0, 1]],
-    ['one has checksums', {}, unchecked(5), undefined, [0, 1]],
+    ['one has checksums', unchecked(5, 0), unchecked(5), undefined, [0, 1]],
+    ['one has only the checksums of an import', unchecked(5, 5), unchecked(5), undefined, [1, 1]],
     ['both are confirmed', unchecked(0), unchecked(0), undefined, [1, 1]],
     ['one is damaged', unchecked(5), { fault: 'fault' }, undefined, [0, 1]],
     ['a third member agrees', unchecked(5), unchecked(5), { confirmed: 5 }, [0, 1]],
