@@ -10,7 +10,7 @@ import type { TestEtcd } from '../../src/testing.js';
 import { type KeyState, keyCondition } from '../../src/tools/cluster/waiting/conditions.js';
 import { waitUntil } from '../../src/tools/cluster/waiting/wait-until.js';
 import { freePort } from '../support/loopback.js';
-import { PATIENT_FLAGS } from '../support/patience.js';
+import { PATIENCE_MILLIS, PATIENT_FLAGS } from '../support/patience.js';
 import { runCommand } from '../support/run-command.js';
 import { startEtcd } from '../support/start-etcd.js';
 
@@ -94,7 +94,7 @@ it('keeps trying until a server is there', async () => {
   let attempts = 0;
   const condition = keyCondition({ key: Buffer.from('/a/1'), isPrefix: false, wanted: 'exists' });
   const unmet = await waitUntil(condition, {
-    timeoutMillis: 120_000,
+    timeoutMillis: PATIENCE_MILLIS,
     callMillis: 500,
     open() {
       const own = new Client({ endpoints: attempts++ === 0 ? endpoints : [etcd.endpoint] });

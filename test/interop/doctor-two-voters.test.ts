@@ -8,8 +8,6 @@ import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
 import { Shell } from '../tools/doctor/shell.js';
 
-const PATIENCE_MILLIS = 120_000;
-
 it.skipIf(!hasRealEtcd)(
   'the advice for one of two voters does not wait for a majority that cannot come',
   async () => {
@@ -38,6 +36,6 @@ it.skipIf(!hasRealEtcd)(
     for (const { command } of [add, move]) await shell.run(command ?? '');
     shell.start(start.command ?? '');
     const hasKeys = () => damaged.ctl(['get', '/k/9', '--print-value-only']).toString() === 'x\n';
-    await until('the member serves again', hasKeys, PATIENCE_MILLIS);
+    await until('the member serves again', hasKeys);
   },
 );

@@ -10,8 +10,9 @@ import { CHEAP_HASHES, PATIENCE_MILLIS } from './patience.js';
 import { MAIN_RELEASE, REAL_ENVIRONMENT, type RealRelease } from './real-programs.js';
 
 const POLL_MILLIS = 25;
-/** Number of attempts to start etcd. Another process may take a free port before etcd binds it. */
+/** Another process may take a free port before etcd binds it. No other failure is retried. */
 const START_ATTEMPTS = 3;
+const PORT_IS_TAKEN = /address already in use/;
 
 export { hasRealEtcd } from './real-programs.js';
 
@@ -53,17 +54,15 @@ export interface RealEtcd {
 
 /** Starts a real etcd on free loopback ports and waits until it is ready. */
 export async function startRealEtcd(options: RealEtcdOptions = {}): Promise<RealEtcd> {
-  let lastError: unknown;
-  for (let attempt = 0; attempt < START_ATTEMPTS; attempt++) {
+  for (let attempt = 1; ; attempt++) {
     const ports = options.ports ?? { client: await freePort(), peer: await freePort() };
     const dataDir = options.dataDir ?? mkdtempSync(join(tmpdir(), 'real-etcd-'));
     try {
       return await startOn(options, ports, dataDir);
     } catch (error) {
-      lastError = error;
+      if (attempt === START_ATTEMPTS || !PORT_IS_TAKEN.test(String(error))) throw error;
     }
   }
-  throw lastError;
 }
 
 async function startOn(

@@ -3,6 +3,7 @@ import { operation } from '../../../src/index.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { prefixRange } from '../../../src/tools/sources/source.js';
 import { ALL_RELEASES, describeReleases } from '../../support/describe-releases.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
 import { startRealEtcd } from '../../support/real-etcd.js';
 import { startRelay } from '../../support/tcp-relay.js';
 import { clientOf } from '../../tools/cluster/mirror/scene.js';
@@ -18,7 +19,7 @@ describeReleases('a large response with old events', ALL_RELEASES, (release) => 
     );
     // After the break, more than one batch of a thousand revisions is left.
     await Promise.all(
-      Array.from({ length: 1400 }, () => kv.txn({ success }, { timeoutMillis: 60_000 })),
+      Array.from({ length: 1400 }, () => kv.txn({ success }, { timeoutMillis: PATIENCE_MILLIS })),
     );
     await kv.put({ key: 'b' });
     const relay = await startRelay(etcd.endpoint, { fault: 'cut once', afterBytes: 1_400_000 });

@@ -33,13 +33,13 @@ export const AGED_SERVERS: readonly AgedServer[] = ALL_SERVERS.filter(
   (server) => server === 'etcdkit' || releaseOf(server) !== undefined,
 );
 export const AGED_SHAPES: readonly AgedShape[] = ['whole', 'purged', 'wal-dir', 'cluster'];
-/** A time limit for a hook or test that may have to make a directory, in ms. */
+/** The life of a directory is shorter than this. */
 export const AGING_MILLIS = 300_000;
 
 const CACHE = join(tmpdir(), `etcdkit-aged-${userInfo().uid}`);
 const KEEP_MILLIS = 24 * 60 * 60 * 1000;
-/** An election on a busy machine can put an entry where the record expects none. */
-const ATTEMPTS = 3;
+/** An election in a cluster can put an entry where the record expects none. */
+const CLUSTER_ATTEMPTS = 3;
 /** The sources that decide what etcdkit's files contain. */
 const SERVER_SOURCES = ['storage', 'member', 'raft'];
 /** Below the ports of `freePort`, because they are needed again in later runs. */
@@ -104,7 +104,7 @@ async function make(server: AgedServer, shape: AgedShape, target: string): Promi
       await rename(directory, target);
       return;
     } catch (error) {
-      if (attempt === ATTEMPTS) throw error;
+      if (shape !== 'cluster' || attempt === CLUSTER_ATTEMPTS) throw error;
       console.warn(`making ${server} ${shape} again: ${error}`);
     }
   }

@@ -4,6 +4,7 @@ import { findMembers } from '../../../src/tools/doctor/collect/find-members.js';
 import { Omissions } from '../../../src/tools/doctor/collect/omissions.js';
 import { PortSurvey } from '../../../src/tools/doctor/collect/port-survey.js';
 import { freePort } from '../../support/loopback.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
 
 /** Returns the schemes of the endpoints that get a client, in a cluster with a member of each. */
 async function connectedSchemes(hasLogin: boolean): Promise<string[]> {
@@ -22,7 +23,11 @@ async function connectedSchemes(hasLogin: boolean): Promise<string[]> {
       cluster: { memberList: async () => ({ members }) },
     } as unknown as Client;
   };
-  const limits = { environment: {}, connectMillis: 30_000, timeoutMillis: 30_000 };
+  const limits = {
+    environment: {},
+    connectMillis: PATIENCE_MILLIS,
+    timeoutMillis: PATIENCE_MILLIS,
+  };
   await findMembers({
     endpoints: urls.slice(0, 1),
     access: { ...limits, connect, callOptions: () => ({}), tls: undefined, hasLogin },

@@ -6,6 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { PortSurvey, type SurveyOptions } from '../../../src/tools/doctor/collect/port-survey.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { freePort, listenOnLoopback } from '../../support/loopback.js';
+import { PATIENCE_MILLIS } from '../../support/patience.js';
 import { tempDir } from '../../support/temp-dir.js';
 
 async function listen(server: Server): Promise<string> {
@@ -19,7 +20,12 @@ async function listen(server: Server): Promise<string> {
 }
 
 function ask(url: string, options: Partial<SurveyOptions> = {}, role: 'peer' | 'client' = 'peer') {
-  const usual = { timeoutMillis: 30_000, environment: {}, expectsTls: false, identity: undefined };
+  const usual = {
+    timeoutMillis: PATIENCE_MILLIS,
+    environment: {},
+    expectsTls: false,
+    identity: undefined,
+  };
   return new PortSurvey({ ...usual, ...options }).ask(url, role);
 }
 

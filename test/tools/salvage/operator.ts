@@ -13,6 +13,8 @@ import { until } from '../../support/until.js';
 
 /** Members refuse a change of the cluster until they have been connected for five seconds. */
 const CLUSTER_FLAGS = ['--strict-reconfig-check=false'];
+/** The doctor waits this long for the member that is down. */
+const DOCTOR_TIMEOUTS = ['--dial-timeout=10s', '--command-timeout=10s'];
 
 /** Does what the doctor says. No path of the tests needs quoting, so a command is split at spaces. */
 export class Operator {
@@ -96,7 +98,7 @@ export class Operator {
       if (name === 'serve') return this.start(words.slice(1));
       if (program === 'mv') await rename(name ?? '', action ?? '');
       else if (name === 'doctor') {
-        const verdicts = await this.diagnose(this.#connected(words.slice(1)));
+        const verdicts = await this.diagnose(this.#connected(words.slice(1), DOCTOR_TIMEOUTS));
         const steps = verdicts.find(({ id }) => id === 'data-damaged')?.next ?? [];
         assert(!steps.some((step) => step.command?.includes(' doctor ')), JSON.stringify(verdicts));
         return this.follow(steps);
@@ -134,7 +136,7 @@ export class Operator {
   }
 
   /** The peers have got new client ports, and want a login. */
-  #connected(words: readonly string[]): string[] {
+  #connected(words: readonly string[], timeouts = PATIENT_FLAGS): string[] {
     const { name, password } = this.#aged.root;
     assert(words.some((word) => word.startsWith('--endpoints=')));
     const kept = words.filter((word) => !word.startsWith('--endpoints='));
@@ -142,7 +144,7 @@ export class Operator {
       ...kept,
       `--endpoints=${this.#peers.join()}`,
       `--user=${name}:${password}`,
-      ...PATIENT_FLAGS,
+      ...timeouts,
     ];
   }
 }

@@ -11,7 +11,6 @@ import {
   hasEtcdctl,
   pairFlags,
   startTls,
-  type Visit,
   type Visitor,
   visitByEtcdctl,
   visitByOurs,
@@ -110,8 +109,12 @@ it.each(CASES)('TLS follows the rules of Go if $name', async ({ server, client, 
   ]);
   const visitor: Visitor = { trusts: middle, shows: client() };
   try {
-    for (const [name, visit] of CLIENTS) {
-      const { ok, stderr }: Visit = await visit(etcd.endpoint, visitor, refused === undefined);
+    const visits = CLIENTS.map(async ([name, visit]) => ({
+      name,
+      visit,
+      ...(await visit(etcd.endpoint, visitor, refused === undefined)),
+    }));
+    for (const { name, visit, ok, stderr } of await Promise.all(visits)) {
       expect(ok, `${name}: ${stderr}`).toBe(refused === undefined);
       // Older releases of etcdctl do not print the reason.
       if (visit !== visitByOurs) continue;

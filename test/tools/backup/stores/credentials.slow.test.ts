@@ -12,6 +12,7 @@ import { parseGoogleLocation } from '../../../../src/tools/backup/google/google-
 import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
 import { isolateFromAws, setVariables } from '../../../support/aws-isolation.js';
 import { TestAuthority } from '../../../support/certificates.js';
+import { PATIENCE_MILLIS } from '../../../support/patience.js';
 import { type MockService, mockService } from '../s3/mock-bucket.js';
 import { bucketOptions } from '../s3/stores.js';
 
@@ -160,7 +161,11 @@ describe('Google', () => {
 
 describe('Azure', () => {
   const APPLICATION = { AZURE_TENANT_ID: 'tenant', AZURE_CLIENT_ID: 'app' };
-  const network = httpTransport({ environment: {}, clock: nodeClock, timeoutMillis: 60_000 });
+  const network = httpTransport({
+    environment: {},
+    clock: nodeClock,
+    timeoutMillis: PATIENCE_MILLIS,
+  });
   const open = (options = '') =>
     openAzureStore(
       `az://backups?endpoint=${service.url}/account${options}`,

@@ -14,6 +14,7 @@ import { memberSource } from '../../../../src/tools/backup/snapshot-source.js';
 import { type BackupStore, StoreError } from '../../../../src/tools/backup/store.js';
 import { openStore } from '../../../../src/tools/backup/stores/open-store.js';
 import { ManualClock } from '../../../support/manual-clock.js';
+import { PATIENCE_MILLIS } from '../../../support/patience.js';
 import { useOwnTmpdir } from '../../../support/temp-dir.js';
 
 const INTERVAL_MILLIS = 1000;
@@ -113,7 +114,7 @@ export class Followers {
       environment: { XDG_STATE_HOME: dirname(this.#location) },
       intervalMillis: INTERVAL_MILLIS,
       signal: stopped.signal,
-      callOptions: () => ({ timeoutMillis: 60_000 }),
+      callOptions: () => ({ timeoutMillis: PATIENCE_MILLIS }),
       connect: () => {
         this.#backups++;
         return { source: () => memberSource(client, () => ({})), close: () => this.#backups-- };

@@ -7,7 +7,7 @@ import { startEtcd } from '../../../../src/testing.js';
 import { KeyMap } from '../../../../src/tools/cluster/mirror/key-map.js';
 import { ResumableMirror } from '../../../../src/tools/cluster/mirror/resumable-mirror.js';
 import { Side } from '../../../../src/tools/cluster/mirror/side.js';
-import { PATIENT_COMMAND } from '../../../support/patience.js';
+import { PATIENCE_MILLIS, PATIENT_COMMAND } from '../../../support/patience.js';
 import { runCommand } from '../../../support/run-command.js';
 import { startSwitchedLink } from '../../../support/switched-link.js';
 
@@ -77,7 +77,7 @@ export function startMirror(from: Endpoint, to: Endpoint) {
   const notices: string[] = [];
   const options = {
     clock: nodeClock,
-    timeoutMillis: 60_000,
+    timeoutMillis: PATIENCE_MILLIS,
     waitsForever: true,
     signal: end.signal,
     notify: (line: string) => notices.push(line),
