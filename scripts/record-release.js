@@ -24,6 +24,8 @@ if (checkout === undefined || name === undefined) {
 const ANY_PORT = 'http://127.0.0.1:0';
 const ALL_KEYS = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
 const FIXTURE = join(import.meta.dirname, `../test/fixtures/etcdkit-${name}`);
+/** Changes that a follower sees this late have no exact times. */
+const PAUSE_MILLIS = 6000;
 /** A value that a flag of each type accepts. */
 const FLAG_VALUES = { int: '2', uint: '2', duration: '2s', string: 'x', strings: 'x' };
 const CLIENT_PATHS = `/health /livez /livez/serializable_read /readyz /readyz/linearizable_read
@@ -103,6 +105,16 @@ const MOVE_COMMANDS = `put /moved/later value --endpoints=SOURCE
   endpoint status --endpoints=FOLLOWING
   promote --quiet-time=0s --endpoints=FOLLOWING
   delete-moved --yes --endpoints=FOLLOWING`.split(/\n\s*/);
+/** Commands that only read stored files, so that a later release must print the same values. */
+const READ_COMMANDS = `context list
+  backup list timelines
+  backup list timelines --spans
+  get /t/ --prefix --from=timelines --timeline=1
+  get /t/ --prefix --from=timelines --timeline=2
+  history /t/ --prefix --from=timelines --timeline=1 --since=2020-01-01T00:00:00Z
+  history /t/ --prefix --from=timelines --since=2020-01-01T00:00:00Z
+  history /t/ --prefix --from=abandoned --since=2020-01-01T00:00:00Z
+  get /t/ --prefix --from=exported`.split(/\n\s*/);
 const LIMITS = `rules:
   - name: all-limits
     user: alice
@@ -135,14 +147,15 @@ process.on('exit', () => {
 
 const load = (file) => import(pathToFileURL(resolve(checkout, 'dist', file)));
 const [library, testing] = [await load('index.js'), await load('testing.js')];
-const plugin = await load('plugin.mjs');
+const [plugin, tools] = [await load('plugin.mjs'), await load('tools.js')];
 
 mkdirSync(stored);
 const offered = { ...(await recordLibrary()), ...(await recordCommandLines()) };
 const { data, backups } = await storeData();
 const moved = await storeMoves();
-const { outputs, routes, moves } = await recordAnswers();
-writeFileSync(join(stored, 'answers.json'), JSON.stringify({ backups, outputs, moved, moves }));
+await storeTimelines();
+const { routes, ...answers } = await recordAnswers();
+writeFileSync(join(stored, 'answers.json'), JSON.stringify({ backups, moved, ...answers }));
 writeFileSync(`${FIXTURE}.json`, `${JSON.stringify({ ...offered, routes, data }, null, 1)}\n`);
 execFileSync('tar', ['--owner=0', '--group=0', '-czSf', `${FIXTURE}.tar.gz`, '-C', stored, '.']);
 process.exit(0);
@@ -151,7 +164,12 @@ process.exit(0);
 function start(program, argv, { cwd = stored, stdin = '', endpoint } = {}) {
   const child = spawn(process.execPath, [resolve(checkout, `bin/${program}.js`), ...argv], {
     cwd,
-    env: { PATH: process.env.PATH, XDG_STATE_HOME: scratch, ETCDCTL_ENDPOINTS: endpoint },
+    env: {
+      PATH: process.env.PATH,
+      XDG_STATE_HOME: scratch,
+      XDG_CONFIG_HOME: join(cwd, 'config'),
+      ETCDCTL_ENDPOINTS: endpoint,
+    },
   });
   children.push(child);
   const running = { child, stdout: '', stderr: '', ended: once(child, 'close') };
@@ -212,6 +230,7 @@ async function recordLibrary() {
       '.': Object.keys(library),
       './testing': Object.keys(testing),
       './plugin': Object.keys(plugin),
+      './tools': Object.keys(tools),
     },
     classes: Object.fromEntries(classes.map(([key, { prototype }]) => [key, members(prototype)])),
     client: {
@@ -391,6 +410,44 @@ async function storeMoves() {
   return { revision: header.revision, kvs };
 }
 
+/** Writes a store with a tag, a pause and a restore, the directory before that, and a context. */
+async function storeTimelines() {
+  const etcdkit = (line, server) => run('etcdkit', line.split(' '), server);
+  const putWhileFollowed = async (server, key) => {
+    const follower = start(
+      'etcdkit',
+      ['backup', 'follow', '--to=timelines', '--interval=1s'],
+      server,
+    );
+    // The first put may precede the follower's start. Once it is stored, the second cannot.
+    for (const value of ['first', 'second']) {
+      await etcdkit(`put ${key} ${value}`, server);
+      while (!(await etcdkit(`get ${key} --from=timelines`)).includes(`${key}\n${value}`)) {
+        if (follower.child.exitCode !== null) throw new Error(`ended early: ${follower.stderr}`);
+      }
+    }
+    await stop(follower, 'SIGTERM');
+  };
+  const abandoned = await serve(stored, 'abandoned');
+  await etcdkit('put /t/oldest value', abandoned);
+  await etcdkit('backup run --to=timelines --tag=pre-upgrade', abandoned);
+  await putWhileFollowed(abandoned, '/t/kept');
+  await etcdkit('put /t/untimed value', abandoned);
+  await sleep(PAUSE_MILLIS);
+  await putWhileFollowed(abandoned, '/t/dropped');
+  await stop(abandoned, 'SIGTERM');
+  await etcdkit('export abandoned exported');
+
+  await etcdkit('backup restore timelines --rev=4 --data-dir=../branched');
+  const branched = await serve(scratch, 'branched');
+  await putWhileFollowed(branched, '/t/new');
+  await stop(branched, 'SIGTERM');
+  await etcdkit('backup verify timelines --all');
+  await etcdkit(
+    'context set prod --endpoints=127.0.0.1:1 --user=root --read-only --backups=/var/backups/etcd',
+  );
+}
+
 /** Asks a server that runs on a copy of the data directory, and the tools that read the files. */
 async function recordAnswers() {
   const cwd = join(scratch, 'copy');
@@ -412,7 +469,8 @@ async function recordAnswers() {
 
   const outputs = await recordOutputs(JSON_COMMANDS, cwd, { ENDPOINT: { endpoint } });
   const moves = await recordOutputs(MOVE_COMMANDS, cwd, await serveMoves(cwd));
-  return { outputs, routes, moves };
+  const reads = await recordOutputs(READ_COMMANDS, cwd, { ENDPOINT: { endpoint } });
+  return { outputs, routes, moves, reads };
 }
 
 /** @param servers each name in a command line is replaced by that server's endpoint */

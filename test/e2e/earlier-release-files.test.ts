@@ -12,7 +12,8 @@ import {
   startEtcdProcess,
 } from '../support/etcd-process.js';
 import { mayRunInWorker } from '../support/fewer-processes.js';
-import { fixturePath } from '../support/fixtures.js';
+import { fixturePath, RECORDED_RELEASES } from '../support/fixtures.js';
+import { PATIENCE_MILLIS } from '../support/patience.js';
 import { type CommandOptions, runLine } from '../support/run-command.js';
 import { outermost } from '../support/scale.js';
 import { makeTempDir, type TempDir } from '../support/temp-dir.js';
@@ -40,6 +41,8 @@ interface Answers {
   /** The keys of the following cluster, and the commands that went on with the move. */
   readonly moved: State;
   readonly moves: readonly Output[];
+  /** Since e78380e0: commands that only read stored files. */
+  readonly reads: readonly Output[];
 }
 
 /** Returns the path and type of each value, such as `.kvs[].key string`. */
@@ -53,10 +56,16 @@ function fieldsOf(value: unknown, path = ''): string[] {
   ]);
 }
 
-/** Returns the fields in the output of a command: one indented document, or one on each line. */
+/** Parses the output of a command: one indented document, or one on each line. */
+function documentsOf(text: string): unknown[] {
+  return text
+    .trim()
+    .split(/\n(?=[[{])/)
+    .map((document) => JSON.parse(document));
+}
+
 function printedFields(text: string): Set<string> {
-  const documents = text.trim().split(/\n(?=[[{])/);
-  return new Set(documents.flatMap((document) => fieldsOf(JSON.parse(document))));
+  return new Set(documentsOf(text).flatMap((document) => fieldsOf(document)));
 }
 
 const titled = (outputs: readonly Output[]) =>
@@ -99,10 +108,10 @@ function useRelease(name: string) {
     const environment = {
       PATH: process.env.PATH ?? '',
       XDG_STATE_HOME: directory.path,
+      XDG_CONFIG_HOME: join(directory.path, 'config'),
       ...(endpoint && { ETCDCTL_ENDPOINTS: endpoint }),
-      // Busy machines are slow.
-      ETCDCTL_DIAL_TIMEOUT: '30s',
-      ETCDCTL_COMMAND_TIMEOUT: '30s',
+      ETCDCTL_DIAL_TIMEOUT: `${PATIENCE_MILLIS}ms`,
+      ETCDCTL_COMMAND_TIMEOUT: `${PATIENCE_MILLIS}ms`,
     };
     if (!isStopped && mayRunInWorker(`${expect.getState().currentTestName}`)) {
       return runInDirectory(directory.path, argv, { environment, stdin });
@@ -145,9 +154,7 @@ function useRelease(name: string) {
   return { answers, path, succeeds, expectSameFields };
 }
 
-const RELEASES = ['49d086c7', '4cc9200d', 'ff49025a', 'c77abb3e', 'd5539fe8'];
-
-describe.each(outermost(RELEASES))('release %s:', (name) => {
+describe.each(outermost(RECORDED_RELEASES))('release %s:', (name) => {
   const { answers, path, succeeds, expectSameFields } = useRelease(name);
   const { routes } = JSON.parse(readFileSync(fixturePath(`etcdkit-${name}.json`), 'utf8'));
 
@@ -222,8 +229,8 @@ describe.each(outermost(RELEASES))('release %s:', (name) => {
   });
 });
 
-describe('release 4cc9200d:', () => {
-  const { answers, path, succeeds, expectSameFields } = useRelease('4cc9200d');
+describe.each(['4cc9200d', 'e78380e0'])('release %s:', (release) => {
+  const { answers, path, succeeds, expectSameFields } = useRelease(release);
 
   async function serve(directory: string, ...flags: string[]): Promise<EtcdProcess> {
     const server = await startEtcdProcess(path(directory), ['--name=m', ...flags]);
@@ -270,5 +277,13 @@ describe('release 4cc9200d:', () => {
     await expect(succeeds(['get', '/limited/', '--prefix'], endpoint)).rejects.toThrow(
       'small-reads',
     );
+  });
+});
+
+describe('the contexts, tags, marks, timelines, times and exports of release e78380e0:', () => {
+  const { answers, succeeds } = useRelease('e78380e0');
+
+  it.each(titled(answers.reads))('%s prints the same values', async (_line, { argv, stdout }) => {
+    expect(documentsOf(await succeeds(argv))).toMatchObject(documentsOf(stdout));
   });
 });

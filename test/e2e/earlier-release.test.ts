@@ -5,9 +5,10 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import * as plugin from '../../src/cli/frame/program/plugin-exports.js';
 import * as library from '../../src/index.js';
 import * as testing from '../../src/testing.js';
+import * as tools from '../../src/tools.js';
 import type { Program } from '../support/binary.js';
 import { mayRunInWorker } from '../support/fewer-processes.js';
-import { fixturePath } from '../support/fixtures.js';
+import { fixturePath, RECORDED_RELEASES } from '../support/fixtures.js';
 import { runBinary } from '../support/run-binary.js';
 import { runLine } from '../support/run-command.js';
 import { tempDir } from '../support/temp-dir.js';
@@ -17,18 +18,16 @@ const recorded = (name: string) =>
   JSON.parse(readFileSync(fixturePath(`etcdkit-${name}.json`), 'utf8'));
 const first = recorded('0.1.0');
 const second = recorded('49d086c7');
-const third = recorded('4cc9200d');
-const fourth = recorded('ff49025a');
-const fifth = recorded('c77abb3e');
-const latest = recorded('d5539fe8');
+/** These have also recorded their command lines, and the methods of their servers for tests. */
+const later = RECORDED_RELEASES.map(recorded);
 
 const RELEASES = [
   { name: '0.1.0', offered: first, archive: 'etcdkit-0.1.0.data-dir.tar.gz' },
-  { name: '49d086c7', offered: second, archive: 'etcdkit-49d086c7.tar.gz' },
-  { name: '4cc9200d', offered: third, archive: 'etcdkit-4cc9200d.tar.gz' },
-  { name: 'ff49025a', offered: fourth, archive: 'etcdkit-ff49025a.tar.gz' },
-  { name: 'c77abb3e', offered: fifth, archive: 'etcdkit-c77abb3e.tar.gz' },
-  { name: 'd5539fe8', offered: latest, archive: 'etcdkit-d5539fe8.tar.gz' },
+  ...RECORDED_RELEASES.map((name) => ({
+    name,
+    offered: recorded(name),
+    archive: `etcdkit-${name}.tar.gz`,
+  })),
 ];
 
 function expectMembers(object: unknown, names: readonly string[]): void {
@@ -42,6 +41,7 @@ describe.each(RELEASES)('everything that release $name had still exists:', (rele
     expectMembers(library, offered.exports['.']);
     expectMembers(testing, offered.exports['./testing']);
     expectMembers(plugin, offered.exports['./plugin'] ?? []);
+    expectMembers(tools, offered.exports['./tools'] ?? []);
     for (const [name, methods] of Object.entries<string[]>(offered.classes ?? {})) {
       expect(Reflect.get(library, name), name).toBeTypeOf('function');
       expectMembers(Reflect.get(library, name).prototype, methods);
@@ -115,7 +115,7 @@ it('servers and clusters for tests have the methods of earlier releases', async 
   onTestFinished(() => etcd.stop());
   const cluster = await testing.startCluster();
   onTestFinished(() => cluster.stop());
-  for (const { testing: offered } of [second, third, fourth, fifth, latest]) {
+  for (const { testing: offered } of later) {
     expectMembers(etcd, offered.etcd);
     expectMembers(cluster, offered.cluster);
     expectMembers(cluster.members[0], offered.member);
@@ -147,17 +147,10 @@ describe('the commands and flags of earlier releases', () => {
     },
   );
 
-  /** One line for each command, with the flags of both releases. */
-  const lines = Object.keys({
-    ...second.commandLines,
-    ...third.commandLines,
-    ...fourth.commandLines,
-    ...fifth.commandLines,
-    ...latest.commandLines,
-  }).map((command) => {
-    const words = [second, third, fourth, fifth, latest].flatMap(
-      ({ commandLines }) => commandLines[command]?.split(' ') ?? [],
-    );
+  const commands = new Set(later.flatMap(({ commandLines }) => Object.keys(commandLines)));
+  /** One line for each command, with the flags of all releases. */
+  const lines = [...commands].map((command) => {
+    const words = later.flatMap(({ commandLines }) => commandLines[command]?.split(' ') ?? []);
     return [command, [...new Set(words)].join(' ')];
   });
 

@@ -10,3 +10,13 @@ export const FIXTURES: string = join(import.meta.dirname, '../fixtures');
 export function fixturePath(name: string): string {
   return join(FIXTURES, name);
 }
+
+/** The releases that `scripts/record-release.js` has recorded, the oldest first. */
+export const RECORDED_RELEASES: readonly string[] = [
+  '49d086c7',
+  '4cc9200d',
+  'ff49025a',
+  'c77abb3e',
+  'd5539fe8',
+  'e78380e0',
+];

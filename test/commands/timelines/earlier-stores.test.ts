@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
-import { fixturePath } from '../../support/fixtures.js';
+import { fixturePath, RECORDED_RELEASES } from '../../support/fixtures.js';
 import { jsonLines, Site } from './site.js';
 
-it.each(['49d086c7', '4cc9200d', 'ff49025a', 'c77abb3e', 'd5539fe8'])(
+it.each(RECORDED_RELEASES)(
   'a store of release %s is restored, extended and pruned',
   async (release) => {
     const site = await Site.start();

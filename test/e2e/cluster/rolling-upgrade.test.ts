@@ -17,7 +17,9 @@ import { tempDir } from '../../support/temp-dir.js';
 const KEY = Buffer.from('leased');
 const LOCK_TTL_SECONDS = 15;
 
-it.skipIf(!hasEarlierCommit()).each(sampled(['d5539fe8', 'c77abb3e', EARLIER_COMMIT], 3))(
+it
+  .skipIf(!hasEarlierCommit())
+  .each(sampled(['e78380e0', 'd5539fe8', 'c77abb3e', EARLIER_COMMIT], 4))(
   'a cluster is upgraded from %s member by member under writes and a lock, and one goes back',
   async (commit) => {
     const earlier = await buildEarlierServer(await tempDir(), commit);

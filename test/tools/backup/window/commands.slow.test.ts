@@ -350,7 +350,7 @@ it('makeBackup warns of a passphrase that is not set, but not of one that is not
   );
 });
 
-it.each(['49d086c7', 'ff49025a.backups', 'c77abb3e', 'd5539fe8'])(
+it.each(['49d086c7', 'ff49025a.backups', 'c77abb3e', 'd5539fe8', 'e78380e0'])(
   'a store of %s is read, extended and pruned',
   async (release) => {
     const root = await tempDir();
@@ -390,7 +390,7 @@ it.each(['49d086c7', 'ff49025a.backups', 'c77abb3e', 'd5539fe8'])(
 );
 
 it.each(
-  ['49d086c7', 'ff49025a', 'c77abb3e', 'd5539fe8'].flatMap((release) => [
+  ['49d086c7', 'ff49025a', 'c77abb3e', 'd5539fe8', 'e78380e0'].flatMap((release) => [
     [release, 'recipient', 2],
     [release, 'passphrase', 1],
   ]) as [string, string, number][],
