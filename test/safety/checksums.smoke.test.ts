@@ -4,9 +4,12 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { RpcCaller } from '../../src/client/caller.js';
 import { parseSegment } from '../../src/tools/backup/segments/segment.js';
 import { Site } from '../commands/timelines/site.js';
+import { until } from '../support/until.js';
+import { server } from '../tools/cluster/mirror/scene.js';
 import { expectRefusal } from './support.js';
 
 type Damage = (bytes: Buffer) => Buffer;
@@ -84,3 +87,19 @@ it.each<[string, (name: string) => boolean, Damage, RegExp]>([
     expect((await site.run('backup verify STORE')).exitCode).not.toBe(0);
   },
 );
+
+it('a standby fetches a snapshot again if a value was changed on the way', async () => {
+  const source = await server(['--initial-cluster-token=source']);
+  await source.change('a/k=GOOD');
+  const { serverStream } = RpcCaller.prototype;
+  const spy = vi.spyOn(RpcCaller.prototype, 'serverStream');
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementationOnce(async function* (this: RpcCaller, ...call) {
+    for await (const response of serverStream.apply(this, call))
+      yield { blob: changeValue((response as { blob: Buffer }).blob) };
+  });
+  const standby = await server([`--follow=${source.endpoint}`]);
+  await until('the standby has a copy', async () => (await fetch(`${standby.etcd.url}/health`)).ok);
+  expect(await standby.contents()).toEqual(['a/k=GOOD']);
+  expect(spy.mock.calls.length).toBeGreaterThan(1);
+});

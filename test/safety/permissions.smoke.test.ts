@@ -1,6 +1,6 @@
 /** Each part of a request needs its permission, wherever it stands and whether or not it runs. */
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.js';
 import { compare, operation } from '../../src/client/transactions.js';
 import { Permission_Type } from '../../src/protocol/proto/gen/authpb/auth.js';
@@ -12,6 +12,7 @@ import { SERVICES } from '../../src/protocol/proto/services.js';
 import type { TestEtcd } from '../../src/testing.js';
 import { AuthCalls } from '../support/auth-calls.js';
 import { startEtcd } from '../support/start-etcd.js';
+import { until } from '../support/until.js';
 
 type Txn = Partial<TxnRequest>;
 
@@ -186,4 +187,27 @@ describe.each<[string, (inner: Txn) => Txn]>([
       await expect(send({ [branch]: [range(READABLE), denied] })).rejects.toThrow(DENIED);
     }
   });
+});
+
+// The source sees only the user of --follow, so nothing but the standby's own check protects it.
+it('a standby needs the same permissions for the writes that it forwards', async () => {
+  const standby = await startEtcd({
+    flags: [`--follow=${etcd.endpoint}`, '--follow-user=root:pw'],
+  });
+  onTestFinished(() => standby.stop());
+  await until('the standby has a copy', async () => (await fetch(`${standby.url}/health`)).ok);
+  const user = new Client({ endpoints: [standby.endpoint], user: 'user', password: 'pw' });
+  onTestFinished(() => user.close());
+  for (const [, allowed, denied] of PUTS)
+    await expectGuarded((request: object) => user.kv.put(request), allowed, denied);
+  for (const [, allowed, denied] of DELETIONS)
+    await expectGuarded((request: object) => user.kv.deleteRange(request), allowed, denied);
+  for (const branch of ['success', 'failure']) {
+    await expectGuarded(
+      (key: Buffer) => user.kv.txn({ [branch]: [put({ key })] }),
+      WRITABLE.key,
+      READABLE.key,
+    );
+  }
+  await expect(user.lease.revoke(READABLE_LEASE)).rejects.toThrow(DENIED);
 });

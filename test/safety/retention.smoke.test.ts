@@ -1,6 +1,8 @@
 /** The commands hand their flags to the rules, which the tests in `tools/backup/window` check. */
 
 import { expect, it } from 'vitest';
+import { makeDueBackup } from '../../src/server/backup/due-backup.js';
+import { memberSource } from '../../src/tools/backup/snapshot-source.js';
 import { jsonLines, Site } from '../commands/timelines/site.js';
 
 async function revisionsOf(site: Site): Promise<number[]> {
@@ -35,4 +37,24 @@ it('the backups on both sides of a restore stay', async () => {
   await site.restore('--rev=2');
   await writeAndBackUp(site, '', '', '--keep=last:1');
   expect(await revisionsOf(site)).toEqual([4, 3, 5]);
+});
+
+it("a server's own backup keeps a window beside its rules", async () => {
+  const site = await Site.start();
+  const backUp = async (keep: string, keepWithin: string) => {
+    await site.member.put('/k', 'v');
+    const unset = { schedule: '', recipientsFile: '', passphraseFile: '' };
+    await makeDueBackup({
+      config: { ...unset, to: site.store, keep, keepWithin, compression: 'gzip' },
+      source: await memberSource(site.member.client, () => ({})),
+      // No stored backup is as late as this, so a new one is made.
+      due: Date.UTC(9999, 0),
+      signal: new AbortController().signal,
+      report() {},
+    });
+    return revisionsOf(site);
+  };
+  await backUp('', '');
+  expect(await backUp('last:1', '1h')).toEqual([2, 3]);
+  expect(await backUp('last:2', '')).toEqual([3, 4]);
 });

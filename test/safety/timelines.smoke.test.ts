@@ -39,6 +39,8 @@ describe.each([
       expect(await site.restore(flags)).toMatchObject({ exitCode: 0 });
       expect(await site.keys(), flags).toEqual({ '/k': value, '/typo': 'x' });
     }
+    expect(await site.restore('--timeline=1')).toMatchObject({ exitCode: 0 });
+    expect(await site.keys()).toMatchObject({ '/k': 'dropped', '/dropped': 'dropped' });
   });
 
   it('writes take back a shared change, but neither use nor undo a dropped one', async () => {
@@ -51,4 +53,22 @@ describe.each([
     const { stdout } = await site.succeed('cp /k /copy --context=prod -w=json');
     expect(JSON.parse(stdout).undo).toContain('--timeline=2');
   });
+});
+
+it('a revert takes no value from a snapshot that differs from the cluster only in values', async () => {
+  const site = await Site.start();
+  const [base, dropped, present] = [site.newPath(), site.newPath(), site.newPath()];
+  await site.member.save(base);
+  for (const [value, path] of Object.entries({ dropped, present })) {
+    const directory = site.newPath();
+    await site.succeed(`snapshot restore ${base} --data-dir=${directory}`);
+    await site.replaceBy(directory);
+    for (const version of [1, 2]) await site.member.put('/k', `${value} ${version}`);
+    await site.member.save(path);
+  }
+  await site.member.client.kv.compact({ revision: 3 });
+  const revert = `revert /k --rev=3 --yes ${site.member.endpoints}`;
+  expectRefusal(await site.run(`${revert} --from=${dropped}`), 'disagree about');
+  await site.succeed(`${revert} --from=${present}`);
+  expect(await site.keys()).toEqual({ '/k': 'present 1' });
 });

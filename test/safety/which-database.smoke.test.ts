@@ -3,7 +3,11 @@
 import { cp, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { nodeFs } from '../../src/base/platform/files/node-fs.js';
+import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
+import { LmdbBackend } from '../../src/storage/backend/lmdb.js';
+import { FINGERPRINT_KEY } from '../../src/storage/entry-fingerprint.js';
 import { startEtcd } from '../../src/testing.js';
 import { makeTempDir, type TempDir, tempDir } from '../support/temp-dir.js';
 import { succeed } from './support.js';
@@ -65,3 +69,18 @@ it.each([
   expect(await succeed(`get key --from=${directory}`)).toBe('key\nours\n');
   expect(await serve(directory)).toBe('ours');
 });
+
+it.each([
+  ["etcdkit's", { [ETCD]: 'other-etcd' }],
+  ["etcd's", { [OWN]: 'other', [ETCD]: 'ours-etcd' }],
+])(
+  'the rows decide for %s database if an earlier release has left no fingerprint',
+  async (_, files) => {
+    const directory = await oursWith(files);
+    const snap = join(directory, 'member/snap');
+    const backend = await LmdbBackend.open({ fs: nodeFs, clock: nodeClock, directory: snap });
+    backend.delete('meta', FINGERPRINT_KEY);
+    await backend.close();
+    expect(await serve(directory)).toBe('ours');
+  },
+);

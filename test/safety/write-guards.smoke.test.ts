@@ -66,6 +66,14 @@ it('mv keeps an original that is changed just before its deletion', async () => 
   expect(await contents()).toContain('a/old=raced');
 });
 
+it('mv keeps an original that is changed while it is copied, and moves the others', async () => {
+  const { endpoint, change, contents } = await server();
+  await change('a/1=1', 'a/2=2');
+  interfere('before', 'b/1', () => change('a/1=raced'));
+  expectRefusal(await run(`mv a/ b/ --prefix --endpoints=${endpoint}`), 'a/1');
+  expect(await contents('')).toEqual(['a/1=raced', 'b/1=1', 'b/2=2']);
+});
+
 it('revert takes a key from its live lease only on request', async () => {
   const { endpoint, client, change, contents } = await server();
   await client.lease.grant({ ID: 7n, TTL: 3600 });
