@@ -11,8 +11,12 @@
  */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
+import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { globSync } from 'tinyglobby';
+import { parseCLI } from 'vitest/node';
 
+const ROOT = fileURLToPath(new URL('..', import.meta.url));
 /** Tests count upwards from the seed, and multiply it. */
 const MAX_SEED = 1_000_000;
 /** Any scale above 1 also selects the whole tables (`test/support/scale.ts`). */
@@ -21,10 +25,13 @@ const TOURED = ['node-20', 'node-newest', 'wine'];
 
 const seed = process.env.ETCDKIT_SEED || String(randomInt(2, MAX_SEED));
 if (!/^\d+$/.test(seed) || Number(seed) > MAX_SEED) {
-  console.error(`test:full: ETCDKIT_SEED must be a whole number up to ${MAX_SEED}`);
-  process.exit(2);
+  refuse(`ETCDKIT_SEED must be a whole number up to ${MAX_SEED}`);
 }
 const args = process.argv.slice(2);
+// Vitest would pass with a mistyped area, as long as another one has tests.
+const mistyped = parseCLI(['vitest', 'run', ...args]).filter.filter((area) => !hasTests(area));
+if (mistyped.length > 0) refuse(`no test file matches ${mistyped.join(', ')}`);
+
 const tests = ['node', 'node_modules/vitest/vitest.mjs', 'run', ...args];
 const isWholeOrFirstPart = args.every((arg) => arg.startsWith('--shard=1/'));
 const steps = isWholeOrFirstPart
@@ -38,9 +45,23 @@ for (const step of failed) console.error(`Failed: ${step.join(' ')}`);
 console.log(howToRepeat);
 process.exitCode = failed.length === 0 ? 0 : 1;
 
+function refuse(reason) {
+  console.error(`test:full: ${reason}`);
+  process.exit(2);
+}
+
+/** As in Vitest, an area is a path or any part of one, and may end with a line number. */
+function hasTests(area) {
+  const part = area.replace(/:\d+$/, '');
+  return globSync('test/**/*.test.ts', { cwd: ROOT }).some(
+    (file) =>
+      file.includes(part.toLowerCase()) || resolve(ROOT, file).startsWith(resolve(ROOT, part)),
+  );
+}
+
 function passes([command, ...words]) {
   const { status, error } = spawnSync(command, words, {
-    cwd: fileURLToPath(new URL('..', import.meta.url)),
+    cwd: ROOT,
     env: { ...process.env, ETCDKIT_SCALE: process.env.ETCDKIT_SCALE || SCALE, ETCDKIT_SEED: seed },
     stdio: 'inherit',
   });

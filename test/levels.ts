@@ -45,7 +45,8 @@ export const FULL_RUN_ONLY: readonly string[] = [
   'test/{cli/output/long-output,tools/write/import/long-input,member/watch/scale}.slow.test.ts',
 
   // Tools for developers, and tests of the tests.
-  'test/{bench/run,repository/audit,sim/bugs,sim/shrink,support/aged-directory}.slow.test.ts',
+  'test/repository/{audit,full-run}.slow.test.ts',
+  'test/{bench/run,sim/bugs,sim/shrink,support/aged-directory}.slow.test.ts',
 ];
 
 export interface Level {
