@@ -28,12 +28,15 @@ if (!/^\d+$/.test(seed) || Number(seed) > MAX_SEED) {
   refuse(`ETCDKIT_SEED must be a whole number up to ${MAX_SEED}`);
 }
 const args = process.argv.slice(2);
+const { filter: areas, options } = parseCLI(['vitest', 'run', ...args]);
 // Vitest would pass with a mistyped area, as long as another one has tests.
-const mistyped = parseCLI(['vitest', 'run', ...args]).filter.filter((area) => !hasTests(area));
+const mistyped = areas.filter((area) => !hasTests(area));
 if (mistyped.length > 0) refuse(`no test file matches ${mistyped.join(', ')}`);
 
 const tests = ['node', 'node_modules/vitest/vitest.mjs', 'run', ...args];
-const isWholeOrFirstPart = args.every((arg) => arg.startsWith('--shard=1/'));
+const { project, testNamePattern, shard = '1/1' } = options;
+const isSelection = areas.length > 0 || project !== undefined || testNamePattern !== undefined;
+const isWholeOrFirstPart = !isSelection && String(shard).startsWith('1/');
 const steps = isWholeOrFirstPart
   ? [['npm', 'run', 'lint'], ['npm', 'run', 'types'], tests, ['node', 'scripts/tour.js', ...TOURED]]
   : [tests];
