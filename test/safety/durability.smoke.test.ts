@@ -5,10 +5,14 @@ import { join } from 'node:path';
 import * as lmdb from 'lmdb';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { IS_WINDOWS } from '../../src/base/platform/system.js';
+import { memberDirectories } from '../../src/member/bootstrap/directories.js';
+import { setFilesAside } from '../../src/member/repair/kept-files.js';
 import { nodePlatform } from '../../src/server/platform.js';
 import { startMember } from '../support/start-member.js';
 import { tempDir } from '../support/temp-dir.js';
-import { clientOf } from '../tools/cluster/mirror/scene.js';
+import { until } from '../support/until.js';
+import { clientOf, linkTo, server as startServer } from '../tools/cluster/mirror/scene.js';
+import { interfere } from '../tools/write/site.js';
 import { succeed } from './support.js';
 import { WatchedDisk } from './watched-disk.js';
 
@@ -79,6 +83,47 @@ describe.skipIf(IS_WINDOWS)('a member', () => {
     expect(disk.unsynced(DATABASE)).toEqual([]);
   });
 
+  it('syncs a WAL directory of its own', async () => {
+    const root = await tempDir();
+    const disk = new WatchedDisk(root);
+    const { client } = await serve(root, [`--wal-dir=${root}/other/disk/wal`]);
+    await client.put('key', 'value');
+    expect(disk.unsynced(/^other\/.*\.wal$/)).toEqual([]);
+  });
+
+  it("syncs the database that it imports from etcd's", async () => {
+    const [root, { endpoint }] = [await tempDir(), await startServer()];
+    await succeed(`snapshot save ${root}/saved.db --endpoints=${endpoint}`);
+    const disk = new WatchedDisk(root);
+    await succeed(`snapshot restore ${root}/saved.db --data-dir=${root}/data --format=etcd`);
+    await serve(root);
+    expect([...disk.unsynced(DATABASE), ...unsafeLmdbOptions(root)]).toEqual([]);
+  });
+
+  it('that follows has saved and synced its copy when it takes that of another source', async () => {
+    const root = await tempDir();
+    const disk = new WatchedDisk(root);
+    const first = await startServer(['--initial-cluster-token=first']);
+    const second = await startServer(['--initial-cluster-token=second']);
+    await first.change('first=1');
+    await second.change('second=1');
+    const link = await linkTo(first);
+    const { client } = await serve(root, [`--follow=${link.endpoint}`]);
+    const has = (key: string) => async () =>
+      (await client.kv.range({ key, serializable: true })).count > 0;
+    await until('it has the first copy', has('first'));
+    link.switchTo(second.endpoint);
+    await until('it has the second copy', has('second'));
+    expect(disk.unsynced(/earlier-copy\.db$/)).toEqual([]);
+  });
+
+  it('syncs the new names of the files that it sets aside for a repair', async () => {
+    const { root, disk, server } = await watchedMember();
+    await server.stop();
+    await setFilesAside(nodePlatform.fs, memberDirectories(join(root, 'data'), ''), 'kept');
+    expect(disk.unsyncedNames(/^data\/kept\//)).toEqual([]);
+  });
+
   it('syncs neither with --unsafe-no-fsync', async () => {
     const { root, disk } = await watchedMember('--unsafe-no-fsync');
     expect(disk.unsynced(WAL)).toEqual([expect.stringContaining('the content of')]);
@@ -108,6 +153,32 @@ describe.skipIf(IS_WINDOWS)('a command has synced its files and their names when
       `snapshot restore ${root}/saved.db --data-dir=${root}/new/data --format=${format}`,
     );
     expect(disk.unsynced(/^new\/.*(db|\.wal|\.snap)$/)).toEqual([]);
+  });
+
+  it('del --save-to, even before it deletes', async () => {
+    const { root, disk, endpoint } = await watchedMember();
+    let unsynced: string[] | undefined;
+    interfere('before', 'key', async () => {
+      unsynced = disk.unsynced(/^saved$/);
+    });
+    await succeed(`del key --save-to=${root}/saved --endpoints=${endpoint}`);
+    expect(unsynced).toEqual([]);
+  });
+
+  it('cluster init', async () => {
+    const root = await tempDir();
+    const disk = new WatchedDisk(root);
+    await succeed(`cluster init a=127.0.0.1 --to=${root}/new`);
+    expect(disk.unsynced(/^new\//)).toEqual([]);
+  });
+
+  it('salvage, and defrag of a data directory', async () => {
+    const { root, disk, server } = await watchedMember();
+    await server.stop();
+    await succeed(`salvage ${root}/data --to=${root}/salvaged.db`);
+    expect(disk.unsynced(/^salvaged\.db$/)).toEqual([]);
+    await succeed(`defrag --data-dir=${root}/data`);
+    expect(disk.unsynced(DATABASE)).toEqual([]);
   });
 
   it('export', async () => {

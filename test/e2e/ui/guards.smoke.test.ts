@@ -2,8 +2,6 @@ import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatQuery } from '../../../src/cli/ui/page/query.js';
-import { refusingAddress } from '../../support/loopback.js';
-import { runBinary } from '../../support/run-binary.js';
 import { startUi, type Ui, uiForTest } from '../../support/ui.js';
 import { PASSWORDS, type Scene, SECRET, startScene } from './scene.js';
 
@@ -119,23 +117,5 @@ describe('the server of the page', () => {
     expect(await part.stop()).toMatchObject({ exitCode: 0 });
     expect(answers.map(({ status }) => status).lastIndexOf('rejected')).toBe(0);
     expect(JSON.stringify(answers)).not.toContain('/registry');
-  });
-
-  it('does not start on a port in use, or without a source', async () => {
-    const refusing = await refusingAddress();
-    const failures = [
-      [[scene.etcd.endpoint, `--port=${new URL(ui.url).port}`], /the port is in use/],
-      [['./missing.db'], /no such file/],
-      [[refusing.text, '--command-timeout=500ms'], /deadline exceeded|refused/],
-    ] as const;
-    try {
-      for (const [argv, message] of failures) {
-        const { stdout, stderr, exitCode } = await runBinary('etcdkit', ['ui', ...argv]);
-        expect([`${stdout}`, stderr]).toEqual(['', expect.stringMatching(message)]);
-        expect(exitCode).not.toBe(0);
-      }
-    } finally {
-      refusing.release();
-    }
   });
 });

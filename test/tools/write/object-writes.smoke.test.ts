@@ -1,4 +1,4 @@
-import { expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { ApiServer } from '../../../src/tools/kubernetes/objects/api-server.js';
 import { ClusterSource } from '../../../src/tools/sources/cluster-source.js';
 import { type ApplyOptions, applyPlan } from '../../../src/tools/write/apply-plan.js';
@@ -176,4 +176,42 @@ it.each([
   expect((await apply([writeOf(map), writeOf(WEB)])).map(({ result }) => result).join(' ')).toBe(
     results,
   );
+});
+
+describe.each([
+  ['an update', { data: { a: 'new' } }],
+  ['a deletion', undefined],
+])('%s through kubectl', (_, wanted) => {
+  /** Returns the changing requests that an API server gets if its etcd is at `revision`. */
+  async function requestsAt(revision: number, isDryRun: boolean): Promise<string[]> {
+    const map = 'configmaps/shop/c';
+    const { apply, client, stored } = await scene(map, { data: { a: 'old' } });
+    const live = JSON.parse(await stored());
+    live.metadata.resourceVersion = '3';
+    const requests: string[] = [];
+    const answerTo = (url: string) => {
+      if (url.includes('fieldSelector'))
+        return { metadata: { resourceVersion: String(revision) }, items: [live] };
+      return url.endsWith('/c') ? live : { resources: [{ name: 'configmaps' }] };
+    };
+    const apiServer = new ApiServer('conf', async ([verb, url = ''], body) => {
+      if (body) requests.push(url + JSON.stringify(JSON.parse(body)));
+      if (verb === 'delete' && !body?.includes('All')) await client.delete(`/registry/${map}`);
+      return { failed: false, stdout: body ?? JSON.stringify(answerTo(url)), stderr: '' };
+    });
+    await apply([writeOf(map, wanted)], { apiServer, isDryRun });
+    return requests;
+  }
+
+  it('is marked as a dry run, or depends on the version that was judged', async () => {
+    const dryRun = /dryRun\W+All/;
+    expect(await requestsAt(3, true)).toEqual([expect.stringMatching(dryRun)]);
+    expect((await requestsAt(3, false)).filter((each) => !dryRun.test(each))).toEqual([
+      expect.stringContaining('"resourceVersion":"3"'),
+    ]);
+  });
+
+  it('is not sent to the API server of a copy of the cluster', async () => {
+    await expect(requestsAt(100, false)).rejects.toThrow('cannot be matched');
+  });
 });
