@@ -2,6 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { Site } from '../commands/timelines/site.js';
+import { until } from '../support/until.js';
+import { CHECKPOINT, linkTo, makeMirror, SAME_ID, server } from '../tools/cluster/mirror/scene.js';
 import { expectRefusal } from './support.js';
 
 /** Both timelines share the revisions up to 3, and only the store has the history. */
@@ -71,4 +73,172 @@ it('a revert takes no value from a snapshot that differs from the cluster only i
   expectRefusal(await site.run(`${revert} --from=${dropped}`), 'disagree about');
   await site.succeed(`${revert} --from=${present}`);
   expect(await site.keys()).toEqual({ '/k': 'present 1' });
+});
+
+async function expectTwoTimelines(site: Site): Promise<void> {
+  for (const [timeline, value] of Object.entries({ 1: 'dropped', 2: 'present' })) {
+    const { stdout } = await site.succeed(`get /k --rev=3 --from=STORE --timeline=${timeline}`);
+    expect(stdout).toBe(`/k\n${value}\n`);
+  }
+}
+
+describe('a restore that neither the revision nor the Raft index shows', () => {
+  async function restoreAndOvertake(site: Site): Promise<void> {
+    expect((await site.restore('--rev=2')).exitCode).toBe(0);
+    for (let left = 10; left > 0; left--) await site.member.del('/none');
+    for (const key of ['/k', '/later']) await site.member.put(key, 'present');
+  }
+
+  it.each([false, true])('is found in the stored changes (public key: %s)', async (isEncrypted) => {
+    const site = await Site.start(isEncrypted);
+    await site.member.put('/k', 'shared');
+    await site.follow(() => site.member.put('/k', 'dropped'));
+    await restoreAndOvertake(site);
+    await site.backUp();
+    await expectTwoTimelines(site);
+  });
+
+  it.each<[string, (site: Site) => Promise<unknown>]>([
+    ['full', (site) => site.backUp()],
+    ['continuous', (site) => site.follow(() => site.member.put('/last', 'x'))],
+  ])('is found in the last snapshot by a %s backup', async (_, backUp) => {
+    const site = await Site.start();
+    for (const value of ['shared', 'dropped']) await site.member.put('/k', value);
+    await site.backUp();
+    await restoreAndOvertake(site);
+    await backUp(site);
+    await expectTwoTimelines(site);
+  });
+});
+
+it('an undo is refused after a restore that no backup has recorded yet', async () => {
+  const site = await Site.start();
+  for (const value of '23456') await site.member.put('/k', value);
+  await site.backUp();
+  await site.member.put('/lost', 'x');
+  const undo = 'revert --rev=7 --timeline=1';
+  await site.succeed(`${undo} --context=prod --dry-run`);
+  await site.restore('');
+  await site.member.put('/order', 'paid');
+  expectRefusal(await site.run(`${undo} --context=prod --yes`), 'seems to have been restored');
+  expectRefusal(await site.run(`${undo} ${site.member.endpoints} --yes`), /timeline/);
+  expect(await site.keys()).toEqual({ '/k': '6', '/order': 'paid' });
+});
+
+it('a cluster that has come back empty is not restored until that is accepted', async () => {
+  const site = await Site.start();
+  for (const key of ['/a', '/b', '/c']) await site.member.put(key, 'x');
+  await site.backUp();
+  await site.replaceBy();
+  await site.member.put('/new', 'x');
+  await site.backUp();
+  const restore = `backup restore STORE --data-dir=${site.newPath()}`;
+  for (const line of [restore, 'backup verify STORE --drill'])
+    expectRefusal(await site.run(line), 'has come back empty');
+  await site.succeed('backup verify STORE --accept-reset');
+  await site.succeed(restore);
+});
+
+async function timeOfNewBackup(site: Site): Promise<string> {
+  const { startedAt, durationMillis } = JSON.parse((await site.backUp('-w=json')).stdout);
+  return new Date(Date.parse(startedAt) + durationMillis).toISOString();
+}
+
+it('a restore takes the state of --time, and for Kubernetes reuses no revision', async () => {
+  const site = await Site.start();
+  await site.member.put('/k', 'wanted');
+  const time = await timeOfNewBackup(site);
+  for (const reached of [1e9, 2e9]) {
+    await site.member.put('/k', 'later');
+    await site.backUp();
+    expect(await site.restore(`--time=${time} --for=kubernetes`)).toMatchObject({ exitCode: 0 });
+    expect(await site.keys()).toEqual({ '/k': 'wanted' });
+    expect(await site.revision()).toBeGreaterThan(reached);
+  }
+});
+
+it('a mirror resumes from its source, but not from one with another history', async () => {
+  const [source, restored, copy] = [await server(SAME_ID), await server(SAME_ID), await server()];
+  const flags = [CHECKPOINT, '--once', '--delete-extra'];
+  await source.change('a/1=1', 'a/2=2');
+  await restored.change('a/1=1', 'a/2=other', 'a/1');
+  await makeMirror(source, copy, ...flags);
+  const revision = await copy.revision();
+  expectRefusal(await makeMirror(restored, copy, ...flags), 'another history');
+  expect(await copy.revision()).toBe(revision);
+  await source.change('a/3=3');
+  await makeMirror(source, copy, ...flags);
+  expect(await copy.contents()).toEqual(['a/1=1', 'a/2=2', 'a/3=3']);
+});
+
+it('a standby copies a restored source again, although it ends with the same change', async () => {
+  const [source, restored] = [await server(SAME_ID), await server(SAME_ID)];
+  const link = await linkTo(source);
+  const standby = await server([`--follow=${link.endpoint}`]);
+  const untilCopied = (contents: string) =>
+    until(`the standby has ${contents}`, async () => `${await standby.contents()}` === contents);
+  await untilCopied('');
+  await source.change('a/k=dropped', 'a/last=same');
+  await restored.change('a/k=present', 'a/last=same');
+  await untilCopied('a/k=dropped,a/last=same');
+  link.switchTo(restored.endpoint);
+  await restored.change('a/next=x');
+  await until('the standby goes on', async () => (await standby.contents()).length === 3);
+  expect(await standby.contents()).toEqual(await restored.contents());
+});
+
+it.each([
+  ['a lower revision', ['a/k=1'], SAME_ID, 'gone back'],
+  ['another id', ['a/k=1', 'a/k=2', 'a/k=3'], [], 'its id has changed'],
+  ['another value', ['a/k=1', 'a/k=other', 'a/k=3'], SAME_ID, 'another history'],
+])('a running mirror ends if its source comes back with %s', async (_, changes, flags, reason) => {
+  const [source, restored, copy] = [await server(SAME_ID), await server(flags), await server()];
+  await source.change('a/k=1', 'a/k=2');
+  await restored.change(...changes);
+  const link = await linkTo(source);
+  const mirror = makeMirror(link, copy, CHECKPOINT, '--delete-extra');
+  await until('the key is copied', async () => (await copy.contents()).length === 1);
+  link.switchTo(restored.endpoint);
+  expectRefusal(await mirror, reason);
+  expect(await copy.contents()).toEqual(['a/k=2']);
+});
+
+it('a continuous backup does not skip a full backup that a restore has dropped', async () => {
+  const site = await Site.start();
+  await site.follow(() => site.member.put('/k', 'shared'));
+  await site.member.put('/k', 'dropped');
+  await site.backUp();
+  await site.restore('--rev=2');
+  for (const key of ['/k', '/later']) await site.member.put(key, 'present');
+  await site.follow(() => site.member.put('/last', 'x'));
+  await expectTwoTimelines(site);
+});
+
+it('a time that a restore has dropped is not answered with the restored state', async () => {
+  const site = await Site.start();
+  await site.member.put('/k', 'shared');
+  await site.follow(() => site.member.put('/k', 'dropped'));
+  const time = await timeOfNewBackup(site);
+  await site.restore('--rev=2');
+  await site.follow(() => site.member.put('/k', 'present'));
+  await site.member.client.kv.compact({ revision: 3 });
+  expectRefusal(await site.run(`get /k --time=${time} --context=prod`), 'is not on timeline 2');
+});
+
+it.each([
+  ['is ahead of the cluster', ['/k', '/k', '/k', '/k'], 'has not reached'],
+  ['lacks a key that the cluster had by then', ['/stray'], 'disagree about'],
+])('a revert takes nothing from a snapshot that %s', async (_, keys, reason) => {
+  const site = await Site.start();
+  const dropped = site.newPath();
+  await site.backUp();
+  await site.restore('');
+  for (const key of keys) await site.member.put(key, 'x');
+  await site.member.save(dropped);
+  await site.restore('');
+  for (const key of ['/k', '/k', '/k']) await site.member.put(key, 'x');
+  await site.member.client.kv.compact({ revision: 4 });
+  const revert = `revert --rev=2 --overwrite --yes --from=${dropped} ${site.member.endpoints}`;
+  expectRefusal(await site.run(revert), reason);
+  expect(await site.revision()).toBe(4);
 });

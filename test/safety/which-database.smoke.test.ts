@@ -1,6 +1,6 @@
 /** A database is used only with the WAL that has the last request that it has applied. */
 
-import { cp, readFile } from 'node:fs/promises';
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { nodeFs } from '../../src/base/platform/files/node-fs.js';
@@ -8,11 +8,15 @@ import { nodeClock } from '../../src/base/platform/time/node-clock.js';
 import { Client } from '../../src/client/client.js';
 import { LmdbBackend } from '../../src/storage/backend/lmdb.js';
 import { FINGERPRINT_KEY } from '../../src/storage/entry-fingerprint.js';
+import { snapshotDatabaseName } from '../../src/storage/snap/snapshot-file.js';
 import { startEtcd } from '../../src/testing.js';
+import { snapshotIndexOf } from '../../src/tools/files/members/outdated-database.js';
+import { LogLines } from '../member/bootstrap/take-over.js';
 import { makeTempDir, type TempDir, tempDir } from '../support/temp-dir.js';
-import { succeed } from './support.js';
+import { expectRefusal, run, succeed } from './support.js';
 
-const [OWN, ETCD] = ['member/snap/db.lmdb', 'member/snap/db'];
+const SNAP = 'member/snap';
+const [OWN, ETCD] = [`${SNAP}/db.lmdb`, `${SNAP}/db`];
 
 let home: TempDir;
 const at = (...names: string[]) => join(home.path, ...names);
@@ -34,6 +38,7 @@ async function serve(directory: string, ...values: string[]): Promise<string> {
 beforeAll(async () => {
   home = await makeTempDir();
   await serve(at('base'), 'base');
+  await succeed(`export ${at('base')} ${at('base-etcd')}`);
   for (const name of ['ours', 'other']) {
     await cp(at('base'), at(name), { recursive: true });
     await serve(at(name), name);
@@ -77,10 +82,102 @@ it.each([
   'the rows decide for %s database if an earlier release has left no fingerprint',
   async (_, files) => {
     const directory = await oursWith(files);
-    const snap = join(directory, 'member/snap');
+    const snap = join(directory, SNAP);
     const backend = await LmdbBackend.open({ fs: nodeFs, clock: nodeClock, directory: snap });
     backend.delete('meta', FINGERPRINT_KEY);
     await backend.close();
     expect(await serve(directory)).toBe('ours');
   },
 );
+
+it('a start keeps the database that it does not use', async () => {
+  for (const [kept, files] of Object.entries({
+    'imported-db.2': { [ETCD]: 'other-etcd' },
+    'unused-db.lmdb': { [OWN]: 'other', [ETCD]: 'ours-etcd' },
+  })) {
+    const directory = await oursWith(files);
+    await writeFile(join(directory, SNAP, 'imported-db'), 'of an earlier start');
+    await serve(directory);
+    expect((await readFile(join(directory, SNAP, kept))).includes('other')).toBe(true);
+  }
+});
+
+it('neither the server nor a tool guesses between a contradicted and a damaged database', async () => {
+  const directory = await oursWith({ [OWN]: 'other' });
+  await writeFile(join(directory, ETCD), Buffer.alloc(16_384, 1));
+  const target = join(await tempDir(), 'new');
+  for (const line of [
+    `snapshot restore ${directory} --skip-hash-check --data-dir=${target}`,
+    `export ${directory} ${target}`,
+  ])
+    expectRefusal(await run(line), 'cannot tell whether');
+  await expect(serve(directory)).rejects.toThrow('cannot tell whether');
+});
+
+it('the tools do not pass off the database of another run as the member', async () => {
+  const directory = await oursWith({ [OWN]: 'other' });
+  for (const line of [`get key --from=${directory}`, `export ${directory} ${await tempDir()}`])
+    expectRefusal(await run(line), 'has applied a different entry');
+  expect((await run(`verify ${directory}`)).exitCode).not.toBe(0);
+});
+
+it('a restore refuses the database that etcd has left behind, and one that was never used', async () => {
+  const restore = async (file: string) =>
+    run(`snapshot restore ${file} --skip-hash-check --data-dir=${await tempDir()}`);
+  const directory = await oursWith({});
+  await serve(directory, 'newer');
+  await cp(at('ours-etcd', ETCD), join(directory, ETCD));
+  expectRefusal(await restore(join(directory, ETCD)), 'is out of date');
+  expect(await restore(join(directory, OWN))).toMatchObject({ exitCode: 0 });
+  const unused = await tempDir();
+  await (await LmdbBackend.open({ fs: nodeFs, clock: nodeClock, directory: unused })).close();
+  expectRefusal(await restore(join(unused, 'db.lmdb')), 'holds no state');
+});
+
+it("a start refuses etcd's database without its WAL", async () => {
+  const directory = await tempDir();
+  await cp(at('ours-etcd', ETCD), join(directory, ETCD));
+  await expect(serve(directory)).rejects.toThrow('there is no log');
+});
+
+it('a start serves a restore that was copied over the directory', async () => {
+  const [directory, restored] = [await oursWith({}), await tempDir()];
+  await succeed(
+    `snapshot restore ${at('other-etcd', ETCD)} --skip-hash-check --format=etcd --data-dir=${restored}`,
+  );
+  await cp(restored, directory, { recursive: true });
+  expect(await serve(directory)).toBe('other');
+});
+
+it.each([
+  ["etcdkit's", OWN, 'base'],
+  ["etcd's", ETCD, 'base-etcd'],
+])(
+  "%s database from before the WAL's snapshot gives way to a received one",
+  async (_, file, from) => {
+    const directory = await tempDir();
+    await cp(at('ours-etcd'), directory, { recursive: true });
+    await rm(join(directory, ETCD));
+    await cp(at(from, file), join(directory, file));
+    expect((await run(`verify ${directory}`)).exitCode).not.toBe(0);
+    if (file === OWN) expectRefusal(await run(`get key --from=${directory}`), 'is older than');
+    await expect(serve(directory)).rejects.toThrow('snapshot');
+    const index = Math.max(...(await readdir(join(directory, SNAP))).map(snapshotIndexOf));
+    await cp(at('ours-etcd', ETCD), join(directory, SNAP, snapshotDatabaseName(index)));
+    expect(await serve(directory)).toBe('ours');
+  },
+);
+
+it('a start reports an imported database that does not match the WAL', async () => {
+  for (const [from, reports] of Object.entries({ 'ours-etcd': 0, 'other-etcd': 1 })) {
+    const directory = await oursWith({ [ETCD]: from });
+    await rm(join(directory, OWN));
+    const log = new LogLines();
+    await (await startEtcd({ storage: { directory }, logger: log.logger })).stop();
+    expect(log.of('the database does not match the WAL')).toHaveLength(reports);
+  }
+});
+
+it('a start creates no empty member inside a data directory', async () => {
+  await expect(serve(join(await oursWith({}), 'member'))).rejects.toThrow('set --data-dir to');
+});

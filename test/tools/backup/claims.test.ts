@@ -1,4 +1,4 @@
-import { readdir } from 'node:fs/promises';
+import { readdir, writeFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
 import { errnoError } from '../../../src/base/platform/errno.js';
 import type { Fs } from '../../../src/base/platform/files/fs.js';
@@ -69,5 +69,14 @@ describe('a store', () => {
     expect((await readCatalog(store)).map(({ name }) => name)).toEqual([latest.name]);
     await storeAt(path, nodeFs, 2 * DAY).prepare();
     expect(await readdir(path)).toEqual([latest.file.name, `${latest.name}.json`]);
+  });
+
+  it('keeps a complete backup whose writer was killed before it released its claim', async () => {
+    const path = await tempDir();
+    const store = storeAt(path);
+    const { name, file } = await backUp(store, 1, 1);
+    await writeFile(store.locate(`.${name}.claim`), '');
+    await storeAt(path, nodeFs, 2 * DAY).prepare();
+    expect(await readdir(path)).toEqual([file.name, `${name}.json`]);
   });
 });
