@@ -168,15 +168,15 @@ describe.skipIf(IS_WINDOWS)('a command has synced its files and their names when
   it('cluster init', async () => {
     const root = await tempDir();
     const disk = new WatchedDisk(root);
-    await succeed(`cluster init a=127.0.0.1 --to=${root}/new`);
+    await succeed(`cluster init a=127.0.0.1 --to=${root}/new/with/parents`);
     expect(disk.unsynced(/^new\//)).toEqual([]);
   });
 
   it('salvage, and defrag of a data directory', async () => {
     const { root, disk, server } = await watchedMember();
     await server.stop();
-    await succeed(`salvage ${root}/data --to=${root}/salvaged.db`);
-    expect(disk.unsynced(/^salvaged\.db$/)).toEqual([]);
+    await succeed(`salvage ${root}/data --to=${root}/new/parents/salvaged.db`);
+    expect(disk.unsynced(/salvaged\.db$/)).toEqual([]);
     await succeed(`defrag --data-dir=${root}/data`);
     expect(disk.unsynced(DATABASE)).toEqual([]);
   });
@@ -184,7 +184,7 @@ describe.skipIf(IS_WINDOWS)('a command has synced its files and their names when
   it('export', async () => {
     const { root, disk, server } = await watchedMember();
     await server.stop();
-    await succeed(`export ${root}/data ${root}/new`);
+    await succeed(`export ${root}/data ${root}/new/with/parents`);
     expect(disk.unsynced(/^new\/.*(db|\.wal|\.snap)$/)).toEqual([]);
   });
 });

@@ -11,6 +11,7 @@ import { acquireDirectoryLock } from '../../base/platform/locks/directory-lock.j
 import { nodeClock } from '../../base/platform/time/node-clock.js';
 import { shownKey } from '../../base/shown-key.js';
 import { ToolError } from '../../base/tool-error.js';
+import { makeDurableDirectory } from '../../member/bootstrap/directories.js';
 import { identities } from '../../member/bootstrap/new-member.js';
 import { encodeMember, formatId, type Member } from '../../member/membership/member.js';
 import { LogContents } from '../../member/replay/state/log-contents.js';
@@ -252,7 +253,8 @@ async function scratchDirectory({ fs, to }: SalvageOptions, cleanups: CleanupSta
   const root = exists ? join(to, SCRATCH_SUFFIX) : `${join(to, '.')}${SCRATCH_SUFFIX}`;
   const top = (await missingDirectories(fs, dirname(root))).at(-1);
   if (top) cleanups.add(async () => fs.giveToOwner?.(dirname(top), [top], true));
-  await fs.makeDirectory(root, { recursive: true, mode: 0o700 });
+  // The parents that this creates will also hold the result.
+  await makeDurableDirectory(fs, root);
   const lock = await acquireDirectoryLock(root);
   cleanups.add(() => fs.removeTree(root));
   cleanups.add(() => lock.release());

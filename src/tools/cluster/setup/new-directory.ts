@@ -5,6 +5,7 @@ import { nodeFs } from '../../../base/platform/files/node-fs.js';
 import { syncHandle } from '../../../base/platform/files/sync-handle.js';
 import { shownText } from '../../../base/shown-key.js';
 import { ToolError } from '../../../base/tool-error.js';
+import { makeDurableDirectory } from '../../../member/bootstrap/directories.js';
 
 /*
  * Writes the output of `cluster init` so that a half-written set of keys and certificates is never
@@ -32,7 +33,7 @@ export interface NewFile {
  */
 export async function writeNewDirectory(path: string, files: readonly NewFile[]): Promise<void> {
   try {
-    await nodeFs.makeDirectory(path, { recursive: true, mode: 0o700 });
+    await makeDurableDirectory(nodeFs, path);
     requireEmpty(path, await readdir(path));
     await nodeFs.makeDirectory(join(path, STAGING), { mode: 0o700 });
     await fill(path, files);
