@@ -10,6 +10,7 @@ import { MaintenanceClient } from '../../src/client/maintenance-client.js';
 import { startEtcd } from '../../src/testing.js';
 import { parseSegment } from '../../src/tools/backup/segments/segment.js';
 import { verifyBackup } from '../../src/tools.js';
+import { objectAt } from '../commands/kubernetes-restore/scene.js';
 import { Site } from '../commands/timelines/site.js';
 import { until } from '../support/until.js';
 import { server } from '../tools/cluster/mirror/scene.js';
@@ -179,4 +180,21 @@ it('a drill fails if the restored member has another hash than the backup', asyn
     exitCode: 1,
     stdout: expect.stringContaining('has the HashKV'),
   });
+});
+
+it('no Kubernetes object is restored from a snapshot with a changed value', async () => {
+  const site = await Site.start();
+  const path = site.newPath();
+  await site.member.client.put('/registry/namespaces/shop', objectAt('namespaces/shop'));
+  const map = 'configmaps/shop/c';
+  await site.member.client.put(`/registry/${map}`, objectAt(map, { data: { a: 'GOOD' } }));
+  await site.member.del(`/registry/${map}`);
+  await site.member.save(path);
+  await site.member.compact();
+  const line = `undelete --namespace=shop --name=c --rev=3 --settle=0 --from=${path} ${site.member.endpoints}`;
+  await site.succeed(`${line} --dry-run`);
+  const revision = await site.revision();
+  await damageFile(path, changeValue);
+  expectRefusal(await site.run(line), 'is damaged');
+  expect(await site.revision()).toBe(revision);
 });

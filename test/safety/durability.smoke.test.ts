@@ -4,10 +4,13 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import * as lmdb from 'lmdb';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { silentLogger } from '../../src/base/logger.js';
 import { IS_WINDOWS } from '../../src/base/platform/system.js';
 import { memberDirectories } from '../../src/member/bootstrap/directories.js';
 import { setFilesAside } from '../../src/member/repair/kept-files.js';
 import { nodePlatform } from '../../src/server/platform.js';
+import { WalWriter } from '../../src/storage/wal/writer.js';
+import { entry, METADATA } from '../storage/wal/support.js';
 import { startMember } from '../support/start-member.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
@@ -81,6 +84,18 @@ describe.skipIf(IS_WINDOWS)('a member', () => {
     await client.maintenance.defragment();
     expect(unsafeLmdbOptions(root)).toEqual([]);
     expect(disk.unsynced(DATABASE)).toEqual([]);
+  });
+
+  it('syncs its writes to later WAL files too', async () => {
+    const root = await tempDir();
+    const disk = new WatchedDisk(root);
+    const options = { clock: nodePlatform.clock, logger: silentLogger, segmentBytes: 300 };
+    const writer = await WalWriter.create(nodePlatform.fs, join(root, 'data'), METADATA, options);
+    onTestFinished(() => writer.close());
+    for (let index = 1; writer.heldSegments.length < 3; index++) {
+      await writer.save(undefined, [entry(index)]);
+      expect(disk.unsynced(WAL)).toEqual([]);
+    }
   });
 
   it('syncs a WAL directory of its own', async () => {

@@ -8,6 +8,8 @@ import { makeDueBackup } from '../../src/server/backup/due-backup.js';
 import { parseServerConfig } from '../../src/server/config/parse-server-config.js';
 import * as purging from '../../src/storage/wal/purge.js';
 import { startEtcd } from '../../src/testing.js';
+import { parseKeepRules } from '../../src/tools/backup/retention/policy.js';
+import { recordedWindow } from '../../src/tools/backup/retention/recovery-window.js';
 import { judgeBackups } from '../../src/tools/backup/retention/retention.js';
 import { numbersToRecord } from '../../src/tools/backup/retention/timeline-numbers.js';
 import { memberSource } from '../../src/tools/backup/snapshot-source.js';
@@ -17,7 +19,7 @@ import { stopCommands } from '../support/stop-commands.js';
 import { tempDir } from '../support/temp-dir.js';
 import { until } from '../support/until.js';
 import { readChains } from '../tools/backup/support.js';
-import { backup, listing, nameOf } from '../tools/backup/window/listing.js';
+import { backup, DAY, listing, nameOf, timeOf } from '../tools/backup/window/listing.js';
 import { expectRefusal, succeed } from './support.js';
 
 async function revisionsOf(site: Site): Promise<number[]> {
@@ -189,4 +191,25 @@ it('a timeline keeps its number when the backups from which it was counted go', 
     numbersToRecord(store, [{ name: nameOf(day), action: 'remove', reason: '' }]);
   expect([...without(1)]).toEqual([[nameOf(2), 2]]);
   expect([...without(3)]).toEqual([]);
+});
+
+it.each([
+  ['keep', ['a', 'b'], ['a']],
+  ['remove', ['a'], ['a', 'b']],
+])('a backup gives way only to one that all its keys open: %s', (action, earlier, later) => {
+  const store = listing([
+    backup(1, 10, [], { key_ids: earlier }),
+    backup(2, 20, [], { key_ids: later }),
+  ]);
+  const rules = parseKeepRules('1y:1') ?? [];
+  expect(judgeBackups(store, { rules })[0]?.action).toBe(action);
+});
+
+it.each([
+  [14, 1],
+  [1, 14],
+])('of the recorded windows of %i and %i days, the longer one counts', (...days) => {
+  const { chains } = listing([backup(1, 10), backup(2, 20)]);
+  const recorded = chains.map((chain, at) => ({ ...chain, windowMillis: (days[at] ?? 0) * DAY }));
+  expect(recordedWindow(recorded, timeOf(2))).toBe(14 * DAY);
 });

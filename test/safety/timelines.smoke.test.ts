@@ -1,5 +1,7 @@
 /** After a restore, one revision stands for two changes. Commands use that of the right timeline. */
 
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { Site } from '../commands/timelines/site.js';
 import { until } from '../support/until.js';
@@ -241,4 +243,28 @@ it.each([
   const revert = `revert --rev=2 --overwrite --yes --from=${dropped} ${site.member.endpoints}`;
   expectRefusal(await site.run(revert), reason);
   expect(await site.revision()).toBe(4);
+});
+
+it('a revision that a bump has skipped is not restored from the abandoned timeline', async () => {
+  const site = await Site.start();
+  await site.member.put('/k', 'shared');
+  await site.follow(() => site.member.put('/k', 'dropped'));
+  await site.restore('--rev=2 --for=kubernetes');
+  await site.backUp();
+  const restore = `backup restore STORE --timeline=2 --data-dir=${site.newPath()}`;
+  expectRefusal(await site.run(`${restore} --rev=3`), 'revision 3');
+  await site.succeed(`${restore} --rev=2`);
+});
+
+it('the same revision of another timeline does not stand in for a damaged backup', async () => {
+  const site = await Site.start();
+  for (const value of ['shared', 'dropped']) await site.member.put('/k', value);
+  await site.backUp();
+  await site.restore('--rev=2');
+  await site.member.put('/k', 'present');
+  const path = join(site.store, JSON.parse((await site.backUp('-w=json')).stdout).file.name);
+  await writeFile(path, (await readFile(path)).fill(0));
+  const restore = `backup restore STORE --data-dir=${site.newPath()}`;
+  expectRefusal(await site.run(restore), 'damaged');
+  await site.succeed(`${restore} --timeline=1`);
 });

@@ -26,7 +26,7 @@ export class WatchedDisk {
     replaceBuiltin('fs', {
       open: (path: string, flags: number, mode: number, done: Callback) =>
         open(path, flags, mode, (error, descriptor) => {
-          this.#openFlags.set(descriptor, flags);
+          if (error === null) this.#watchOpened(descriptor, flags);
           done(error, descriptor);
         }),
       write: this.#watchWrite(fs.write),
@@ -64,6 +64,13 @@ export class WatchedDisk {
     return fs
       .readdirSync(this.#root, { recursive: true })
       .map((name) => join(this.#root, `${name}`));
+  }
+
+  #watchOpened(descriptor: number, flags: number): void {
+    this.#openFlags.set(descriptor, flags);
+    // A file that gets all its content by durable writes needs no sync.
+    const stats = fs.fstatSync(descriptor);
+    if (flags & fs.constants.O_DSYNC && stats.size === 0) this.#syncedFiles.add(idOf(stats));
   }
 
   #watchWrite(write: (...args: never[]) => void) {

@@ -11,6 +11,7 @@ import { FINGERPRINT_KEY } from '../../src/storage/entry-fingerprint.js';
 import { snapshotDatabaseName } from '../../src/storage/snap/snapshot-file.js';
 import { startEtcd } from '../../src/testing.js';
 import { snapshotIndexOf } from '../../src/tools/files/members/outdated-database.js';
+import { startOurs } from '../e2e/follow/scene.js';
 import { LogLines } from '../member/bootstrap/take-over.js';
 import { makeTempDir, type TempDir, tempDir } from '../support/temp-dir.js';
 import { expectRefusal, run, succeed } from './support.js';
@@ -180,4 +181,22 @@ it('a start reports an imported database that does not match the WAL', async () 
 
 it('a start creates no empty member inside a data directory', async () => {
   await expect(serve(join(await oursWith({}), 'member'))).rejects.toThrow('set --data-dir to');
+});
+
+it.each<[string, (client: Client) => Promise<unknown>]>([
+  ['lease', ({ lease }) => lease.grant({ TTL: 3600 })],
+  ['role', ({ auth }) => auth.roleAdd('new')],
+])('without a WAL, no tool guesses between databases that differ only in a %s', async (_, add) => {
+  const directory = await oursWith({});
+  const etcd = await startOurs([], { storage: { directory } });
+  await add(etcd.client);
+  await etcd.stop();
+  const exported = await tempDir();
+  await succeed(`export ${directory} ${exported}`);
+  await rm(join(directory, 'member/wal'), { recursive: true });
+  const restore = `snapshot restore ${directory} --skip-hash-check --data-dir=${await tempDir()}`;
+  await cp(at('ours-etcd', ETCD), join(directory, ETCD));
+  expectRefusal(await run(restore), 'cannot tell whether');
+  await cp(join(exported, ETCD), join(directory, ETCD));
+  await succeed(restore);
 });
