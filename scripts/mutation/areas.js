@@ -21,7 +21,7 @@ export const AREAS = {
     ],
     tests: [
       'test/tools/write/{apply-plan,*.smoke,*.slow}.test.ts',
-      'test/commands/{edit,time/revert,time/merge,kubernetes-restore/{plan,existing}}.test.ts',
+      'test/commands/{edit,time/revert.smoke,time/merge,kubernetes-restore/{plan,existing}}.test.ts',
     ],
   },
   sound: {
