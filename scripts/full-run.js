@@ -29,6 +29,8 @@ if (!/^\d+$/.test(seed) || Number(seed) > MAX_SEED) {
 }
 const args = process.argv.slice(2);
 const { filter: areas, options } = parseCLI(['vitest', 'run', ...args]);
+// The parser has printed the help.
+if (options.help) process.exit(0);
 // Vitest would pass with a mistyped area, as long as another one has tests.
 const mistyped = areas.filter((area) => !hasTests(area));
 if (mistyped.length > 0) refuse(`no test file matches ${mistyped.join(', ')}`);

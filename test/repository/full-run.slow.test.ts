@@ -20,3 +20,9 @@ it('the full run refuses a mistyped area beside a right one', async () => {
     stderr: 'test:full: no test file matches test/tools/bakup',
   });
 });
+
+it('the full run starts nothing for --help', async () => {
+  const { exitCode, stdout } = await fullRun('7', '--help');
+  expect([exitCode, stdout]).toEqual([0, expect.stringContaining('--shard')]);
+  expect(stdout).not.toContain('Seed 7');
+});
