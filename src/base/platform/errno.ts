@@ -1,9 +1,20 @@
 import { constants } from 'node:os';
 import { isError } from '../errors.js';
 
+/**
+ * Returns the code of an error, such as `ENOENT`, or ''. Node.js has no name for some errors of
+ * network file systems, such as EDQUOT and ESTALE, so those are looked up by their number.
+ */
+export function errorCodeOf(error: unknown): string {
+  if (!isError(error)) return '';
+  const { code = '', errno = 0 } = error as NodeJS.ErrnoException;
+  if (!/^unknown/i.test(code)) return code;
+  return Object.entries(constants.errno).find(([, number]) => number === -errno)?.[0] ?? code;
+}
+
 /** Whether `error` is a system error with one of `codes` (`ENOENT`, ...). */
 export function isErrno(error: unknown, ...codes: string[]): boolean {
-  return isError(error) && codes.includes((error as NodeJS.ErrnoException).code ?? '');
+  return codes.includes(errorCodeOf(error));
 }
 
 /** Whether `error` comes from a failed system call. */

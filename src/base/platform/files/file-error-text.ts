@@ -1,5 +1,5 @@
 import { errorMessage, isError } from '../../errors.js';
-import { isSystemError } from '../errno.js';
+import { errorCodeOf, isSystemError } from '../errno.js';
 
 const SYSTEM_TEXTS: Readonly<Record<string, string>> = {
   ENOENT: 'no such file or directory',
@@ -10,6 +10,7 @@ const SYSTEM_TEXTS: Readonly<Record<string, string>> = {
   EEXIST: 'file exists',
   ENOSPC: 'no space left on device',
   EDQUOT: 'disk quota exceeded',
+  ESTALE: 'stale file handle',
   EROFS: 'read-only file system',
   EIO: 'input/output error',
   EFBIG: 'file too large',
@@ -33,8 +34,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
 
 /** Returns Go's text for a failed file operation: `open <path>: no such file or directory`. */
 export function fileErrorText(operation: string, path: string, error: unknown): string {
-  const code = isError(error) && 'code' in error ? String(error.code) : '';
-  const cause = SYSTEM_TEXTS[code] ?? errorMessage(error);
+  const cause = SYSTEM_TEXTS[errorCodeOf(error)] ?? errorMessage(error);
   return `${operation} ${path}: ${cause}`;
 }
 
@@ -48,8 +48,8 @@ export function failureText(error: unknown): string {
   const refusal = diskRefusalOf(error);
   if (refusal === undefined) return error.message;
   const text = fileErrorText(refusal.syscall ?? 'write', placeOf(refusal) ?? '', refusal);
-  const told = `${text} (${refusal.code})`;
-  const remedy = REMEDIES[refusal.code ?? ''] ?? '';
+  const told = `${text} (${errorCodeOf(refusal)})`;
+  const remedy = REMEDIES[errorCodeOf(refusal)] ?? '';
   if (error.message.includes(remedy)) return error.message;
   const whole = error.message.includes(refusal.message)
     ? error.message.replace(refusal.message, () => told)
@@ -69,7 +69,7 @@ function placeOf(error: NodeJS.ErrnoException & { address?: string }): string | 
  */
 function diskRefusalOf(error: Error): NodeJS.ErrnoException | undefined {
   for (let at: unknown = error; isError(at); at = at.cause) {
-    if (isSystemError(at) && placeOf(at) !== undefined && (at.code ?? '') in REMEDIES) return at;
+    if (isSystemError(at) && placeOf(at) !== undefined && errorCodeOf(at) in REMEDIES) return at;
   }
   return undefined;
 }

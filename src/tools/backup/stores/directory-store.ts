@@ -29,6 +29,8 @@ import {
  * own.
  */
 const UNPUBLISHED = /^\..+\.[0-9a-f]{16}\.part(?:\.part)?$/;
+/** Matches the files of a backup. Whatever is wrong with other files does not concern the store. */
+const OF_BACKUP = /^\.?\d{4}-\d\d-\d\dT[\d.-]+Z\./;
 /** The most times that one listing reads the directory; see {@link DirectoryStore.entries}. */
 const MAX_LISTINGS = 4;
 /** The first read of a file is small, because most files of a store are small. */
@@ -109,11 +111,21 @@ export class DirectoryStore implements BackupStore, ClaimFiles {
         const names = (await fs.readDirectory(path)).filter((name) => !seen.has(name));
         await mapInParallel(names, PARALLEL_REQUESTS, async (name) => {
           seen.add(name);
-          const stat = await fs.stat(this.locate(name));
-          hasVanished ||= stat === undefined;
-          if (stat === undefined || stat.isDirectory) return;
-          const ageMillis = name.startsWith('.') ? await this.#ageOf(name) : undefined;
-          files.push({ name, bytes: stat.size, ageMillis });
+          try {
+            const stat = await fs.stat(this.locate(name));
+            hasVanished ||= stat === undefined;
+            if (stat === undefined || stat.isDirectory) return;
+            const ageMillis = name.startsWith('.') ? await this.#ageOf(name) : undefined;
+            files.push({ name, bytes: stat.size, ageMillis });
+          } catch (error) {
+            if (isSystemError(error) && !OF_BACKUP.test(name)) return;
+            if (!isErrno(error, 'ESTALE')) throw error;
+            // Another client of an NFS share has replaced or removed the file. If it stays stale,
+            // it is listed all the same, so that whoever needs it fails and takes no older state.
+            seen.delete(name);
+            hasVanished = true;
+            if (left === 1) files.push({ name, bytes: 0, ageMillis: undefined });
+          }
         });
       }
       return files;
@@ -216,5 +228,5 @@ async function withStoreError<T>(
 function refusalOf(error: unknown): FileRefusal | undefined {
   if (isErrno(error, 'ENOENT')) return 'missing';
   if (isErrno(error, 'EPERM')) return 'locked';
-  return isErrno(error, 'EACCES', 'EIO') ? 'unreadable' : undefined;
+  return isErrno(error, 'EACCES', 'EIO', 'ESTALE') ? 'unreadable' : undefined;
 }

@@ -88,8 +88,8 @@ export async function snapshotPath(store: BackupStore, isEncrypted: boolean): Pr
     if (!LOCAL_SNAPSHOT.test(name)) continue;
     const path = join(directory, name);
     const now = nodeClock.wallMillis();
-    const changed = (await nodeFs.changedMillis?.(path)) ?? now;
-    // Ignore a failure: the snapshots of other users cannot be removed.
+    // Ignore failures: the snapshots of other users may be neither examined nor removed.
+    const changed = (await nodeFs.changedMillis?.(path).catch(() => now)) ?? now;
     if (now - changed > ABANDONED_MILLIS) await nodeFs.remove(path).catch(() => {});
   }
   if (!isEncrypted) return store.temporaryPath('snapshot');
